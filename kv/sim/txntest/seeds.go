@@ -30,5 +30,5 @@ func replayTrace(trace simkit.Trace, options Options) (simkit.Outcome, error) {
 	if len(trace.Steps) > 0 {
 		return simkit.Outcome{}, errors.New("a trace of transactions has only a seed: remove the lines without a #")
 	}
-	return runSeed(trace.Seed, options, true), nil
+	return runSeed(trace.Seed, options, true /* withLog */), nil
 }

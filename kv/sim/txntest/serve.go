@@ -14,17 +14,18 @@ import (
 // arrival is a copy of a request that has reached a store.
 type arrival struct {
 	*request
-	store   *store
-	waiter  lockwait.Request
-	patient bool // it may wait for a lock
-	waiting bool
+	store   *store           // the store that led the region when the request arrived
+	waiter  lockwait.Request // its entry in the store's table of waits
+	patient bool             // it may wait for a lock
+	waiting bool             // it waits for a lock now, and has no response yet
 }
 
 // errWaits means that a request has no response yet, because it waits for a lock.
 var errWaits = errors.New("the request waits for a lock")
 
-// serve executes a copy of a request, again whenever it is woken, and responds. A request waits for
-// a random time, and sometimes not at all: no limit of the real stores may matter for safety.
+// serve executes a copy of a request, and responds. If the request meets a lock, it may wait, and
+// is executed again whenever the store wakes it. A request waits for a random time, and sometimes
+// not at all, because safety must not depend on how long real stores let a request wait.
 func (s *simulation) serve(m *request) {
 	a := &arrival{request: m, store: s.stores[m.to.store], patient: !s.chance(s.impatient)}
 	a.waiter.StartTS = m.Access.StartTS
@@ -33,6 +34,8 @@ func (s *simulation) serve(m *request) {
 	if !a.waiting {
 		return
 	}
+
+	// After a timeout, the request is executed a last time, without waiting.
 	s.after(2*s.delay(), func() {
 		a.patient = false
 		if a.waiting {
@@ -74,12 +77,13 @@ func (s *simulation) execute(a *arrival) (result any, err error) {
 	switch {
 	case a.store != s.stores[a.to.store]: // the store has restarted, or no longer leads
 		return nil, errStale
-	case a.version != a.to.Version:
+	case a.version != a.to.Version: // the region has split or merged
 		return nil, errStale
 	case s.chance(s.failed):
 		return nil, errFailed
 	}
-	a.store.Observe(a.Access)
+
+	a.store.Observe(a.Access) // must come before the snapshot: see txncluster.Store
 	snap, err := s.engine.Snapshot()
 	if err != nil {
 		return nil, err
@@ -91,6 +95,7 @@ func (s *simulation) execute(a *arrival) (result any, err error) {
 		s.cover("too old")
 	}
 	s.history.checkError(a.text, err)
+
 	if a.patient {
 		if waitErr := s.waitForLock(a, result, err); waitErr != nil {
 			return nil, waitErr
@@ -138,8 +143,9 @@ func (s *simulation) waitForLock(a *arrival, result any, commandErr error) error
 	return errWaits
 }
 
-// watched returns the functions with the checks of reads, and with the record of collections that
-// those checks need.
+// watched wraps the functions with checks. The wrapped reads check their timestamp and their
+// errors. The wrapped garbage collection records its safe point in s.collected, which the check of
+// the timestamp needs.
 func (s *simulation) watched(inner txncluster.Functions) txncluster.Functions {
 	f := inner
 	f.BatchGet = func(snap engine.Snapshot, keys [][]byte, read txn.Read) ([]txn.Pair, error) {

@@ -12,9 +12,9 @@ import (
 
 // region is a range of the keys, with its leader.
 type region struct {
-	txn.Leadership
-	keys  [][]byte
-	store int
+	txn.Leadership          // Term rises with each new leader, and Version with each split or merge
+	keys           [][]byte // all keys of the region, in order
+	store          int      // the index of the leader's store in simulation.stores
 }
 
 // store is what a store has in its memory.
@@ -25,7 +25,7 @@ type store struct {
 
 func newStore() *store { return &store{waits: lockwait.NewTable()} }
 
-// key returns the name of a key.
+// key returns the i-th key, which is one letter: a, b, c and so on.
 func key(i int) []byte { return []byte{'a' + byte(i)} }
 
 func (s *simulation) allKeys() (keys [][]byte) {
@@ -35,6 +35,8 @@ func (s *simulation) allKeys() (keys [][]byte) {
 	return keys
 }
 
+// createRegions creates the stores and one region. Up to three random splits or merges follow, each
+// with a change of a leader.
 func (s *simulation) createRegions() {
 	for i := range s.stores {
 		s.stores[i] = newStore()
@@ -48,12 +50,13 @@ func (s *simulation) createRegions() {
 
 // regionOf returns the region of a key.
 func (s *simulation) regionOf(key []byte) *region {
-	reaches := func(r *region) bool { return bytes.Compare(key, r.keys[len(r.keys)-1]) <= 0 }
-	return s.regions[slices.IndexFunc(s.regions, reaches)]
+	// The regions are sorted, so the key is in the first region whose last key is not below it.
+	endsAtOrAfterKey := func(r *region) bool { return bytes.Compare(key, r.keys[len(r.keys)-1]) <= 0 }
+	return s.regions[slices.IndexFunc(s.regions, endsAtOrAfterKey)]
 }
 
-// splitOrMerge begins a region at a random key, or merges the region that begins there into its
-// left neighbour.
+// splitOrMerge chooses a random key other than the first. If a region begins at that key, the
+// region is merged into its left neighbour. Otherwise the key's region is split at the key.
 func (s *simulation) splitOrMerge() {
 	if s.Keys == 1 {
 		return
@@ -61,7 +64,8 @@ func (s *simulation) splitOrMerge() {
 	start := key(1 + s.random.IntN(s.Keys-1))
 	r := s.regionOf(start)
 	r.Version++
-	if keysBefore := int(start[0] - r.keys[0][0]); keysBefore > 0 {
+	keysBefore := int(start[0] - r.keys[0][0]) // keys are consecutive letters
+	if keysBefore > 0 {
 		s.split(r, keysBefore)
 	} else {
 		s.mergeIntoLeft(r)
@@ -110,9 +114,9 @@ func (s *simulation) restartStore() {
 // readAhead reads a key at a timestamp that the scheduler has not allocated yet.
 func (s *simulation) readAhead() {
 	limitsMillis := []uint64{10, slowMillis} // stores notice only a read that is far ahead
-	ahead := limitsMillis[s.random.IntN(len(limitsMillis))]
+	maxAheadMillis := limitsMillis[s.random.IntN(len(limitsMillis))]
 	r := s.regions[s.random.IntN(len(s.regions))]
-	ts := s.lastTS + s.random.Uint64N(ahead*millisecond)
+	ts := s.lastTS + s.random.Uint64N(maxAheadMillis*millisecond)
 	s.event("a client reads %s at %d", r.keys, ts)
 	s.stores[r.store].Observe(txn.Reading(ts))
 }

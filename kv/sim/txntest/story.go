@@ -13,12 +13,13 @@ import (
 )
 
 var (
+	// timestamps matches a timestamp in a text. No other number in the log has nine digits.
 	timestamps = regexp.MustCompile(`\b\d{9,}\b`)
 	// currentTS matches the only part in which the repetitions of a status check differ.
 	currentTS = regexp.MustCompile(` --now=\d+`)
 )
 
-// event logs what happens.
+// event adds a line to the event log: the time, two spaces, and the text.
 func (s *simulation) event(format string, values ...any) {
 	s.log = append(s.log, strconv.FormatInt(s.millis, 10)+"  "+fmt.Sprintf(format, values...))
 }
@@ -42,8 +43,9 @@ func responseText(result any, err error) string {
 	return "ok"
 }
 
-// story returns the events that have a timestamp which the failure names: what those transactions
-// have done, and what others have done to them. It omits lost requests and repetitions.
+// story returns the events whose request has a timestamp that the failure names. They show what the
+// failure's transactions have done, and what other clients have done to these transactions. The
+// story omits lost requests and repetitions.
 func (s *simulation) story() (lines []string) {
 	isNamed := func(ts string) bool { return slices.Contains(s.history.named, ts) }
 	told := map[string]bool{}
@@ -52,7 +54,8 @@ func (s *simulation) story() (lines []string) {
 		if told[event] || strings.HasPrefix(event, "lost: ") {
 			continue
 		}
-		request, _, _ := strings.Cut(event, " -> ") // the response may name the owner of any lock
+		// Look only at the request: the response to an unrelated request may name a lock's owner.
+		request, _, _ := strings.Cut(event, " -> ")
 		if slices.ContainsFunc(timestamps.FindAllString(request, -1), isNamed) {
 			told[event] = true
 			lines = append(lines, readable(line))
@@ -61,7 +64,8 @@ func (s *simulation) story() (lines []string) {
 	return lines
 }
 
-// readable prints the timestamps of a text in milliseconds, with the counter if it is not 0.
+// readable shortens the timestamps in a text. A timestamp consists of milliseconds and a counter.
+// It becomes "12000+3", or "12000" if the counter is 0.
 func readable(text string) string {
 	return timestamps.ReplaceAllStringFunc(text, func(number string) string {
 		ts, _ := strconv.ParseUint(number, 10, 64)

@@ -1,4 +1,4 @@
-// The faults and features of one seed.
+// Swarm testing: each seed draws its own set of faults and features, and its own rates for them.
 
 package txntest
 
@@ -13,15 +13,15 @@ type swarm struct {
 	repeated     int // the network delivers it again
 	failed       int // a store or the scheduler returns an unrelated error, without an effect
 	impatient    int // it doesn't wait for a lock in the store
-	fallback     int // the rate of prewrites whose store can't meet the limit of a fast commit
+	fallback     int // it is a prewrite whose MaxCommitTS is too low, so a fast commit falls back to two phases
 
 	// Percentages of transactions.
-	abandoned   int // its client leaves the locks to others after the end
+	abandoned   int // its client leaves the locks to others after its commit or rollback
 	pessimistic int
 	insert      int // its puts demand that there is no value
 	checkOnly   int // it checks a key that it doesn't write
 	unchecked   int // it is pessimistic, and wants no check of the keys that it has not locked
-	unforced    int // its pessimistic locks conflict with newer versions
+	unforced    int // its lock requests lack Force, so they conflict with newer versions
 	causal      int // its fast commit takes no new timestamp
 
 	faults         []func(*simulation) // one of them happens now and then
@@ -29,12 +29,15 @@ type swarm struct {
 	waitsForOldest bool                // the safe point never passes a running transaction, as in TiDB
 	readsAhead     bool                // some reads are at timestamps of the future
 
-	// The physical part of timestamps advances in steps of this size. Within a step they are
-	// consecutive, so the timestamps that stores choose collide with the scheduler's.
+	// The physical part of the scheduler's timestamps advances in steps of this size. Within a
+	// step, the scheduler counts up by 1. So with a long step, a commit timestamp that a store
+	// chooses often equals a timestamp that the scheduler allocates.
 	clockStepMillis int64
 }
 
+// newSwarm draws the faults and features of a run.
 func newSwarm(random *rand.Rand) swarm {
+	// pick returns one of the rates. A rate that is listed twice is twice as likely.
 	pick := func(rates ...int) int { return rates[random.IntN(len(rates))] }
 	fault := func() int { return pick(0, 0, 3, 15) }
 	feature := func() int { return pick(0, 0, 30, 80) }
@@ -61,13 +64,15 @@ func newSwarm(random *rand.Rand) swarm {
 		(*simulation).crashClient, (*simulation).heartbeat, (*simulation).changeLeader, (*simulation).restartStore,
 	}
 	if w.readsAhead {
-		// Such a read breaks the protocol. Stores and clients survive it only without the features
-		// below: see doc/bugs-we-had.md.
+		// A read at a future timestamp breaks the protocol. Stores and clients survive it only in a
+		// run without unchecked keys, splits and merges: see doc/bugs-we-had.md.
 		w.faults = append(w.faults, (*simulation).readAhead)
 	} else {
 		w.unchecked = feature()
 		faults = append(faults, (*simulation).splitOrMerge)
 	}
+
+	// The run has each of these faults with a chance of one half.
 	for _, f := range faults {
 		if random.IntN(2) == 0 {
 			w.faults = append(w.faults, f)

@@ -27,8 +27,8 @@ func newCluster(c *client) *tikvCluster {
 	return &tikvCluster{Cluster: cluster, client: c}
 }
 
-// Heartbeat implements percolator.Cluster. It runs beside the coroutine, and doesn't wait for the
-// response.
+// Heartbeat implements percolator.Cluster. The simulation calls it from outside the client's
+// coroutine, so it can't wait for the response.
 func (t *tikvCluster) Heartbeat(ctx context.Context, primary []byte, startTS, ttl uint64) error {
 	return txncluster.New(oneWay{t.client}, nil).Heartbeat(ctx, primary, startTS, ttl)
 }
@@ -41,11 +41,13 @@ func (t *tikvCluster) Resolve(ctx context.Context, keys [][]byte, startTS, commi
 	return t.Cluster.Resolve(ctx, keys, startTS, commitTS)
 }
 
-// LockKeys implements percolator.Cluster for one key. Some requests lack Force.
+// LockKeys implements percolator.Cluster for one key. It sends some requests without Force. If such
+// a request conflicts with a newer version, LockKeys repeats it.
 func (t *tikvCluster) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
 	c := t.client
 	c.transaction.lockRequests++
-	if c.transaction.lockRequests > 2*maxAttempts { // no detector finds deadlocks over several stores
+	// The simulation doesn't detect a deadlock over several stores, so the client must give up.
+	if c.transaction.lockRequests > 2*maxAttempts {
 		return nil, context.DeadlineExceeded
 	}
 	req.Force = req.Force && !c.chance(c.unforced)
@@ -72,14 +74,15 @@ func (c *client) adjustPrewrite(part *txn.PrewriteRequest, repeated bool) {
 			c.cover("unchecked key")
 			m.Check = txn.CheckNothing
 		default:
-			m.Op = w.op
+			m.Op = w.op // turns a put into an insert, if the transaction wants one
 		}
 	}
 	c.addCheckedKey(part)
 	if c.chance(c.fallback) {
-		part.MaxCommitTS = part.StartTS
+		part.MaxCommitTS = part.StartTS // below every commit timestamp, so a fast commit is impossible
 	}
-	if !part.AsyncCommit && !part.OnePC && c.chance(20) {
+	twoPhases := !part.AsyncCommit && !part.OnePC
+	if twoPhases && c.chance(20) {
 		part.MinCommitTS = 0 // readers can't push the commit, and have to wait
 	}
 }

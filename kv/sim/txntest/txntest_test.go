@@ -9,6 +9,8 @@ import (
 	"tinykv/kv/sim/simkit"
 )
 
+// Random runs of the real code must break none of the invariants in doc.go. MustCover makes sure
+// that the runs reach the rare situations, too.
 func TestSnapshotIsolation(t *testing.T) {
 	for _, s := range []Scenario{
 		{Name: "few keys", MustCover: []string{
@@ -28,7 +30,7 @@ func TestSnapshotIsolation(t *testing.T) {
 
 func TestTraceReplaysTheRun(t *testing.T) {
 	options := Options{Steps: 100}
-	run := runSeed(7, options, true)
+	run := runSeed(7 /* any seed */, options, true /* withLog */)
 	trace, err := simkit.ParseTrace(run.Trace().Format())
 	require.NoError(t, err)
 	again, err := replayTrace(trace, options)

@@ -18,7 +18,8 @@ import (
 	"tinykv/kv/txn/mvcc/memcomparable"
 )
 
-// Keys is the number of keys that raw calls share. Transactions use as many at a time.
+// Keys is the number of keys that raw calls share. Transactions share the same number of keys at
+// any time (see txnKeys).
 const Keys = 8
 
 func rawKey(i int) []byte { return fmt.Appendf(nil, "key%d", i) }
@@ -29,16 +30,17 @@ func SplitKey(random *rand.Rand) []byte { return memcomparable.Encode(rawKey(ran
 // History is the calls and transactions of all clients. The zero value is empty. Its methods may be
 // called from any goroutine.
 type History struct {
-	// counter is the clock, and the source of unique values. In virtual time a real clock shows the
-	// same time for many events.
+	// counter is the clock of the history, and the source of unique values. The time package would
+	// not do as the clock, because in virtual time it shows the same time for many events.
 	counter atomic.Int64
 
-	mu           sync.Mutex // guards all below
-	operations   []porcupine.Operation
+	mu           sync.Mutex            // guards all below
+	operations   []porcupine.Operation // the raw calls
 	transactions []isolation.Transaction
-	counts       map[string]int
+	counts       map[string]int // see Counts
 }
 
+// next advances the counter, and returns its new value.
 func (h *History) next() int64 { return h.counter.Add(1) }
 
 // Counts returns how many calls and transactions had which outcome, such as "raw calls done" or
@@ -68,14 +70,14 @@ func (h *History) count(what string, err error) error {
 }
 
 // Check returns an error unless the raw calls are linearizable and the transactions are possible
-// under snapshot isolation. If they are not linearizable, it draws them as a page in dir. Call it
-// after all clients have ended.
+// under snapshot isolation. If the raw calls are not linearizable, Check draws them as an HTML page
+// in dir. Call it after all clients have ended.
 func (h *History) Check(dir string) error {
 	errs := []error{h.checkCalls(dir)}
 	for _, a := range isolation.Check(h.transactions) {
 		if !a.Allowed {
 			errs = append(errs, errors.New(a.String()))
-			break // the others usually have the same cause
+			break // further anomalies usually have the same cause
 		}
 	}
 	return errors.Join(errs...)

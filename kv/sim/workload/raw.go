@@ -1,5 +1,5 @@
-// Raw calls, and the check that they are linearizable. A call on several keys is an operation on
-// each.
+// Raw calls, and the check that they are linearizable. Each key is checked by itself, so a call on
+// several keys is recorded as one operation for each key.
 
 package workload
 
@@ -32,24 +32,29 @@ func (c *Client) Call(ctx context.Context) error {
 	put := operation{key: key, writes: true, written: fmt.Sprint(c.next())}
 	var err error
 	called := c.next()
+	// Of 20 calls, on average 7 are puts, 1 is a delete, 3 are swaps, 2 are scans and 7 are gets.
 	n := c.Random.IntN(20)
 	switch {
 	case n < 7:
-		err = c.record(called, kv.Put(ctx, rawKey(key), []byte(put.written)), put)
+		err = kv.Put(ctx, rawKey(key), []byte(put.written))
+		err = c.record(called, err, put)
 	case n < 8:
-		err = c.record(called, kv.Delete(ctx, rawKey(key)), operation{key: key, writes: true})
+		err = kv.Delete(ctx, rawKey(key))
+		err = c.record(called, err, operation{key: key, writes: true})
 	case n < 11:
 		err = c.swap(ctx, put)
 	case n < 13:
-		err = c.scan(ctx, key, key+1+c.Random.IntN(Keys-key))
+		length := 1 + c.Random.IntN(Keys-key)
+		err = c.scan(ctx, key, key+length)
 	default:
 		_, err = c.get(ctx, key)
 	}
 	return c.count("raw calls", err)
 }
 
-// record adds the operations of a call that has just returned err, and returns err. A write with an
-// unknown outcome may take effect at any later time.
+// record adds the operations of a call that began at the time called and has just returned err. It
+// returns err. A write with an unknown outcome may take effect at any later time, so it is recorded
+// as never returning. Other failed operations have no effect, and are not recorded.
 func (c *Client) record(called int64, err error, ops ...operation) error {
 	returned := c.next()
 	c.mu.Lock()
@@ -85,7 +90,7 @@ func (c *Client) swap(ctx context.Context, put operation) error {
 	})
 	put.reads = true
 	put.read = expected
-	if err == nil && !got.Succeed {
+	if err == nil && !got.Succeed { // the swap has only read the key
 		put = operation{key: put.key, reads: true, read: string(got.Previous)}
 	}
 	return c.record(called, err, put)
@@ -113,6 +118,7 @@ func (c *Client) scan(ctx context.Context, first, end int) error {
 // register is the specification of a key. The state is its value.
 var register = porcupine.Model{
 	Init: func() any { return "" },
+	// Step reports whether the operation is legal in the state, and returns the next state.
 	Step: func(state, input, _ any) (bool, any) {
 		switch op := input.(operation); {
 		case op.reads && op.read != state:
@@ -140,6 +146,8 @@ var register = porcupine.Model{
 // checkLimit bounds the check of a key, which usually takes milliseconds.
 const checkLimit = 5 * time.Minute
 
+// checkCalls checks that the raw calls on each key are linearizable. For the first key that fails,
+// it draws the calls in dir/history.html.
 func (h *History) checkCalls(dir string) error {
 	for key := range Keys {
 		ops := h.relevant(key)
@@ -169,7 +177,9 @@ func (h *History) relevant(key int) (ops []porcupine.Operation) {
 		}
 	}
 	for _, o := range h.operations {
-		if op := o.Input.(operation); op.key == key && (!op.unknown || read[op.written]) {
+		op := o.Input.(operation)
+		matters := !op.unknown || read[op.written]
+		if op.key == key && matters {
 			ops = append(ops, o)
 		}
 	}

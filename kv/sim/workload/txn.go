@@ -18,14 +18,16 @@ import (
 // so that lists stay short.
 const generationTransactions = 1000
 
+// generation returns the number of the set of keys that transactions use now. It starts at 0.
 func (h *History) generation() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.transactions) / generationTransactions
 }
 
-// txnKeys returns the keys of a generation, in order. Each begins with a raw key, so a SplitKey
-// separates them, too.
+// txnKeys returns the keys of a generation in order, such as "key0/2/list". Every fourth key is a
+// register, and the other keys are lists. Each key begins with a raw key, so a SplitKey separates
+// the keys of transactions, too.
 func txnKeys(generation int) (keys []string) {
 	for i := range Keys {
 		kind := "list"
@@ -45,6 +47,7 @@ type transaction struct {
 	locks   bool // it locks each key before it reads it
 }
 
+// newTransaction wraps txn. begin is the history's time before txn got its start timestamp.
 func (c *Client) newTransaction(txn *client.Txn, begin int64) *transaction {
 	return &transaction{Txn: txn, history: c.History, record: isolation.Transaction{
 		Name: fmt.Sprintf("client %d at %d", c.ID, txn.StartTS()), Begin: begin, Outcome: isolation.Aborted,
@@ -71,6 +74,7 @@ func outcomeOf(err error) isolation.Outcome {
 	return isolation.Aborted
 }
 
+// end adds the transaction to the history.
 func (t *transaction) end(outcome isolation.Outcome) {
 	t.record.Outcome = outcome
 	t.record.End = t.history.next()
@@ -84,7 +88,7 @@ func (c *Client) run(ctx context.Context, ops func(*transaction) error) error {
 	begin := c.next()
 	var attempt *transaction
 	err := c.KV.Run(ctx, func(txn *client.Txn) error {
-		if attempt != nil {
+		if attempt != nil { // Run repeats the function, so the previous attempt had a conflict
 			attempt.end(isolation.Aborted)
 		}
 		attempt = c.newTransaction(txn, begin)
@@ -100,7 +104,7 @@ func (c *Client) run(ctx context.Context, ops func(*transaction) error) error {
 // attempt waits for delay before it commits.
 func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
 	err := c.run(ctx, func(t *transaction) error {
-		t.Mode = client.CommitMode(c.Random.IntN(3))
+		t.Mode = client.CommitMode(c.Random.IntN(3)) // OnePhase, AsyncCommit or TwoPhase
 		t.locks = c.Random.IntN(4) == 0
 		keys := txnKeys(c.generation())
 		for range 1 + c.Random.IntN(4) {
@@ -114,7 +118,7 @@ func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
 				return err
 			}
 		}
-		if t.locks { // meanwhile the prewrites of others meet its locks, and wait
+		if t.locks { // hold the locks longer, so that other clients' prewrites meet them and wait
 			delay += time.Duration(c.Random.IntN(50)) * time.Millisecond
 		}
 		time.Sleep(delay)
@@ -124,8 +128,8 @@ func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
 	return c.count("transactions", err)
 }
 
-// LockInOrder locks some keys in one call, and rolls back. It makes only one attempt, because such
-// a transaction is never the victim of a deadlock.
+// LockInOrder locks some keys in one call, and rolls back. One call locks its keys in sorted order,
+// and such a transaction is never the victim of a deadlock. So LockInOrder makes only one attempt.
 func (c *Client) LockInOrder(ctx context.Context) error {
 	t, err := c.KV.Begin(ctx)
 	if err != nil {
@@ -158,7 +162,7 @@ func (c *Client) dieOnce(ctx context.Context, after client.CommitPhase) error {
 	defer t.Rollback()
 	t.locks = c.Random.IntN(2) == 0
 	keys := txnKeys(c.generation())
-	for err == nil && len(t.record.Ops) < 4 {
+	for err == nil && len(t.record.Ops) < 4 { // an append is two operations: a read and a write
 		err = t.write(ctx, keys[c.Random.IntN(Keys)])
 	}
 	if err == nil {
@@ -173,8 +177,8 @@ func (c *Client) dieOnce(ctx context.Context, after client.CommitPhase) error {
 }
 
 // ReadOld begins a transaction, and reads from its snapshot once per interval until ctx ends. It
-// continues after errors: one store may refuse a snapshot whose versions are collected, and the
-// next store may not know that.
+// continues after errors: one store may refuse the snapshot because of garbage collection, while
+// another store doesn't know of the collection yet and still serves the snapshot.
 func (c *Client) ReadOld(ctx context.Context, interval time.Duration) error {
 	t, err := c.begin(ctx)
 	if err != nil {
@@ -183,7 +187,8 @@ func (c *Client) ReadOld(ctx context.Context, interval time.Duration) error {
 	defer t.Rollback()
 	keys := txnKeys(c.generation())
 	for ctx.Err() == nil {
-		_ = c.count("old reads", c.readSome(ctx, t, keys))
+		err := c.readSome(ctx, t, keys)
+		_ = c.count("old reads", err)
 		time.Sleep(interval)
 	}
 	t.end(isolation.Committed) // only the reads of committed transactions are checked
@@ -196,14 +201,16 @@ func (c *Client) readSome(ctx context.Context, t *transaction, keys []string) er
 	count := 1 + c.Random.IntN(3)
 	keys = keys[first:min(Keys, first+count)]
 	if !t.locks && c.Random.IntN(3) == 0 {
-		return t.scan(ctx, keys, c.Random.IntN(2) == 0)
+		reverse := c.Random.IntN(2) == 0
+		return t.scan(ctx, keys, reverse)
 	}
 	return t.batchGet(ctx, keys)
 }
 
-// batchGet reads keys. A transaction that locks sees the newest values of its locked keys instead
-// of its snapshot. It locks all keys that it reads, so they are a snapshot at the time of its
-// commit.
+// batchGet reads keys, and records the reads. If t.locks is set, it locks the keys first. The
+// transaction then sees their newest values instead of its snapshot. That still counts as snapshot
+// isolation: the transaction locks every key that it reads, so the values are a snapshot at the
+// time of its commit.
 func (t *transaction) batchGet(ctx context.Context, keys []string) error {
 	var asBytes [][]byte
 	for _, key := range keys {
@@ -221,6 +228,7 @@ func (t *transaction) batchGet(ctx context.Context, keys []string) error {
 	return err
 }
 
+// scan reads consecutive keys with one scan, and records a read of each key.
 func (t *transaction) scan(ctx context.Context, keys []string, reverse bool) error {
 	opts := client.ScanOptions{Start: []byte(keys[0]), End: []byte(keys[len(keys)-1] + "\x00")}
 	if reverse {
@@ -239,6 +247,7 @@ func (t *transaction) scan(ctx context.Context, keys []string, reverse bool) err
 	return nil
 }
 
+// recordRead records a read. A stored value is a list of numbers, separated by spaces.
 func (t *transaction) recordRead(key string, value []byte) {
 	op := isolation.Op{Key: key}
 	for word := range strings.FieldsSeq(string(value)) {
@@ -256,8 +265,11 @@ func (t *transaction) write(ctx context.Context, key string) error {
 		if err := t.batchGet(ctx, []string{key}); err != nil {
 			return err
 		}
-		for _, n := range t.record.Ops[len(t.record.Ops)-1].Values {
-			value = fmt.Appendf(value, "%9d", n) // wide enough that a list soon outgrows a short value
+		read := t.record.Ops[len(t.record.Ops)-1] // batchGet has just recorded it
+		for _, n := range read.Values {
+			// The padding separates the numbers. It also makes a list outgrow mvcc.MaxShortValue
+			// soon.
+			value = fmt.Appendf(value, "%9d", n)
 		}
 		op.Kind = isolation.Append
 	}

@@ -46,9 +46,9 @@ func writeSynced(fs vfs.FS, path string, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// MakeDir creates a directory and its missing parents durably. Without that, a power failure could
-// take the directory away, with all files that were synced in it. It refuses what CheckLocal
-// refuses.
+// MakeDir creates a directory and its missing parents durably: it syncs the parent of each new
+// directory. Without that sync, a power failure could remove the directory, with all files that
+// were synced in it. MakeDir returns an error for a path that CheckLocal refuses.
 func MakeDir(fs vfs.FS, path string, mode os.FileMode) error {
 	if err := CheckLocal(path); err != nil {
 		return err
@@ -56,10 +56,10 @@ func MakeDir(fs vfs.FS, path string, mode os.FileMode) error {
 	parent := filepath.Dir(filepath.Clean(path))
 	_, err := fs.Stat(path)
 	if err == nil {
-		// An earlier call may have crashed before its sync. An error is ignored, because the parent
-		// of a mount point may refuse a sync.
+		// The path exists, but an earlier call may have crashed before its sync. An error of the
+		// sync is ignored, because the parent of a mount point may refuse a sync.
 		_ = SyncDir(fs, parent)
-		return fs.MkdirAll(path, mode)
+		return fs.MkdirAll(path, mode) // fails if the path is not a directory
 	}
 	if !errors.Is(err, os.ErrNotExist) || parent == path {
 		return err

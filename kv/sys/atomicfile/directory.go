@@ -17,7 +17,8 @@ var volumeEntries = []string{
 	".TemporaryItems", "System Volume Information", "$RECYCLE.BIN",
 }
 
-// List returns the names in a directory, without those that a new volume has, such as lost+found.
+// List returns the names in a directory, except the names in volumeEntries, such as lost+found. So
+// a new volume counts as empty.
 func List(fs vfs.FS, path string) ([]string, error) {
 	names, err := fs.List(path)
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(volumeEntries, name) }), err
@@ -26,7 +27,8 @@ func List(fs vfs.FS, path string) ([]string, error) {
 // CheckLocal returns an error for a path such as s3://bucket/x or host:/x. The system would take it
 // for a relative path, and the user would believe that the files are elsewhere.
 func CheckLocal(path string) error {
-	first, _, hasMore := strings.Cut(strings.TrimPrefix(path, filepath.VolumeName(path)), "/")
+	withoutDrive := strings.TrimPrefix(path, filepath.VolumeName(path)) // "C:" on Windows is local
+	first, _, hasMore := strings.Cut(withoutDrive, "/")
 	if hasMore && strings.Contains(first, ":") {
 		return fmt.Errorf(
 			"%s is not a directory of this machine: mount that storage, or use a local directory and copy it", path)

@@ -5,5 +5,6 @@
 // leader, so a lease that is measured with time.Now would still be valid after the machine wakes
 // up, and its holder would serve stale data.
 //
-// Only Linux has such a clock here. On other systems, don't let a machine sleep that has leases.
+// On Linux, Now uses a clock that also runs while the machine sleeps. On other systems it uses Go's
+// monotonic clock, so a machine that holds leases must not sleep there.
 package clock

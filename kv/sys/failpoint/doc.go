@@ -3,7 +3,7 @@
 // every time.
 //
 //	PUT /fail/after-write-log "1*crash" ──► Set ◄── Hit("after-write-log") in the code:
-//	                                                nothing, a wait, an error, or the end
+//	                                                nothing, a wait, an error, or a crash
 //
 // An action is [P%][N*]TASK, as in TiKV's fail-rs: the task runs at P percent of the hits, and at
 // most N times.

@@ -39,11 +39,13 @@ type Set struct {
 
 // action is what a point does.
 type action struct {
-	text, task   string
-	percent      int
-	limit, fired int
-	sleep        time.Duration
-	replaced     chan struct{} // is closed when the point gets another action
+	text     string // the whole action, such as "10%3*fail"
+	task     string // off, crash, pause or fail; empty for sleep
+	percent  int    // the share of hits at which the task runs
+	limit    int    // how often the task may run
+	fired    int    // how often the task has begun
+	sleep    time.Duration
+	replaced chan struct{} // is closed when the point gets another action
 }
 
 // NewSet returns fail points that are all off. The task crash calls crash, after it has logged the
@@ -52,7 +54,8 @@ func NewSet(names []string, log *slog.Logger, crash func()) *Set {
 	return &Set{names: names, log: log, crash: crash, actions: map[string]*action{}}
 }
 
-// syntax has the groups percent, limit, task and milliseconds.
+// syntax matches an action, such as "10%3*fail" or "sleep(30)". Its four groups are the percentage
+// (10), the limit (3), a task other than sleep (fail), and the milliseconds of a sleep (30).
 var syntax = regexp.MustCompile(`^(?:(100|\d\d?)%)?(?:(\d{1,9})\*)?(?:(off|crash|pause|fail)|sleep\((\d{1,9})\))$`)
 
 func parse(text string) (*action, error) {
@@ -62,6 +65,8 @@ func parse(text string) (*action, error) {
 			"%.40q is no action: use crash, pause, fail, sleep(MS) or off; 20%%fail fails at 20%% of the hits, "+
 				"and 3*fail three times", text)
 	}
+	percent, limit := groups[1], groups[2]
+	task, millis := groups[3], groups[4]
 	number := func(digits string, missing int) int {
 		if n, err := strconv.Atoi(digits); err == nil {
 			return n
@@ -70,10 +75,10 @@ func parse(text string) (*action, error) {
 	}
 	return &action{
 		text:     text,
-		percent:  number(groups[1], 100),
-		limit:    number(groups[2], math.MaxInt),
-		task:     groups[3],
-		sleep:    time.Duration(number(groups[4], 0)) * time.Millisecond,
+		percent:  number(percent, 100),
+		limit:    number(limit, math.MaxInt),
+		task:     task,
+		sleep:    time.Duration(number(millis, 0)) * time.Millisecond,
 		replaced: make(chan struct{}),
 	}, nil
 }
@@ -109,6 +114,7 @@ func (s *Set) Clear() {
 	}
 }
 
+// remove turns a point off, and wakes the goroutines that wait there. The caller holds s.mu.
 func (s *Set) remove(name string) {
 	if a := s.actions[name]; a != nil {
 		close(a.replaced)
@@ -168,7 +174,10 @@ func (s *Set) fire(name string) (a *action, first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a = s.actions[name]
-	if a == nil || a.fired == a.limit || rand.IntN(100) >= a.percent {
+	if a == nil || a.fired == a.limit {
+		return nil, false
+	}
+	if rand.IntN(100) >= a.percent {
 		return nil, false
 	}
 	a.fired++

@@ -14,7 +14,8 @@ import (
 	"tinykv/kv/sys/virtualtime"
 )
 
-// newSet has the points a and b, of which a has an action.
+// newSet returns a Set with the points "a" and "b". Point "a" has the given action, and point "b"
+// is off. The task crash only increments *crashes.
 func newSet(t *testing.T, action string) (s *Set, crashes *int) {
 	t.Helper()
 	crashes = new(int)
@@ -23,6 +24,7 @@ func newSet(t *testing.T, action string) (s *Set, crashes *int) {
 	return s, crashes
 }
 
+// failures hits a point the given number of times, and returns how many hits have failed.
 func failures(s *Set, name string, hits int) (n int) {
 	for range hits {
 		if s.Hit(name) != nil {
@@ -57,6 +59,7 @@ func TestCrashEndsTheProcess(t *testing.T) {
 	assert.Equal(t, 1, *crashes)
 }
 
+// All points are cleared after one second, which ends every wait that is longer.
 func TestWaitsEndWithTheirTimeOrTheirAction(t *testing.T) {
 	for action, want := range map[string]time.Duration{
 		"sleep(30)":   30 * time.Millisecond,
@@ -65,7 +68,8 @@ func TestWaitsEndWithTheirTimeOrTheirAction(t *testing.T) {
 	} {
 		virtualtime.Test(t, func(t *testing.T) {
 			s, _ := newSet(t, action)
-			defer time.AfterFunc(time.Second, s.Clear).Stop()
+			timer := time.AfterFunc(time.Second, s.Clear)
+			defer timer.Stop()
 			begun := time.Now()
 			require.NoError(t, s.Hit("a"))
 			assert.Equal(t, want, time.Since(begun), action)

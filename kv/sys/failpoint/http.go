@@ -31,7 +31,8 @@ func (s *Set) Register(mux *http.ServeMux) {
 		_ = json.NewEncoder(w).Encode(s.States()) // an error means that the client has left
 	})
 	mux.HandleFunc("PUT /fail/{name}", func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(io.LimitReader(r.Body, maxActionBytes)) // a part of an action is no action
+		// After a read error the action is incomplete, and Enable refuses it.
+		body, _ := io.ReadAll(io.LimitReader(r.Body, maxActionBytes))
 		enable(w, r, strings.TrimSpace(string(body)))
 	})
 	mux.HandleFunc("DELETE /fail/{name}", func(w http.ResponseWriter, r *http.Request) { enable(w, r, "off") })

@@ -14,9 +14,10 @@ import (
 // from 49152), so that no connection takes the port of a server that is down.
 const firstPort, lastPort = 22000, 31999
 
-// Address is a TCP port of the loopback interface. A UDP socket with the same port number reserves
-// it, because other callers bind the UDP port first. So the reservation holds while a server stops
-// and restarts.
+// Address is a reserved TCP port of the loopback interface. The reservation is a UDP socket with
+// the same port number. Every caller of ReserveAt, in any process, binds the UDP port first, and so
+// fails while the reservation exists. The TCP port stays free for the server, and the reservation
+// holds while the server stops and restarts.
 type Address struct{ reservation net.PacketConn }
 
 // Reserve returns a free address.
@@ -38,8 +39,9 @@ func ReserveAt(addr string) (*Address, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A listener would be a worse test: a child process that starts meanwhile keeps a copy of it
-	// for a moment.
+	// Find out by dialing whether a server listens on the port. Listening would be a worse test: a
+	// child process that starts meanwhile keeps a copy of the listener for a moment, and so would
+	// block the port.
 	if conn, err := net.DialTimeout("tcp", addr, time.Second); err == nil {
 		conn.Close()
 		reservation.Close()

@@ -11,14 +11,14 @@ import (
 	"path/filepath"
 )
 
-// Certificates are the files of a CA and of one certificate for the loopback interface. The methods
-// may be called on nil.
+// Certificates are the files of a CA and of one certificate for the loopback interface. A nil
+// *Certificates means no TLS, and its methods return nil.
 type Certificates struct {
 	CA, Cert, Key string // paths
 	config        *tls.Config
 }
 
-// NewCertificates creates dir with "kv certs".
+// NewCertificates runs "kv certs", which creates dir with new certificates, and loads them.
 func NewCertificates(ctx context.Context, kv Program, dir string) (*Certificates, error) {
 	if err := kv.run(ctx, "certs", dir, "127.0.0.1"); err != nil {
 		return nil, fmt.Errorf("create certificates: %w", err)

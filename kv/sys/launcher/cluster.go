@@ -18,7 +18,7 @@ import (
 // ClusterConfig describes a cluster. It needs a Dir.
 type ClusterConfig struct {
 	Dir     string  // a directory without an earlier cluster, for data and logs
-	Program Program // kv
+	Program Program // how to start the program kv
 
 	Stores     int  // how many stores StartCluster starts; more can be added
 	Schedulers int  // how many schedulers form a group; 0 means one
@@ -37,7 +37,7 @@ type Cluster struct {
 	http *http.Client
 
 	mu         sync.Mutex   // guards all below, so there is one change at a time
-	schedulers []*scheduler // only their processes change
+	schedulers []*scheduler // the list and the addresses are fixed; only the processes change
 	stores     map[uint64]*store
 	usesCuts   bool // Cut or Heal was called
 }
@@ -74,7 +74,7 @@ func NewCluster(cfg ClusterConfig) (*Cluster, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("the directory of the cluster: %w", err)
 	}
-	// Without keep-alives, no request meets a connection to a process that is dead by now.
+	// Keep-alives are off, so that no request reuses a connection to a process that was killed.
 	transport := &http.Transport{TLSClientConfig: cfg.TLS.Config(), DisableKeepAlives: true}
 	c := &Cluster{cfg: cfg, http: &http.Client{Transport: transport}, stores: map[uint64]*store{}}
 	if err := c.reserveSchedulers(); err != nil {
@@ -88,7 +88,8 @@ func NewCluster(cfg ClusterConfig) (*Cluster, error) {
 func (c *Cluster) dataDir(name string) string { return filepath.Join(c.cfg.Dir, name) }
 
 // launch starts the server with this name, and waits until it serves. It returns the fields of the
-// server's "ready" line. If the server doesn't serve, the result has the dead process and an error.
+// server's "ready" line. If the server starts but doesn't serve, launch kills it, and returns the
+// dead process together with the error.
 func (c *Cluster) launch(
 	ctx context.Context, name string, program Program, args []string,
 ) (*Process, map[string]string, error) {
@@ -177,7 +178,8 @@ func (c *Cluster) Log() string {
 	var tails []string
 	for _, p := range c.processes() {
 		log := p.Log()
-		tails = append(tails, filepath.Base(p.log)+":\n"+log[max(0, len(log)-tailBytes):])
+		tail := log[max(0, len(log)-tailBytes):]
+		tails = append(tails, filepath.Base(p.log)+":\n"+tail)
 	}
 	return strings.Join(tails, "\n")
 }

@@ -1,4 +1,4 @@
-// Cut connections between the stores of a cluster. The stores need the flag --faults.
+// Network partitions between the stores of a cluster. The stores need the flag --faults.
 
 package launcher
 
@@ -16,6 +16,7 @@ func (c *Cluster) Cut(ctx context.Context, id uint64) error { return c.setCut(ct
 // Heal restores the connections of a store.
 func (c *Cluster) Heal(ctx context.Context, id uint64) error { return c.setCut(ctx, id, false) }
 
+// setCut records whether a store is cut off, and tells all stores.
 func (c *Cluster) setCut(ctx context.Context, id uint64, cut bool) error {
 	return c.withStore(id, func(s *store) error {
 		s.cut = cut
@@ -28,10 +29,13 @@ func (c *Cluster) setCut(ctx context.Context, id uint64, cut bool) error {
 	})
 }
 
-// applyCuts tells a store which connections are cut. A store that is dead or paused learns it when
-// it is back. The caller holds c.mu.
+// applyCuts tells a store which of its connections are cut. It skips a store that is dead or
+// paused, because startStore and Resume call applyCuts again. The caller holds c.mu.
 func (c *Cluster) applyCuts(ctx context.Context, s *store) error {
-	if !c.usesCuts || !s.process.Running() || s.paused {
+	if !c.usesCuts {
+		return nil // the stores may lack the flag --faults
+	}
+	if !s.process.Running() || s.paused {
 		return nil
 	}
 	for id, other := range c.stores {

@@ -13,7 +13,8 @@
 //	          └── kv serve, for each store ◄── its status page: who leads? which links are cut?
 //
 // The package imports only the standard library, and reaches the servers only through their flags
-// and through HTTP. So modules that link TiKV's protocol types can use it, too (kv/tests/interop).
+// and through HTTP. So kv/tests/interop can use it, too. That module links TiKV's protocol types,
+// and a process can't link ours as well, because they have the same names.
 //
 // # Invariants
 //

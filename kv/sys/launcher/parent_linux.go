@@ -5,8 +5,9 @@ import (
 	"syscall"
 )
 
-// bindToParent keeps the terminal's signals from the process, and lets the kernel kill it when the
-// thread that starts it ends. That works for a paused process too.
+// bindToParent ties the life of a child process to this process. Setpgid gives the child its own
+// process group, so signals from the terminal, such as Ctrl-C, don't reach it. Pdeathsig makes the
+// kernel kill the child when the thread that has started it ends, even if the child is paused.
 func bindToParent(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

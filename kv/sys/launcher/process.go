@@ -23,13 +23,14 @@ const (
 	// waitLimit bounds the start and the stop of a server. Each takes less than a second on an idle
 	// machine.
 	waitLimit = 3 * time.Minute
-	// childVariable is set in the environment of a server.
+	// childVariable is an environment variable that Start sets for a server. It turns
+	// ExitWithParent on.
 	childVariable = "TINYKV_EXIT_WITH_PARENT"
 )
 
-// Program is how to start a server. The zero value is this program.
+// Program says how to start a server. The zero value starts the executable of the current process.
 type Program struct {
-	Command []string // the program, and its arguments before Start's; nil means this program
+	Command []string // the executable and its first arguments; nil means the current executable
 	Env     []string // in addition to the environment of this process
 }
 
@@ -62,14 +63,15 @@ func (p Program) run(ctx context.Context, args ...string) error {
 // Process is a server that runs, or has run. Its methods may be called from any goroutine.
 type Process struct {
 	cmd    *exec.Cmd
-	log    string      // path of the file with its standard error
-	input  io.Closer   // its standard input, which closes when the parent exits
-	ready  chan string // receives its "ready" line
-	exited chan struct{}
+	log    string        // path of the file with its standard error
+	input  io.Closer     // its standard input, which closes when the parent exits
+	ready  chan string   // receives its "ready" line
+	exited chan struct{} // is closed when it has exited
 }
 
-// parentThread runs functions in a thread that lives as long as this process. On Linux the kernel
-// kills a child when the thread that has started it ends (see parent_linux.go).
+// parentThread returns a channel. Functions that are sent to the channel run in one thread, which
+// lives as long as this process. Start needs such a thread, because on Linux the kernel kills a
+// child when the thread that has started it ends (see parent_linux.go).
 var parentThread = sync.OnceValue(func() chan<- func() {
 	work := make(chan func())
 	go func() {
@@ -81,8 +83,8 @@ var parentThread = sync.OnceValue(func() chan<- func() {
 	return work
 })
 
-// Start starts a program with arguments, and doesn't wait until it serves. Its log is appended to a
-// file.
+// Start starts a program with arguments, and doesn't wait until it serves. The program's standard
+// error is appended to the file with the path log.
 func Start(p Program, log string, args ...string) (*Process, error) {
 	cmd, err := p.command(context.Background(), args)
 	if err != nil {
@@ -91,6 +93,7 @@ func Start(p Program, log string, args ...string) (*Process, error) {
 	cmd.Env = append(cmd.Env, childVariable+"=1")
 	child := &Process{cmd: cmd, log: log, ready: make(chan string, 1), exited: make(chan struct{})}
 	bindToParent(child.cmd)
+
 	file, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
@@ -104,6 +107,7 @@ func Start(p Program, log string, args ...string) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	started := make(chan error)
 	parentThread() <- func() { started <- child.cmd.Start() }
 	if err := <-started; err != nil {
@@ -118,7 +122,7 @@ func Start(p Program, log string, args ...string) (*Process, error) {
 func ExitWithParent() {
 	if os.Getenv(childVariable) != "" {
 		go func() {
-			_, _ = io.Copy(io.Discard, os.Stdin)
+			_, _ = io.Copy(io.Discard, os.Stdin) // returns when the parent's end of the pipe closes
 			os.Exit(1)
 		}()
 	}
@@ -131,7 +135,7 @@ func (p *Process) wait(out io.Reader) {
 		if strings.HasPrefix(lines.Text(), "ready ") {
 			select {
 			case p.ready <- lines.Text():
-			default:
+			default: // an earlier "ready" line is still in the channel
 			}
 		}
 	}
@@ -213,14 +217,15 @@ func (p *Process) State() *os.ProcessState {
 	return p.cmd.ProcessState
 }
 
-// Log returns the content of the log: the standard error of this process, and of earlier ones with
+// Log returns the content of the log file: the standard error of p, and of earlier processes with
 // the same file.
 func (p *Process) Log() string {
 	data, _ := os.ReadFile(p.log) // the file exists since the start
 	return string(data)
 }
 
-// LastLine returns the last line of the log, or the first one of a panic that ended the process.
+// LastLine returns the last line of the log. If a panic has ended the process, it returns the line
+// with the panic's message instead.
 func (p *Process) LastLine() string {
 	lines := strings.Split(strings.TrimSpace(p.Log()), "\n")
 	last := lines[len(lines)-1]

@@ -7,6 +7,8 @@ import (
 	"os/exec"
 )
 
+// bindToParent does nothing on this system. To end together with this process, a child must call
+// ExitWithParent.
 func bindToParent(*exec.Cmd) {}
 
 // Pause returns an error, because this system has no SIGSTOP.

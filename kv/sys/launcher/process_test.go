@@ -18,6 +18,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// behaviour is the environment variable that turns this test binary into a server. With the value
+// "panic" the server panics. With a number it serves until SIGTERM, and then exits with that
+// status.
 const behaviour = "LAUNCHER_TEST_BEHAVIOUR"
 
 func TestMain(m *testing.M) {
@@ -38,6 +41,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
+// start starts a server. what is the value of the variable behaviour.
 func start(t *testing.T, what string) *Process {
 	t.Helper()
 	p, err := Start(Program{Env: []string{behaviour + "=" + what}}, filepath.Join(t.TempDir(), "log"))
@@ -46,6 +50,7 @@ func start(t *testing.T, what string) *Process {
 	return p
 }
 
+// serving returns a server that is ready, and that exits with the given status after SIGTERM.
 func serving(t *testing.T, status string) *Process {
 	t.Helper()
 	p := start(t, status)
@@ -67,7 +72,7 @@ func TestFailedStartNamesThePanic(t *testing.T) {
 
 func TestServerExitsWhenItsInputEnds(t *testing.T) {
 	p := serving(t, "0")
-	require.NoError(t, p.input.Close()) // as the end of this process does
+	require.NoError(t, p.input.Close()) // the exit of the parent would close the input, too
 	assert.Equal(t, 1, p.State().ExitCode())
 }
 

@@ -9,16 +9,18 @@ import (
 	"strings"
 )
 
-// scheduler is a scheduler, also while its process is dead.
+// scheduler is one scheduler of the cluster. It keeps its name and its addresses while its process
+// is dead.
 type scheduler struct {
 	name    string   // the name of its directory and its log
 	addr    *Address // for clients
 	peer    *Address // for the other schedulers; nil if there are none
-	process *Process // the last one; nil before the first start
+	process *Process // the latest process; nil before the first start
 }
 
 func (s *scheduler) running() bool { return s.process != nil && s.process.Running() }
 
+// release kills the scheduler, and frees its addresses.
 func (s *scheduler) release() {
 	if s.running() {
 		s.process.Kill()

@@ -35,7 +35,7 @@ type StoreState struct {
 	Cut     bool            // it is cut off from all other stores
 	Status  json.RawMessage // its status page (package statusapi); nil unless it is alive
 
-	replicas []replicaStatus
+	replicas []replicaStatus // parsed from Status
 }
 
 // replicaStatus is the part of statusapi.RegionStatus that this package needs.
@@ -111,7 +111,7 @@ func (c *Cluster) request(ctx context.Context, s *store, method, path string) ([
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
-	if err == nil && response.StatusCode/100 != 2 {
+	if err == nil && response.StatusCode/100 != 2 { // any status but 2xx
 		err = fmt.Errorf("%s: %s", response.Status, bytes.TrimSpace(body))
 	}
 	return body, err
@@ -121,8 +121,8 @@ func (c *Cluster) request(ctx context.Context, s *store, method, path string) ([
 func (c *Cluster) Leaders(ctx context.Context) map[uint64]uint64 { return leadersOf(c.States(ctx)) }
 
 func leadersOf(states []StoreState) map[uint64]uint64 {
-	leaders := map[uint64]uint64{}
-	terms := map[uint64]uint64{}
+	leaders := map[uint64]uint64{} // store ids by region id
+	terms := map[uint64]uint64{}   // the terms of these leaders, by region id
 	for _, s := range states {
 		for _, r := range s.replicas {
 			if r.LeaderStore == s.ID && r.Term > terms[r.RegionID] {
@@ -172,19 +172,23 @@ func checkReplicas(states []StoreState) error {
 		want-- // an even number tolerates no more failures than the odd number below it
 	}
 	leader := firstLeader(states)
+
+	// A replica is ready if it knows all voters and the leader, and is not installing a snapshot.
 	ready := 0
 	for _, s := range states {
 		if len(s.replicas) == 0 {
 			continue
 		}
 		first := s.replicas[0]
-		if len(first.Voters) >= want && first.LeaderStore == leader && !first.Installing {
+		upToDate := len(first.Voters) >= want && first.LeaderStore == leader
+		if upToDate && !first.Installing {
 			ready++
 		}
 	}
 	if leader != 0 && ready >= want {
 		return nil
 	}
+
 	problem := fmt.Sprintf("the first region has %d of %d replicas", ready, want)
 	for _, s := range states {
 		if s.State != "alive" {

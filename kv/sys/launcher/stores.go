@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// store is a store, also while its process is dead.
+// store is one store of the cluster. It keeps its id and its addresses while its process is dead.
 type store struct {
 	id      uint64
 	name    string   // the name of its directory and its log
@@ -20,7 +20,7 @@ type store struct {
 	program Program
 	flags   []string // in addition to ClusterConfig.StoreFlags
 
-	process *Process // the last one
+	process *Process // the latest process, which may be dead
 	stopped bool     // Kill or Stop has ended the process
 	paused  bool
 	cut     bool // it is cut off from all other stores
@@ -35,6 +35,7 @@ func (s *store) reserve() (err error) {
 	return err
 }
 
+// release kills the store, and frees its addresses.
 func (s *store) release() {
 	if s.process != nil {
 		s.process.Kill()
@@ -76,7 +77,7 @@ func (c *Cluster) AddStore(ctx context.Context, flags ...string) (id uint64, err
 // startStore starts the process of a store, and waits until it serves. The caller holds c.mu.
 func (c *Cluster) startStore(ctx context.Context, s *store) error {
 	process, fields, err := c.launch(ctx, s.name, s.program, c.storeArgs(s))
-	if process != nil { // also a dead one, whose log says why
+	if process != nil { // keep even a process that has failed to start, because its log says why
 		s.process = process
 		s.stopped, s.paused = false, false
 	}
@@ -126,7 +127,8 @@ func (c *Cluster) existing(id uint64) store {
 	return *c.stores[id]
 }
 
-// find returns the store with an id that a person may have typed. The caller holds c.mu.
+// find returns the store with an id. An unknown id is an error and not a panic, because a user may
+// have typed it. The caller holds c.mu.
 func (c *Cluster) find(id uint64) (*store, error) {
 	s, ok := c.stores[id]
 	if !ok {
@@ -190,7 +192,7 @@ func (c *Cluster) Restart(ctx context.Context, ids ...uint64) error {
 	})
 }
 
-// RestartWith restarts a store with another program, which the store keeps.
+// RestartWith restarts a store with another program. Later restarts use that program, too.
 func (c *Cluster) RestartWith(ctx context.Context, id uint64, p Program) error {
 	return c.withStore(id, func(s *store) error {
 		s.process.Kill()

@@ -37,7 +37,7 @@ func CheckDialable(addr string) error {
 	return CheckHost(host)
 }
 
-// IsLoopback reports whether addr, HOST:PORT, leads every machine to itself.
+// IsLoopback reports whether the host of addr, HOST:PORT, is localhost or a loopback IP address.
 func IsLoopback(addr string) bool {
 	host, _, _ := net.SplitHostPort(addr)
 	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
@@ -45,7 +45,7 @@ func IsLoopback(addr string) bool {
 
 // WithPort returns the host of addr with another port.
 func WithPort(addr, port string) string {
-	host, _, _ := net.SplitHostPort(addr) // the caller reports a bad address by its own flag
+	host, _, _ := net.SplitHostPort(addr) // the caller reports an invalid addr, with the name of its flag
 	return net.JoinHostPort(host, port)
 }
 
@@ -65,7 +65,9 @@ func Advertised(flag, addr, advertiseHost string, bound net.Addr) (string, error
 	}
 	_, port, _ := net.SplitHostPort(bound.String())
 	advertised := net.JoinHostPort(host, port)
-	// Many systems resolve their own name to a loopback address, so only the bound address tells.
+
+	// Many systems resolve their own name to a loopback address. So addr may look reachable, and
+	// only the bound address shows that the listener is on the loopback interface.
 	if IsLoopback(bound.String()) && !IsLoopback(advertised) {
 		return "", fmt.Errorf(
 			"--%s %s listens on %s, so other machines can't reach %s: use --%[1]s 0.0.0.0:%[5]s --advertise-host %[6]s",

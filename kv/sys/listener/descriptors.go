@@ -13,12 +13,13 @@ const (
 	engineFiles = 48
 )
 
-// connectionsFor returns how many descriptors a process may use for connections: half of those that
-// remain after engineFiles. The other half is for further tables, and for connections to other
-// stores.
+// connectionsFor returns how many accepted connections a process with this descriptor limit may
+// have: half of the descriptors that remain after engineFiles. The other half is for the engines'
+// further tables, and for connections to other stores.
 func connectionsFor(descriptors uint64) int {
 	if descriptors <= engineFiles {
 		return leastConnections
 	}
-	return int(min(max((descriptors-engineFiles)/2, leastConnections), mostConnections))
+	half := (descriptors - engineFiles) / 2
+	return int(min(max(half, leastConnections), mostConnections))
 }

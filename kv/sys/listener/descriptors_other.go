@@ -1,4 +1,4 @@
-// Where the system has no limit on file descriptors.
+// MaxConnections for systems without a limit on file descriptors.
 
 //go:build !unix
 

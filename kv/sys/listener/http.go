@@ -16,9 +16,9 @@ import (
 // visitor's browser send:
 //
 //   - A request from another origin that could change something.
-//   - A request for a host name other than localhost and hosts. A site can make its own name
-//     resolve to this machine (DNS rebinding), and is then of the same origin. It can't do that
-//     with an IP address, so all of those are accepted.
+//   - A request for a host name that is neither localhost nor in hosts. A site can make its own
+//     name resolve to this machine (DNS rebinding), and the browser then takes this server for the
+//     same origin. That attack needs a name, so requests for any IP address are accepted.
 //
 // A nil log discards the server's warnings.
 func NewHTTPServer(handler http.Handler, log *slog.Logger, hosts ...string) *http.Server {

@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// respond returns the status of the response to a request. headers has names and values in turn.
+// respond sends a request to a server that knows the name store1.example, and returns the status of
+// the response. headers alternates between names and values.
 func respond(method, host string, headers ...string) int {
 	r := httptest.NewRequest(method, "/", nil)
 	w := httptest.NewRecorder()

@@ -64,7 +64,8 @@ func (l *Limit) Wrap(lis net.Listener) net.Listener {
 	return &listener{Listener: lis, limit: l, handshakes: map[*conn]bool{}}
 }
 
-// acquire reports whether one more connection may be open, and counts it.
+// acquire reports whether one more connection may be open. It counts the connection as open or as
+// refused.
 func (l *Limit) acquire(from net.Addr) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -88,6 +89,8 @@ func (l *Limit) release() {
 	l.open--
 }
 
+// listener accepts connections within a Limit. It tracks the connections that are in their
+// handshake, so that Close can end them.
 type listener struct {
 	net.Listener
 	limit *Limit
@@ -104,7 +107,8 @@ func (l *listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !l.limit.acquire(c.RemoteAddr()) {
+		allowed := l.limit.acquire(c.RemoteAddr())
+		if !allowed {
 			_ = c.Close()
 			continue
 		}
@@ -126,6 +130,7 @@ func (l *listener) Close() error {
 	return err
 }
 
+// begin records that the handshake of c has begun. If Close was called meanwhile, it closes c.
 func (l *listener) begin(c *conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -135,6 +140,7 @@ func (l *listener) begin(c *conn) {
 	}
 }
 
+// end records that the handshake of c is over.
 func (l *listener) end(c *conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -48,12 +48,15 @@ func TestListenersShareTheLimit(t *testing.T) {
 	var log bytes.Buffer
 	limit := NewLimit(2, slog.New(slog.NewTextHandler(&log, nil)))
 	store, status := listen(t, limit), listen(t, limit)
+
+	// One connection on each listener reaches the limit.
 	dial(t, store)
 	first := accept(t, store)
 	dial(t, status)
 	accept(t, status)
 	assert.Equal(t, 2, limit.Open())
 
+	// Accept closes the third connection, and keeps waiting for another one.
 	refused := dial(t, status)
 	accepted := make(chan net.Conn, 1)
 	go func() {
@@ -65,6 +68,7 @@ func TestListenersShareTheLimit(t *testing.T) {
 	assert.Equal(t, uint64(1), limit.Refused())
 	assert.Contains(t, log.String(), "ulimit -n")
 
+	// Closing a connection on one listener makes room on the other listener.
 	require.NoError(t, first.Close())
 	require.Error(t, first.Close(), "a second Close must not count")
 	dial(t, status)
@@ -86,8 +90,9 @@ func TestRefusalsAreLoggedNowAndThen(t *testing.T) {
 	})
 }
 
-// gRPC has no other timeout here than its default of two minutes: GracefulStop returns because the
-// listener has closed the silent connections.
+// Two clients never finish their handshake. The server's only timeout for them is gRPC's default of
+// two minutes. So if GracefulStop returns within a minute, the listener has closed their
+// connections.
 func TestSilentConnectionsDoNotDelayGracefulStop(t *testing.T) {
 	limit := NewLimit(10, nil)
 	lis := listen(t, limit)
@@ -95,9 +100,10 @@ func TestSilentConnectionsDoNotDelayGracefulStop(t *testing.T) {
 	grpc_health_v1.RegisterHealthServer(server, health.NewServer())
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(lis) }()
-	dial(t, lis)                                               // says nothing
-	_, err := dial(t, lis).Write([]byte("PRI * HTTP/2.0\r\n")) // breaks off
+	dial(t, lis)                                               // sends nothing
+	_, err := dial(t, lis).Write([]byte("PRI * HTTP/2.0\r\n")) // sends a part of HTTP/2's preface
 	require.NoError(t, err)
+	// When a later client gets an answer, the server has accepted the two silent connections.
 	client, err := grpc.NewClient(lis.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer client.Close()
@@ -112,6 +118,7 @@ func TestSilentConnectionsDoNotDelayGracefulStop(t *testing.T) {
 }
 
 func TestConnectionsLeaveDescriptorsForTheEngines(t *testing.T) {
+	// Between the two bounds, want is (descriptors - engineFiles) / 2.
 	for _, c := range []struct {
 		descriptors uint64
 		want        int

@@ -12,8 +12,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// warningTime is how long before its end a certificate causes a warning. A certificate of a short
-// life causes one in its last fifth, which is after the usual renewal at two thirds.
+// warningTime is how long before its expiry a certificate causes a warning. A short-lived
+// certificate causes the warning only in the last fifth of its life, because it is usually renewed
+// after two thirds.
 const warningTime = 30 * 24 * time.Hour
 
 // certificates is what the files have contained at one time.
@@ -23,7 +24,8 @@ type certificates struct {
 	first   *x509.Certificate // the certificate that expires first: own, or a CA above it
 }
 
-// read returns an error if other processes would refuse the certificate.
+// read reads the files. It returns an error if a file is invalid, or if other processes would
+// refuse the certificate.
 func (f Files) read() (*certificates, error) {
 	text, err := os.ReadFile(f.CAPath)
 	if err != nil {
@@ -36,7 +38,7 @@ func (f Files) read() (*certificates, error) {
 	if c.own, err = tls.LoadX509KeyPair(f.CertPath, f.KeyPath); err != nil {
 		return nil, fmt.Errorf("%w: correct --cert-path or --key-path", err)
 	}
-	chain, err := c.verify(x509.ExtKeyUsageClientAuth, "")
+	chain, err := c.verify(x509.ExtKeyUsageClientAuth, "" /* any host */)
 	if err != nil {
 		return nil, fmt.Errorf(
 			"servers would refuse %s (%w): use a certificate for clientAuth that the CA in %s has signed",
@@ -54,7 +56,7 @@ func (f Files) read() (*certificates, error) {
 // the chain to a CA.
 func (c *certificates) verify(usage x509.ExtKeyUsage, host string) ([]*x509.Certificate, error) {
 	intermediates := x509.NewCertPool()
-	for _, der := range c.own.Certificate[1:] {
+	for _, der := range c.own.Certificate[1:] { // the first element is the certificate itself
 		link, err := x509.ParseCertificate(der)
 		if err != nil {
 			return nil, err
@@ -73,8 +75,9 @@ func (c *certificates) verify(usage x509.ExtKeyUsage, host string) ([]*x509.Cert
 	return chains[0], nil
 }
 
-// reload reads the files again. If they can't be used, as in the middle of a renewal, it returns
-// the last good content, and why.
+// reload reads the files again, and checks the certificate for every host that has passed
+// CheckHost. If the files can't be used, as in the middle of a renewal, reload returns the last
+// good content together with the error.
 func (t *TLS) reload() (*certificates, error) {
 	c, err := t.files.read()
 	for host := range t.hosts.Range {
@@ -89,9 +92,9 @@ func (t *TLS) reload() (*certificates, error) {
 	return c, nil
 }
 
-// Check reads the files, and returns what is wrong and what to do about it: a certificate ends
-// soon, or new files can't be used. Both are empty if all is well. It is critical if new
-// connections fail.
+// Check reads the files, and reports a problem: a certificate has expired or expires soon, or new
+// files can't be used. what describes the problem, and remedy says what to do. Both are empty if
+// all is well. critical means that new connections fail.
 func (t *TLS) Check() (what, remedy string, critical bool) {
 	if t == nil {
 		return "", "", false
@@ -100,12 +103,13 @@ func (t *TLS) Check() (what, remedy string, critical bool) {
 	c, err := t.reload()
 	name := c.first.Subject.CommonName
 	end := c.first.NotAfter
+	lifetime := end.Sub(c.first.NotBefore)
 	switch left := time.Until(end); {
 	case left <= 0:
 		return fmt.Sprintf("the certificate %q has expired, and new connections fail", name), renew, true
 	case err != nil:
 		return "it keeps its old certificate, because the files can't be used: " + err.Error(), renew, false
-	case left < min(warningTime, end.Sub(c.first.NotBefore)/5):
+	case left < min(warningTime, lifetime/5):
 		return fmt.Sprintf("the certificate %q expires on %s", name, end.Format(time.RFC3339)), renew, false
 	}
 	return "", "", false

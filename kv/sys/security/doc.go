@@ -5,7 +5,7 @@
 //	--cert-path ─┼─► Files.Load ─► TLS ─► DialOptions   gRPC clients
 //	--key-path ──┘                  └─► Transport     HTTP clients
 //
-// A nil *TLS means plain connections, so callers have one path for both.
+// A nil *TLS means plain connections, so callers use the same code with and without TLS.
 //
 // # Invariants
 //
@@ -13,8 +13,8 @@
 //     certificate authority (CA) has signed.
 //  2. A client sends a request only if the server has such a certificate for the host that the
 //     client has dialed.
-//  3. Each new connection uses what the files contain at that time, as in etcd; or their last good
-//     content, if they can't be used.
+//  3. Each new connection uses what the files contain at that time, as in etcd. If the files can't
+//     be used, the connection uses their last good content.
 //
 // All certificates of the CA have the same rights. There is no list of revoked certificates.
 //

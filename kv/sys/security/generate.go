@@ -21,6 +21,7 @@ import (
 // Both expire after a year. The key of the CA is not kept, so it never signs another certificate.
 // It is an error if dir exists.
 func Generate(dir string, hosts ...string) (Files, error) {
+	// Describe the two certificates.
 	from := time.Now().Add(-time.Hour) // other clocks may be behind
 	ca := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: "TinyKV CA"},
@@ -44,6 +45,8 @@ func Generate(dir string, hosts ...string) (Files, error) {
 			cert.DNSNames = append(cert.DNSNames, host)
 		}
 	}
+
+	// Make a key for each certificate. The CA's key signs both certificates.
 	caKey, caErr := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	key, keyErr := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err := errors.Join(caErr, keyErr); err != nil {
@@ -55,6 +58,8 @@ func Generate(dir string, hosts ...string) (Files, error) {
 	if err := errors.Join(caErr, certErr, keyErr); err != nil {
 		return Files{}, err
 	}
+
+	// Write the files.
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return Files{}, fmt.Errorf("%w: name a new directory inside an existing one", err)
 	}

@@ -40,7 +40,7 @@ func (f *Files) AddFlags(flags *pflag.FlagSet) {
 type TLS struct {
 	files     Files
 	last      atomic.Pointer[certificates] // the last good content of the files
-	hosts     sync.Map                     // the arguments of CheckHost
+	hosts     sync.Map                     // its keys are the hosts that have passed CheckHost
 	transport *http.Transport
 }
 
@@ -60,14 +60,15 @@ func (f Files) Load() (*TLS, error) {
 	t.transport = &http.Transport{
 		IdleConnTimeout: idleTimeout,
 		DialTLSContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			return (&tls.Dialer{Config: t.Config()}).DialContext(ctx, network, addr)
+			dialer := &tls.Dialer{Config: t.Config()} // reads the files for each connection
+			return dialer.DialContext(ctx, network, addr)
 		},
 	}
 	return t, nil
 }
 
-// CheckHost returns an error if clients that dial host would refuse the certificate. Renewed files
-// must pass the same check.
+// CheckHost returns an error if clients that dial host would refuse the certificate. Otherwise t
+// remembers the host, and accepts renewed files only if they are valid for the host, too.
 func (t *TLS) CheckHost(host string) error {
 	if t == nil {
 		return nil
@@ -95,7 +96,8 @@ func (t *TLS) Files() Files {
 	return t.files
 }
 
-// Config reads the files, and returns a configuration for either end of a connection, or nil.
+// Config reads the files, and returns a configuration for either end of a connection. It returns
+// nil if t is nil.
 func (t *TLS) Config() *tls.Config {
 	if t == nil {
 		return nil
@@ -138,10 +140,11 @@ func (t *TLS) DialOptions() []grpc.DialOption {
 	if t == nil {
 		return nil
 	}
-	return []grpc.DialOption{grpc.WithTransportCredentials(reloading{credentials.NewTLS(t.Config()), t})}
+	creds := reloading{TransportCredentials: credentials.NewTLS(t.Config()), tls: t}
+	return []grpc.DialOption{grpc.WithTransportCredentials(creds)}
 }
 
-// reloading reads the files for each connection that gRPC makes.
+// reloading is a gRPC client's credentials. It reads the files again for each new connection.
 type reloading struct {
 	credentials.TransportCredentials
 	tls *TLS

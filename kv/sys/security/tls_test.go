@@ -23,6 +23,8 @@ import (
 	"tinykv/kv/sys/virtualtime"
 )
 
+// generate returns a TLS with a certificate for host. Each call makes a new CA, so the results of
+// two calls don't trust each other.
 func generate(t *testing.T, host string) *TLS {
 	t.Helper()
 	files, err := Generate(filepath.Join(t.TempDir(), "certs"), host)
@@ -70,7 +72,9 @@ func TestServerRefusesClientsWithoutACertificateOfItsCA(t *testing.T) {
 }
 
 func TestClientRefusesAServerOfAnotherCA(t *testing.T) {
-	assert.ErrorContains(t, call(generate(t, "127.0.0.1"), generate(t, "127.0.0.1").Transport()), "unknown authority")
+	server := generate(t, "127.0.0.1")
+	client := generate(t, "127.0.0.1")
+	assert.ErrorContains(t, call(server, client.Transport()), "unknown authority")
 }
 
 func TestCertificateIsValidOnlyForItsHosts(t *testing.T) {
@@ -84,11 +88,11 @@ func TestLoadSaysWhichFileIsWrong(t *testing.T) {
 	f := generate(t, "a").Files()
 	other := generate(t, "a").Files()
 	for want, files := range map[string]Files{
-		"set all three":                     {f.CAPath, "", f.KeyPath},
-		"correct --ca-path":                 {f.CAPath + ".missing", f.CertPath, f.KeyPath},
-		"contains no certificate":           {f.KeyPath, f.CertPath, f.KeyPath},
-		"correct --cert-path or --key-path": {f.CAPath, f.CertPath, other.KeyPath},
-		"servers would refuse":              {other.CAPath, f.CertPath, f.KeyPath},
+		"set all three":                     {CAPath: f.CAPath, CertPath: "", KeyPath: f.KeyPath},
+		"correct --ca-path":                 {CAPath: f.CAPath + ".missing", CertPath: f.CertPath, KeyPath: f.KeyPath},
+		"contains no certificate":           {CAPath: f.KeyPath, CertPath: f.CertPath, KeyPath: f.KeyPath},
+		"correct --cert-path or --key-path": {CAPath: f.CAPath, CertPath: f.CertPath, KeyPath: other.KeyPath},
+		"servers would refuse":              {CAPath: other.CAPath, CertPath: f.CertPath, KeyPath: f.KeyPath},
 	} {
 		_, err := files.Load()
 		assert.ErrorContains(t, err, want)
@@ -114,6 +118,8 @@ func replace(t *testing.T, to, from Files) {
 	}
 }
 
+// A server and a client start with different CAs, and can't connect. Then both get the same new
+// files. Without a restart, the running gRPC server and the client's old dial options must connect.
 func TestNewConnectionsUseRenewedFiles(t *testing.T) {
 	server := generate(t, "127.0.0.1")
 	client := generate(t, "127.0.0.1")
@@ -177,20 +183,21 @@ func TestCertificateWarnsBeforeItExpires(t *testing.T) {
 			registry.MustRegister(ours.Metrics()...)
 			families, err := registry.Gather()
 			require.NoError(t, err)
-			return time.Unix(int64(families[0].GetMetric()[0].GetGauge().GetValue()), 0)
+			seconds := families[0].GetMetric()[0].GetGauge().GetValue() // the only metric
+			return time.Unix(int64(seconds), 0)
 		}
 		end := expiry()
 		assert.WithinDuration(t, time.Now().AddDate(1, 0, 0), end, day)
-		time.Sleep(time.Until(end) - 31*day)
+		time.Sleep(time.Until(end) - 31*day) // a day before warningTime begins
 		assertNoProblem(t, ours)
 
-		time.Sleep(2 * day)
+		time.Sleep(2 * day) // 29 days before the expiry
 		what, remedy, critical := ours.Check()
 		assert.Contains(t, what, "expires on")
 		assert.Contains(t, remedy, "renew")
 		assert.False(t, critical)
 
-		time.Sleep(30 * day)
+		time.Sleep(30 * day) // a day after the expiry
 		what, _, critical = ours.Check()
 		assert.Contains(t, what, "has expired")
 		assert.True(t, critical)

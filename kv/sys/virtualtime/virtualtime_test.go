@@ -11,8 +11,8 @@ import (
 	"tinykv/kv/sys/virtualtime"
 )
 
-// With synctest.Test in its place, this test crashes the race detector. Once it no longer does, the
-// package can go.
+// With synctest.Test instead of virtualtime.Test, this test crashes the race detector. When a new
+// version of Go no longer crashes, this package can be removed.
 func TestManyGoroutinesFireTimersAtOnce(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -27,10 +27,12 @@ func TestManyGoroutinesFireTimersAtOnce(t *testing.T) {
 			})
 		}
 		all.Wait()
-		assert.Equal(t, 10*time.Second, time.Since(began))
+		assert.Equal(t, 10*time.Second, time.Since(began)) // 5000 times 2 ms
 	})
 }
 
+// Two tests in virtual time wait for each other on a channel, so they overlap. After both have
+// ended, GOMAXPROCS must have its old value.
 func TestThreadsReturnAfterTestsThatOverlap(t *testing.T) {
 	before := runtime.GOMAXPROCS(0)
 	meet := make(chan struct{})

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -21,10 +20,10 @@ import (
 	"tinykv/kv/txn/mvcc/memcomparable"
 )
 
-// bank is a row of the table.
+// bank is the size of one measurement. Each bank gives one row of the printed table.
 type bank struct{ accounts, clients int }
 
-var banks = []bank{{9, 1}, {9, 32}, {900, 32}}
+var banks = []bank{{accounts: 9, clients: 1}, {accounts: 9, clients: 32}, {accounts: 900, clients: 32}}
 
 func (k bank) String() string { return fmt.Sprint(k.accounts, " accounts") }
 
@@ -35,8 +34,9 @@ func account(n int) []byte { return fmt.Appendf(nil, "%c%d", 'a'+n%3, n) }
 // attempt whenever it begins.
 type transfer func(ctx context.Context, c int, from, to []byte, attempt func()) error
 
-// BenchmarkBank measures transfers with three replicas, beside etcd's STM. At the end it prints the
-// medians of all rounds as the table that doc/measurements.md has.
+// BenchmarkBank measures transfers with three replicas, and compares them with etcd's optimistic
+// transactions (concurrency.STM). At the end it prints the medians of all rounds as the table that
+// doc/measurements.md has.
 func BenchmarkBank(b *testing.B) {
 	var t table
 	for round := range *rounds {
@@ -47,8 +47,9 @@ func BenchmarkBank(b *testing.B) {
 			cluster := startCluster(b, "lease")
 			splitAt(b, cluster, memcomparable.Encode([]byte("b")))
 			splitAt(b, cluster, memcomparable.Encode([]byte("c")))
-			ctx, c := newClient(b, cluster, true)
-			write(b, ctx, c, [][]byte{account(0), account(1), account(2)}, nil) // the regions have leaders
+			ctx, c := newClient(b, cluster, inFrames)
+			// One write to each region waits until the regions have leaders.
+			write(b, ctx, c, [][]byte{account(0), account(1), account(2)}, nil)
 			t.measureBank(b, round, "optimistic", transferWith(c, client.RunOptions{}))
 			t.measureBank(b, round, "pessimistic", transferWith(c, client.RunOptions{Pessimistic: true}))
 		})
@@ -63,7 +64,8 @@ func BenchmarkBank(b *testing.B) {
 	}
 }
 
-// measureBank begins transfers for counterTime, whatever b.N is. A failed one ends the benchmark.
+// measureBank measures each bank. Its clients begin transfers for the duration counterTime,
+// whatever b.N is. A failed transfer fails the benchmark.
 func (t *table) measureBank(b *testing.B, round int, name string, move transfer) {
 	for _, k := range banks {
 		b.Run(fmt.Sprintf("%s/%d/%d", name, k.accounts, k.clients), func(b *testing.B) {
@@ -77,7 +79,7 @@ func (t *table) measureBank(b *testing.B, round int, name string, move transfer)
 				done.Go(func() {
 					for time.Since(begun) < *counterTime {
 						from := random.IntN(k.accounts)
-						to := (from + 1 + random.IntN(k.accounts-1)) % k.accounts
+						to := (from + 1 + random.IntN(k.accounts-1)) % k.accounts // any other account
 						start := time.Now()
 						err := move(b.Context(), c, account(from), account(to), countAttempt)
 						if !assert.NoError(b, err) {
@@ -88,7 +90,7 @@ func (t *table) measureBank(b *testing.B, round int, name string, move transfer)
 				})
 			}
 			done.Wait()
-			all := slices.Sorted(slices.Values(slices.Concat(times...)))
+			all := sortedConcat(times)
 			t.row(name, k.String(), k.clients).paces[round] = reportAttempts(b, all, time.Since(begun), attempts.Load())
 		})
 	}
@@ -104,7 +106,8 @@ func transferWith(c *client.Client, opts client.RunOptions) transfer {
 	return func(ctx context.Context, _ int, from, to []byte, attempt func()) error {
 		return c.RunWith(ctx, opts, func(t *client.Txn) error {
 			attempt()
-			if opts.Pessimistic { // the sender first, which causes deadlocks
+			// Lock the sender first, and not the keys in their order, so that deadlocks happen.
+			if opts.Pessimistic {
 				if err := t.LockKeys(ctx, from); err != nil {
 					return err
 				}

@@ -1,3 +1,7 @@
+// BenchmarkPut and BenchmarkGet: the cost of one operation at each layer of a single store. The
+// layers are the engine alone, a server with unary calls, and a server with frames of
+// BatchCommands.
+
 package bench
 
 import (
@@ -21,9 +25,16 @@ const (
 	loadBatch = 500     // pairs in a write while the keys are loaded
 )
 
+// The values of the parameter frames, which says how a client sends its requests.
+const (
+	unaryCalls = false // one gRPC call for each request
+	inFrames   = true  // many requests in each frame of the stream BatchCommands
+)
+
 var clientCounts = []int{1, 16, 100}
 
-// key is the i-th key: 16 bytes. Consecutive values of i give keys that are far apart.
+// key returns the i-th key, which has 16 bytes. The multiplier, 2^64 divided by the golden ratio,
+// spreads consecutive values of i far apart.
 func key(i int) []byte { return fmt.Appendf(nil, "%016x", uint64(i%keys)*0x9E3779B97F4A7C15) }
 
 // value returns the value of all puts, which must not be changed.
@@ -39,7 +50,7 @@ var value = sync.OnceValue(func() []byte {
 type store struct {
 	put  func(key, value []byte) error
 	get  func(key []byte) error
-	used func() used // by the server; zero if there is none
+	used func() used // returns what the server has used so far; zero if there is no server
 }
 
 func BenchmarkPut(b *testing.B) {
@@ -50,31 +61,34 @@ func BenchmarkGet(b *testing.B) {
 	everyLayer(b, func(s store, c, n int) error { return s.get(key(n*31 + c)) })
 }
 
+// everyLayer measures do on each engine and at each layer. do performs the n-th operation, for
+// client c.
 func everyLayer(b *testing.B, do func(s store, c, n int) error) {
 	for _, name := range open.Names {
 		b.Run(name, func(b *testing.B) {
 			b.Run("Engine", func(b *testing.B) { everyCount(b, openEngine(b, name), do) })
 			p := startServer(b, name)
-			b.Run("Unary", func(b *testing.B) { everyCount(b, connect(b, p, false), do) })
-			b.Run("Stream", func(b *testing.B) { everyCount(b, connect(b, p, true), do) })
+			b.Run("Unary", func(b *testing.B) { everyCount(b, connect(b, p, unaryCalls), do) })
+			b.Run("Stream", func(b *testing.B) { everyCount(b, connect(b, p, inFrames), do) })
 		})
 	}
 }
 
+// everyCount measures do on one store with each number of clients.
 func everyCount(b *testing.B, s store, do func(s store, c, n int) error) {
 	for _, clients := range clientCounts {
 		b.Run(fmt.Sprint(clients), func(b *testing.B) {
 			before := s.used()
-			own := ownCPU()
+			ownBefore := ownCPU()
 			run(b, clients, func(c, n int) error { return do(s, c, n) })
 			after := s.used()
-			n := float64(b.N)
-			b.ReportMetric(micros(ownCPU()-own)/n, "client-cpu-µs")
+			ops := float64(b.N)
+			b.ReportMetric(micros(ownCPU()-ownBefore)/ops, "client-cpu-µs")
 			if after != (used{}) {
-				b.ReportMetric(micros(after.cpu-before.cpu)/n, "server-cpu-µs")
+				b.ReportMetric(micros(after.cpu-before.cpu)/ops, "server-cpu-µs")
 			}
 			if after.syncs > 0 {
-				b.ReportMetric((after.syncs-before.syncs)/n, "syncs")
+				b.ReportMetric((after.syncs-before.syncs)/ops, "syncs")
 			}
 		})
 	}

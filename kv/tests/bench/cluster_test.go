@@ -24,7 +24,8 @@ const (
 	benchLimit  = 30 * time.Minute
 )
 
-// system is a cluster of three replicas: our stores, or etcd.
+// system is a cluster of three replicas: our stores, or etcd. In its functions, c is the number of
+// the calling client.
 type system struct {
 	pids     []int // the ids of all its processes
 	put      func(c int, key, value []byte) error
@@ -57,16 +58,18 @@ func (s *system) load(b *testing.B) {
 	}
 }
 
-// startStores runs three stores until the benchmark ends, and loads the keys. Their scheduler is in
-// this process.
+// startStores runs three stores until the benchmark ends, and loads the keys. The two results are
+// the same cluster, and differ only in how the client sends its requests.
 func startStores(b *testing.B, reads string) (unary, frames *system) {
 	b.Helper()
 	c := startCluster(b, reads)
-	unary, frames = stores(b, c, false), stores(b, c, true)
+	unary, frames = stores(b, c, unaryCalls), stores(b, c, inFrames)
 	unary.load(b)
 	return unary, frames
 }
 
+// startCluster runs three stores until the benchmark ends. Their scheduler is in this process.
+// reads is the value of their flag --reads: "lease" or "index".
 func startCluster(b *testing.B, reads string) *play.Cluster {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

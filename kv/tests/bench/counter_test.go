@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -29,8 +30,8 @@ var (
 	errOver = errors.New("the run is over")
 )
 
-// An increment adds 1 to the key for client c, and returns the new value. It calls attempt whenever
-// it begins or begins again, and gives up if that fails.
+// An increment adds 1 to the key for client c, and returns the new value. It calls attempt at the
+// start of each attempt, and gives up if that call returns an error.
 type increment func(ctx context.Context, c int, key string, attempt func() error) (int, error)
 
 // BenchmarkCounter measures increments of one key with three replicas. An optimistic increment is
@@ -46,8 +47,8 @@ func BenchmarkCounter(b *testing.B) {
 			t.measureCounter(b, round, "etcd, pessimistic", etcdLocked(b, etcd))
 		})
 		b.Run(fmt.Sprintf("%d/stores", round+1), func(b *testing.B) {
-			ctx, c := newClient(b, startCluster(b, "lease"), true)
-			write(b, ctx, c, [][]byte{key(0)}, nil) // the region has a leader
+			ctx, c := newClient(b, startCluster(b, "lease"), inFrames)
+			write(b, ctx, c, [][]byte{key(0)}, nil) // waits until the region has a leader
 			t.measureCounter(b, round, "optimistic", incrementWith(c, client.RunOptions{}))
 			t.measureCounter(b, round, "pessimistic", incrementWith(c, client.RunOptions{Pessimistic: true}))
 		})
@@ -68,7 +69,7 @@ func BenchmarkCounter(b *testing.B) {
 func (t *table) measureCounter(b *testing.B, round int, name string, add increment) {
 	for _, clients := range counterClients {
 		b.Run(fmt.Sprintf("%s/%d", name, clients), func(b *testing.B) {
-			key := fmt.Sprint("counter ", name, clients, b.N)
+			key := fmt.Sprint("counter ", name, clients, b.N) // a new counter for each run
 			begun := time.Now()
 			var attempts atomic.Int64
 			attempt := func() error {
@@ -78,6 +79,8 @@ func (t *table) measureCounter(b *testing.B, round int, name string, add increme
 				attempts.Add(1)
 				return nil
 			}
+
+			// Each client records the latency and the result of each of its increments.
 			times := make([][]time.Duration, clients)
 			values := make([][]int, clients)
 			var done sync.WaitGroup
@@ -97,14 +100,21 @@ func (t *table) measureCounter(b *testing.B, round int, name string, add increme
 				})
 			}
 			done.Wait()
-			all := slices.Sorted(slices.Values(slices.Concat(times...)))
+
+			all := sortedConcat(times)
 			elapsed := time.Since(begun)
-			for i, value := range slices.Sorted(slices.Values(slices.Concat(values...))) {
+			for i, value := range sortedConcat(values) {
 				require.Equal(b, i+1, value, "each value of the counter is written once")
 			}
 			t.row(name, "counter", clients).paces[round] = reportAttempts(b, all, elapsed, attempts.Load())
 		})
 	}
+}
+
+// sortedConcat returns the elements of all lists in one sorted list.
+func sortedConcat[T cmp.Ordered](lists [][]T) []T {
+	all := slices.Concat(lists...)
+	return slices.Sorted(slices.Values(all))
 }
 
 // reportAttempts reports the pace of transactions that were repeated until they committed. Their
@@ -130,7 +140,7 @@ func printAttempts(r *row) {
 	fmt.Print(" |")
 }
 
-// next returns the value after one that is stored, which is empty at first.
+// next returns the stored value of the counter plus 1. An empty value counts as 0.
 func next(stored []byte) int {
 	n, _ := strconv.Atoi(string(stored))
 	return n + 1
@@ -193,7 +203,7 @@ func etcdLocked(b *testing.B, clients []*clientv3.Client) increment {
 		if len(read.Kvs) > 0 {
 			n = next(read.Kvs[0].Value)
 		}
-		// It unlocks, too.
+		// One request writes the counter and unlocks the mutex, by deleting the mutex's key.
 		_, err = etcd.Txn(ctx).Then(clientv3.OpPut(key, strconv.Itoa(n)), clientv3.OpDelete(mutex.Key())).Commit()
 		return n, err
 	}

@@ -4,10 +4,10 @@
 //	Unary    kv/client ── one gRPC call per operation ──► kv serve
 //	Stream   kv/client ── frames of BatchCommands ──────► kv serve
 //
-// Each runs with 1, 16 and 100 closed-loop clients: a client waits for a response before it sends
-// again. Keys have 16 bytes, values 256. The server runs in a separate process, on pebble or
-// badger, and syncs its disk before every acknowledgement. Clients share four connections, as
-// TiKV's client has by default.
+// BenchmarkPut and BenchmarkGet run each layer with 1, 16 and 100 closed-loop clients: a client
+// waits for a response before it sends again. Keys have 16 bytes, values 256. The server runs in a
+// separate process, on pebble or badger, and syncs its disk before every acknowledgement. Clients
+// share four connections, which is the default of TiKV's client.
 //
 //	cd kv/tests/bench && go test -bench .
 //	cd kv/tests/bench && go test -bench 'Put/pebble/.*/100' -benchtime 5s

@@ -57,7 +57,7 @@ func (m member) serve() error {
 
 func urls(addr string) []url.URL { return []url.URL{{Scheme: "http", Host: addr}} }
 
-// beMember makes this process a member, if it was started as one.
+// beMember runs a member of etcd and exits, if memberEnv is set. Otherwise it returns at once.
 func beMember() {
 	text := os.Getenv(memberEnv)
 	if text == "" {
@@ -80,26 +80,31 @@ func beMember() {
 func startEtcd(b *testing.B) *system {
 	b.Helper()
 	dir := b.TempDir()
-	addrs := freeAddrs(b, 6) // three for clients, then three for peers
+	const size = 3
+	addrs := freeAddrs(b, 2*size)
+	clientAddrs, peerAddrs := addrs[:size], addrs[size:]
 	var peers []string
-	for i := range 3 {
-		peers = append(peers, fmt.Sprintf("m%d=http://%s", i, addrs[3+i]))
+	for i := range size {
+		peers = append(peers, fmt.Sprintf("m%d=http://%s", i, peerAddrs[i]))
 	}
+
+	// Start all members before waiting for any, because none is ready before a majority runs.
 	sys := &system{}
-	var members []*launcher.Process // none is ready before a majority runs
-	for i := range 3 {
+	var members []*launcher.Process
+	for i := range size {
 		m := member{
 			Name:    fmt.Sprintf("m%d", i),
 			Dir:     filepath.Join(dir, fmt.Sprint(i)),
-			Client:  addrs[i],
-			Peer:    addrs[3+i],
+			Client:  clientAddrs[i],
+			Peer:    peerAddrs[i],
 			Cluster: strings.Join(peers, ","),
 		}
 		text, err := json.Marshal(m)
 		if err != nil {
 			b.Fatal(err)
 		}
-		members = append(members, start(b, launcher.Program{Env: []string{memberEnv + "=" + string(text)}}))
+		program := launcher.Program{Env: []string{memberEnv + "=" + string(text)}}
+		members = append(members, start(b, program))
 	}
 	for _, m := range members {
 		if _, err := m.AwaitReady(b.Context()); err != nil {
@@ -107,15 +112,17 @@ func startEtcd(b *testing.B) *system {
 		}
 		sys.pids = append(sys.pids, m.PID())
 	}
+
 	clients := make([]*clientv3.Client, connections)
 	for i := range clients {
-		c, err := clientv3.New(clientv3.Config{Endpoints: addrs[:3], DialTimeout: 10 * time.Second})
+		c, err := clientv3.New(clientv3.Config{Endpoints: clientAddrs, DialTimeout: 10 * time.Second})
 		if err != nil {
 			b.Fatal(err)
 		}
 		b.Cleanup(func() { c.Close() })
 		clients[i] = c
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), benchLimit)
 	b.Cleanup(cancel)
 	sys.put = func(c int, key, value []byte) error {
@@ -134,8 +141,8 @@ func startEtcd(b *testing.B) *system {
 	return sys
 }
 
-// etcdTransact reads keys with one Txn. A second Txn writes them if their revisions are still the
-// same.
+// etcdTransact implements system.transact for etcd. If the workload reads, one Txn reads the keys,
+// and a second Txn writes them unless they have changed since. Otherwise one Txn writes them.
 func etcdTransact(ctx context.Context, c *clientv3.Client, w workload, keys [][]byte) (committed bool, err error) {
 	var gets, puts []clientv3.Op
 	for _, k := range keys {
@@ -158,6 +165,7 @@ func etcdTransact(ctx context.Context, c *clientv3.Client, w workload, keys [][]
 	return err == nil && written.Succeeded, err
 }
 
+// found returns the error of a get, or an error if the get has not found exactly one value.
 func found(resp *clientv3.GetResponse, err error) error {
 	if err == nil && len(resp.Kvs) != 1 {
 		err = fmt.Errorf("%d values for a key that was loaded", len(resp.Kvs))

@@ -20,7 +20,7 @@ type pace struct {
 	rate            float64 // operations per second, of all clients together
 	p50, p99        time.Duration
 	servers, client time.Duration // processor time per operation, where it was measured
-	busiest         time.Duration // the part of servers that the busiest one used
+	busiest         time.Duration // processor time per operation of the busiest server alone
 	aborted         float64       // the share of transactions that a write conflict aborted
 }
 
@@ -29,9 +29,10 @@ type pace struct {
 func run(b *testing.B, clients int, do operation) pace {
 	b.Helper()
 	var next atomic.Int64
-	times := make([][]time.Duration, clients)
+	times := make([][]time.Duration, clients) // the latencies of each client's operations
 	errs := make([]error, clients)
 	var done sync.WaitGroup
+
 	b.ResetTimer()
 	start := time.Now()
 	for c := range clients {
@@ -52,6 +53,7 @@ func run(b *testing.B, clients int, do operation) pace {
 	done.Wait()
 	elapsed := time.Since(start)
 	b.StopTimer()
+
 	for c, err := range errs {
 		if err != nil {
 			b.Fatalf("client %d: %v", c, err)
@@ -63,7 +65,7 @@ func run(b *testing.B, clients int, do operation) pace {
 	b.ReportMetric(p.rate, "ops/s")
 	b.ReportMetric(micros(p.p50), "p50-µs")
 	b.ReportMetric(micros(p.p99), "p99-µs")
-	b.ReportMetric(0, "ns/op") // the inverse of ops/s: one column less to read
+	b.ReportMetric(0, "ns/op") // 0 hides this column, which is only the inverse of ops/s
 	return p
 }
 

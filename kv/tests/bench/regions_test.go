@@ -23,11 +23,12 @@ import (
 const (
 	manyRegions   = 1000
 	settleTime    = 15 * time.Second // time for idle regions to hibernate and for earlier work to finish
-	hibernateTime = 4 * time.Second
-	idleTime      = time.Minute // how long the processor time of idle stores is measured
+	hibernateTime = 4 * time.Second  // time for idle regions to hibernate
+	idleTime      = time.Minute      // how long the processor time of idle stores is measured
 )
 
-// split divides the keys into a number of regions.
+// split divides the keys into a number of equally large regions. The keys are 64-bit numbers in
+// hexadecimal (see key).
 func split(b *testing.B, c *play.Cluster, regions int) {
 	b.Helper()
 	var keys [][]byte
@@ -40,10 +41,10 @@ func split(b *testing.B, c *play.Cluster, regions int) {
 // splitAt makes each key the start of a region.
 func splitAt(b *testing.B, c *play.Cluster, keys ...[]byte) {
 	b.Helper()
-	ctx, cl := newClient(b, c, false)
-	for done := 0; len(keys) > 0 && done < 100; {
+	ctx, cl := newClient(b, c, unaryCalls)
+	for percentDone := 0; len(keys) > 0 && percentDone < 100; {
 		var err error
-		_, done, err = cl.Scheduler().SplitRegions(ctx, keys)
+		_, percentDone, err = cl.Scheduler().SplitRegions(ctx, keys)
 		require.NoError(b, err)
 	}
 }
@@ -52,7 +53,7 @@ func splitAt(b *testing.B, c *play.Cluster, keys ...[]byte) {
 // KiB.
 func heapOf(b *testing.B, c *play.Cluster) (total float64) {
 	b.Helper()
-	ctx, cl := newClient(b, c, false)
+	ctx, cl := newClient(b, c, unaryCalls)
 	infos, err := cl.Scheduler().Stores(ctx)
 	require.NoError(b, err)
 	get := func(addr, path string) string {
@@ -64,8 +65,9 @@ func heapOf(b *testing.B, c *play.Cluster) (total float64) {
 		return string(data)
 	}
 	for _, info := range infos {
-		get(info.Store.StatusAddress, "/debug/pprof/heap?gc=1")
-		_, rest, found := strings.Cut(get(info.Store.StatusAddress, "/metrics"), "\ngo_memstats_heap_alloc_bytes ")
+		get(info.Store.StatusAddress, "/debug/pprof/heap?gc=1") // runs a garbage collection
+		metrics := get(info.Store.StatusAddress, "/metrics")
+		_, rest, found := strings.Cut(metrics, "\ngo_memstats_heap_alloc_bytes ")
 		require.True(b, found)
 		n, err := strconv.ParseFloat(strings.Fields(rest)[0], 64)
 		require.NoError(b, err)
@@ -80,21 +82,22 @@ func heapOf(b *testing.B, c *play.Cluster) (total float64) {
 func BenchmarkIdleRegions(b *testing.B) {
 	small := startCluster(b, "lease")
 	c := startCluster(b, "lease")
-	stores(b, small, false).load(b)
-	s := stores(b, c, false)
+	stores(b, small, unaryCalls).load(b)
+	s := stores(b, c, unaryCalls)
 	s.load(b)
 	split(b, c, manyRegions)
 	smallPIDs, pids := pidsOf(small), pidsOf(c)
 	time.Sleep(settleTime)
-	one := cpuOf(b, smallPIDs)
-	many := cpuOf(b, pids)
+
+	smallBefore := cpuOf(b, smallPIDs)
+	manyBefore := cpuOf(b, pids)
 	begun := time.Now()
 	time.Sleep(idleTime)
 	percent := func(used time.Duration) float64 { return 100 * used.Seconds() / time.Since(begun).Seconds() }
-	b.ReportMetric(percent(cpuOf(b, smallPIDs)-one), "core-%-of-one-region")
-	b.ReportMetric(percent(cpuOf(b, pids)-many), fmt.Sprintf("core-%%-of-%d", manyRegions))
+	b.ReportMetric(percent(cpuOf(b, smallPIDs)-smallBefore), "core-%-of-one-region")
+	b.ReportMetric(percent(cpuOf(b, pids)-manyBefore), fmt.Sprintf("core-%%-of-%d", manyRegions))
 	extraHeap := heapOf(b, c) - heapOf(b, small)
-	b.ReportMetric(extraHeap/(3*manyRegions), "KiB/replica")
+	b.ReportMetric(extraHeap/(3*manyRegions), "KiB/replica") // each region has three replicas
 
 	ready, firstRead := restart(b, c, s)
 	b.ReportMetric(ready.Seconds(), "s-until-ready")
@@ -125,9 +128,13 @@ func restart(b *testing.B, c *play.Cluster, s *system) (ready, firstRead time.Du
 // every 100 MiB. A store reads its whole raft log when it starts, so these times grow unless the
 // logs are compacted.
 func BenchmarkRestartAfterWrites(b *testing.B) {
-	const restarts, clients, putsEach = 10, 100, 256
+	const (
+		restarts = 10
+		clients  = 100
+		putsEach = 256 // each value has 4 KiB, so all clients together write 100 MiB
+	)
 	c := startCluster(b, "lease")
-	s := stores(b, c, true)
+	s := stores(b, c, inFrames)
 	s.load(b)
 	split(b, c, manyRegions)
 	large := make([]byte, 4<<10)
@@ -180,31 +187,38 @@ func grantLeaders(b *testing.B, c *play.Cluster) {
 // before each of them, because the speed of a shared machine changes within seconds. At the end it
 // prints the medians of all rounds.
 func BenchmarkPutRegions(b *testing.B) {
-	layouts := []layout{{100, "together"}, {manyRegions, "together"}, {100, "spread"}, {manyRegions, "spread"}}
+	layouts := []layout{
+		{regions: 100, leaders: "together"},
+		{regions: manyRegions, leaders: "together"},
+		{regions: 100, leaders: "spread"},
+		{regions: manyRegions, leaders: "spread"},
+	}
 	ways := []string{"unary", "frames"}
+	// start starts a cluster with a layout, and returns one system for each way to send requests.
 	start := func(l layout) map[string]*system {
 		c := startCluster(b, "lease")
 		if l.leaders == "together" {
 			grantLeaders(b, c)
 		}
-		byWay := map[string]*system{"unary": stores(b, c, false), "frames": stores(b, c, true)}
+		byWay := map[string]*system{"unary": stores(b, c, unaryCalls), "frames": stores(b, c, inFrames)}
 		byWay["frames"].load(b)
 		split(b, c, l.regions)
 		return byWay
 	}
-	single := start(layout{1, "together"})
+	single := start(layout{regions: 1, leaders: "together"})
 	systems := map[layout]map[string]*system{}
 	for _, l := range layouts {
 		systems[l] = start(l)
 	}
 	time.Sleep(settleTime)
+
 	var t table
 	for round := range *rounds {
 		for _, l := range layouts {
 			for _, way := range ways {
 				t.measure(b, round, l.String()+"-baseline", way, single[way], single[way].putSome)
 				t.measure(b, round, l.String(), way, systems[l][way], systems[l][way].putSome)
-				// until then, the heartbeats of these regions would slow the next cluster down
+				// Let these regions hibernate, or their heartbeats slow the next measurement down.
 				time.Sleep(hibernateTime)
 			}
 		}

@@ -23,7 +23,7 @@ import (
 var kv launcher.Program
 
 func TestMain(m *testing.M) {
-	beMember()
+	beMember() // doesn't return if this process was started as a member of etcd
 	dir, err := os.MkdirTemp("", "tinykv-bench-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -75,6 +75,7 @@ func (p process) used(b *testing.B) used {
 	resp, err := client.Get("http://" + p.status + "/metrics")
 	require.NoError(b, err)
 	defer resp.Body.Close()
+	// A line of the metrics has a name with its labels, a space, and a value.
 	values := map[string]float64{}
 	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
 		name, value, _ := strings.Cut(lines.Text(), " ")

@@ -1,3 +1,5 @@
+// The table in which benchmarks collect the results of all rounds, and print their medians.
+
 package bench
 
 import (
@@ -39,24 +41,28 @@ func (t *table) measure(b *testing.B, round int, name, operation string, s *syst
 			}
 			b.ReportMetric(micros(p.client), "client-cpu-µs")
 			b.ReportMetric(micros(p.servers), "servers-cpu-µs")
-			t.row(name, operation, clients).paces[round] = p // b.N grows, the last run counts
+			// b.Run repeats this function with a growing b.N, and the last run's result stays.
+			t.row(name, operation, clients).paces[round] = p
 		})
 	}
 }
 
+// find returns a row, or nil if nothing was measured for it.
 func (t *table) find(system, operation string, clients int) *row {
 	for _, r := range t.rows {
-		if r.system == system && r.operation == operation && r.clients == clients {
+		sameBenchmark := r.system == system && r.operation == operation
+		if sameBenchmark && r.clients == clients {
 			return r
 		}
 	}
 	return nil
 }
 
+// row returns a row, which it adds if it is missing.
 func (t *table) row(system, operation string, clients int) *row {
 	r := t.find(system, operation, clients)
 	if r == nil {
-		r = &row{system, operation, clients, map[int]pace{}}
+		r = &row{system: system, operation: operation, clients: clients, paces: map[int]pace{}}
 		t.rows = append(t.rows, r)
 	}
 	return r
@@ -66,6 +72,7 @@ func (t *table) row(system, operation string, clients int) *row {
 // the same round, as the median over all rounds. Puts are compared with etcd's put, and all reads
 // with its linearizable get.
 func (t *table) String() string {
+	// Puts come before reads, and then fewer clients before more clients.
 	slices.SortStableFunc(t.rows, func(a, b *row) int {
 		return cmp.Or(cmp.Compare(b.kind(), a.kind()), cmp.Compare(a.clients, b.clients))
 	})
@@ -74,11 +81,10 @@ func (t *table) String() string {
 		"servers + client |\n")
 	text.WriteString("|---|---|---|---|---|---|---|---|\n")
 	for _, r := range t.rows {
-		of := "–"
-		if peer := t.find("etcd", r.kind(), r.clients); peer != nil {
-			of = fmt.Sprintf("%.2f", r.median(func(round int) float64 {
-				return r.paces[round].rate / peer.paces[round].rate
-			}))
+		ofEtcd := "–"
+		if etcd := t.find("etcd", r.kind(), r.clients); etcd != nil {
+			ratio := r.median(func(round int) float64 { return r.paces[round].rate / etcd.paces[round].rate })
+			ofEtcd = fmt.Sprintf("%.2f", ratio)
 		}
 		rate := r.medianOf(func(p pace) float64 { return p.rate })
 		p50 := r.medianOf(func(p pace) float64 { return micros(p.p50) / 1000 })
@@ -86,7 +92,7 @@ func (t *table) String() string {
 		serversCPU := r.medianOf(func(p pace) float64 { return micros(p.servers) })
 		clientCPU := r.medianOf(func(p pace) float64 { return micros(p.client) })
 		fmt.Fprintf(&text, "| %s | %d | %s | %.0f | %s | %.2f | %.1f | %.0f + %.0f |\n",
-			r.operation, r.clients, r.system, rate, of, p50, p99, serversCPU, clientCPU)
+			r.operation, r.clients, r.system, rate, ofEtcd, p50, p99, serversCPU, clientCPU)
 	}
 	return text.String()
 }

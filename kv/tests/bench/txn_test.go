@@ -55,7 +55,8 @@ func (w workload) chooser(seed int, all [][]byte) func() [][]byte {
 	random := rand.New(rand.NewPCG(uint64(seed), 0))
 	draw := func() uint64 { return random.Uint64N(half) }
 	if w.distribution == "zipfian" {
-		draw = rand.NewZipf(random, 1.01, 1, half-1).Uint64 // YCSB's exponent is 0.99; this generator needs more than 1
+		const exponent = 1.01 // YCSB uses 0.99, but rand.Zipf needs more than 1
+		draw = rand.NewZipf(random, exponent, 1, half-1).Uint64
 	}
 	return func() (keys [][]byte) {
 		for len(keys) < w.keys {
@@ -91,7 +92,7 @@ func BenchmarkTransactions(b *testing.B) {
 		b.Run(fmt.Sprintf("%d/stores", round+1), func(b *testing.B) {
 			cluster := startCluster(b, "lease")
 			splitAt(b, cluster, memcomparable.Encode(all[len(all)/2]))
-			ctx, c := newClient(b, cluster, true)
+			ctx, c := newClient(b, cluster, inFrames)
 			write(b, ctx, c, all, value())
 			for _, w := range workloads {
 				for _, clients := range txnClients {
@@ -153,6 +154,8 @@ func write(b *testing.B, ctx context.Context, c *client.Client, keys [][]byte, v
 	}
 }
 
+// measureTransactions measures one workload on one system, and adds the result to the table. all
+// has the keys that the workload chooses from.
 func (t *table) measureTransactions(
 	b *testing.B, round int, name string, w workload, clients int, all [][]byte, s *system,
 ) {
@@ -162,9 +165,10 @@ func (t *table) measureTransactions(
 			choose[c] = w.chooser(c, all)
 		}
 		var aborts atomic.Int64
-		servers, own := cpuOf(b, s.pids), ownCPU()
+		serversBefore, ownBefore := cpuOf(b, s.pids), ownCPU()
 		p := run(b, clients, func(c, _ int) error {
-			committed, err := s.transact(c, w, choose[c]())
+			keys := choose[c]()
+			committed, err := s.transact(c, w, keys)
 			if !committed {
 				aborts.Add(1)
 			}
@@ -172,8 +176,9 @@ func (t *table) measureTransactions(
 		})
 		p.aborted = float64(aborts.Load()) / float64(b.N)
 		b.ReportMetric(100*p.aborted, "aborted-%")
-		b.ReportMetric(micros(ownCPU()-own)/float64(b.N), "client-cpu-µs") // with our scheduler
-		b.ReportMetric(micros(cpuOf(b, s.pids)-servers)/float64(b.N), "servers-cpu-µs")
+		// Our scheduler runs in this process, so its processor time counts for the client.
+		b.ReportMetric(micros(ownCPU()-ownBefore)/float64(b.N), "client-cpu-µs")
+		b.ReportMetric(micros(cpuOf(b, s.pids)-serversBefore)/float64(b.N), "servers-cpu-µs")
 		t.row(name, w.String(), clients).paces[round] = p
 	})
 }
@@ -206,8 +211,8 @@ func BenchmarkScan(b *testing.B) {
 	for i := range keys {
 		keys[i] = fmt.Appendf(nil, "%016d", i)
 	}
-	ctx, c := newClient(b, startCluster(b, "lease"), false)
-	written := 0
+	ctx, c := newClient(b, startCluster(b, "lease"), unaryCalls)
+	written := 0 // the number of versions that each key has so far
 	for _, versions := range []int{1, 10} {
 		b.Run(fmt.Sprintf("%d-versions", versions), func(b *testing.B) {
 			for ; written < versions; written++ {

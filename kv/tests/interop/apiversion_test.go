@@ -1,4 +1,4 @@
-// Clients that use other versions of the API get an error that says so.
+// Clients that use other versions of TiKV's API: V1TTL works, and V2 gets an error.
 
 package interop_test
 
@@ -33,8 +33,8 @@ func TestClientWithTTLs(t *testing.T) {
 	assert.LessOrEqual(t, *ttl, uint64(1000))
 }
 
-// API V2 puts the id of a keyspace before each key, and the client asks for the keyspace first. We
-// have none.
+// API V2 puts the id of a keyspace before each key, so the client first asks the scheduler for its
+// keyspace. TinyKV has no keyspaces, and the client must fail before the timeout.
 func TestClientWithAPIV2IsRefusedAtOnce(t *testing.T) {
 	server := start(t, "pebble")
 	ctx, cancel := context.WithTimeout(t.Context(), prompt)

@@ -1,5 +1,5 @@
-// Transactional clients that die at each step of a commit. Others clean up, and see all of the
-// transaction or nothing.
+// Transactional clients that die at each step of a commit. Other clients clean up, and see all of
+// the transaction or nothing.
 
 package interop_test
 
@@ -20,9 +20,9 @@ import (
 var deaths = []struct {
 	step               string
 	pessimistic, async bool
-	prewritten         []int // keys
-	committed          bool  // the primary
-	visible            bool  // what others must see
+	prewritten         []int // the numbers of the keys that the client has prewritten
+	committed          bool  // the client has committed the primary
+	visible            bool  // other clients must see the transaction's writes
 }{
 	{step: "locked", pessimistic: true},
 	{step: "prewrote the primary", prewritten: []int{0}},
@@ -38,17 +38,19 @@ var deaths = []struct {
 	{step: "async: committed the primary", async: true, prewritten: []int{0, 1, 2}, committed: true, visible: true},
 }
 
+// For each entry of deaths, a client tries to change three keys from "old" to "new", and dies. Then
+// another client touches one of the keys first, by a read or by a write, and reads all three keys.
+// Each combination of a death, a first key and a read or write has its own three keys.
 func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 	ttl := atomic.SwapUint64(&transaction.ManagedLockTTL, 100) // the lifetime of pessimistic locks, in milliseconds
 	defer atomic.StoreUint64(&transaction.ManagedLockTTL, ttl)
 	cluster := startCluster(t)
 	dying := transactional(t, cluster.SchedulerAddr())
 	store := transactional(t, cluster.SchedulerAddr())
-	_, err := store.SplitRegions(t.Context(), keysOf("dead/1", "dead/2"), false, nil)
+	_, err := store.SplitRegions(t.Context(), keysOf("dead/1", "dead/2"), noScatter, nil)
 	require.NoError(t, err)
 
-	// All clients die before others touch their keys: client-go refreshes the time by which locks
-	// expire only every two seconds.
+	// keys returns the three keys of a combination. The number after "dead/" decides the region.
 	keys := func(death, first int, writes bool) (keys []string) {
 		for i := range 3 {
 			keys = append(keys, fmt.Sprintf("dead/%d/%d/%d/%v", i, death, first, writes))
@@ -63,6 +65,9 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 			}
 		}
 	}
+
+	// All clients die before any key is touched again. client-go judges the expiry of locks by a
+	// timestamp that it refreshes only every two seconds, so waiting for each client would be slow.
 	forAll(func(i, first int, writes bool) {
 		death := deaths[i]
 		keys := keys(i, first, writes)
@@ -82,6 +87,8 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 		}
 		die(t, dying, txn, death.async, keys[0], prewritten, death.committed)
 	})
+
+	// Another client touches the keys, beginning with the key first.
 	forAll(func(i, first int, writes bool) {
 		death := deaths[i]
 		keys := keys(i, first, writes)
@@ -93,8 +100,8 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 			commitPairs(t, store, keys[first], "newer")
 		}
 		reader := begin(t, store)
-		for k := range 3 {
-			k = (first + k) % 3
+		for offset := range 3 {
+			k := (first + offset) % 3
 			if writes && k == first {
 				assert.Equal(t, "newer", get(t, reader, keys[k]), "%s: %s", death.step, keys[k])
 			} else {

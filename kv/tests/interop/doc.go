@@ -9,8 +9,8 @@
 //	guard: our .proto files ── compared, number by number ── the descriptors of TiKV's
 //
 // It is a module of its own, so that users of the servers don't download a client's dependencies.
-// And one process can't link two sets of messages with the same names: this module links TiKV's,
-// and starts our servers as processes (package launcher).
+// One process can't link two sets of protobuf messages with the same names. So this module links
+// only TiKV's messages, and starts our servers as separate processes (package launcher).
 //
 //	cd kv/tests/interop
 //	go test -count=1 ./...           everything: some minutes
@@ -26,9 +26,4 @@
 //     everything.
 //  3. Every wait has a limit, and a failure prints the end of the server's log.
 //  4. Tests compare answers. The absence of an error isn't enough.
-//
-// # What it leaves out
-//
-// The client's own constructor for transactions, which needs an etcd at the placement driver's
-// address. So the tests put a transactional client together from its parts.
 package interop

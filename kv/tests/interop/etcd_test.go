@@ -15,6 +15,10 @@ import (
 	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
+// noScatter is an argument of client-go's SplitRegions: the new regions stay on their stores.
+const noScatter = false
+
+// etcdClient connects etcd's client to the schedulers. Without certificates it uses no TLS.
 func etcdClient(t *testing.T, certificates *launcher.Certificates, schedulers ...string) *clientv3.Client {
 	t.Helper()
 	client, err := clientv3.New(clientv3.Config{Endpoints: schedulers, DialTimeout: prompt, TLS: certificates.Config()})
@@ -23,6 +27,7 @@ func etcdClient(t *testing.T, certificates *launcher.Certificates, schedulers ..
 	return client
 }
 
+// The scheduler serves etcd's API: watches, leases, transactions, and the list of members.
 func TestEtcdClient(t *testing.T) {
 	server := start(t, "pebble")
 	etcd := etcdClient(t, nil, server.SchedulerAddr())
@@ -60,28 +65,36 @@ func killSchedulerLeaders(t *testing.T, o launcher.ClusterConfig) {
 	store := transactional(t, cluster.SchedulerAddrs()...)
 	etcd := etcdClient(t, o.TLS, cluster.SchedulerAddrs()...)
 	pd := store.GetPDClient()
-	last := uint64(0)
+	lastTS := uint64(0)
 	for range 2 {
 		_, leader, _ := strings.Cut(pd.GetLeaderURL(), "://")
 		check(t, cluster.KillScheduler(leader))
 		killed := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), 2*recovery)
+
+		// Transactions continue, and the new leader's timestamps are higher than all before.
 		commitPairs(t, store, "k", "v")
 		t.Logf("the transaction took %v", time.Since(killed).Round(time.Millisecond))
-		at := begin(t, store).StartTS()
-		assert.Greater(t, at, last)
-		last = at
+		ts := begin(t, store).StartTS()
+		assert.Greater(t, ts, lastTS)
+		lastTS = ts
+
+		// etcd's client continues.
 		require.Eventually(t, func() bool {
 			_, err := etcd.Put(ctx, "k", "v")
 			return err == nil
 		}, recovery, 10*time.Millisecond)
-		// Stores report leaders, which the schedulers don't save.
+
+		// The schedulers don't save the leaders of regions. So if the schedulers' new leader knows
+		// a region's leader, a store has reported to it.
 		require.Eventually(t, func() bool {
 			region, err := pd.GetRegion(ctx, []byte("k"))
 			return err == nil && region != nil && region.Leader.GetId() != 0
 		}, recovery, 10*time.Millisecond)
-		// The stores get ids for the new regions from the scheduler.
-		_, err := store.SplitRegions(ctx, [][]byte{[]byte(time.Now().String())}, false, nil)
+
+		// A split succeeds only if the store gets ids for the new region from the scheduler.
+		newKey := []byte(time.Now().String())
+		_, err := store.SplitRegions(ctx, [][]byte{newKey}, noScatter, nil)
 		check(t, err)
 		cancel()
 		check(t, cluster.StartSchedulers(t.Context()))

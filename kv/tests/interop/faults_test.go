@@ -21,7 +21,8 @@ import (
 // timeout for a silent connection.
 const pause = 4 * time.Second
 
-// faults happen one by one, under load.
+// faults happen one by one, while the clients of a load (load_test.go) write and read. Each
+// function causes its fault, and ends the fault before it returns.
 var faults = []struct {
 	name string
 	make func(t *testing.T, c *launcher.Cluster, l *load)
@@ -52,7 +53,7 @@ var faults = []struct {
 		check(t, c.KillScheduler(c.SchedulerAddr()))
 		old := leaderOf(t, c)
 		check(t, c.Pause(old))
-		leaderOf(t, c)          // the new leader, because the old one doesn't respond
+		leaderOf(t, c)          // waits for a new leader, because the paused store doesn't respond
 		check(t, c.Resume(old)) // the client finds the leader only by the stores' hints
 		l.awaitProgress(t, recovery)
 		check(t, c.StartSchedulers(t.Context()))
@@ -108,8 +109,9 @@ func stopper(t *testing.T, c *launcher.Cluster) func(id uint64) error {
 	return func(id uint64) error { return c.Stop(t.Context(), id) }
 }
 
-// paused pauses a store. Its requests wait, and the other stores elect a leader. When it continues,
-// it must notice that.
+// paused pauses a store for a while, and resumes it. Meanwhile the store's requests wait. If the
+// store was the leader, the other stores elect a new leader, and the store must notice that when it
+// continues.
 func paused(t *testing.T, c *launcher.Cluster, id uint64) {
 	t.Helper()
 	check(t, c.Pause(id))
@@ -124,7 +126,10 @@ func superseded(t *testing.T, c *launcher.Cluster, l *load) {
 	t.Helper()
 	old := leaderOf(t, c)
 	check(t, c.Pause(old))
-	leaderOf(t, c) // the new leader, because the old one doesn't respond
+	leaderOf(t, c) // waits for a new leader, because the paused store doesn't respond
+
+	// Another client writes a new key 20 times through the new leader. It acts as writer 0 of a
+	// counter, whose values are "WRITER NUMBER", so that l.check can judge a read of the key.
 	secret := &counter{key: []byte("secret")}
 	other := connect(t, c.SchedulerAddr())
 	for n := range int64(20) {
@@ -132,6 +137,8 @@ func superseded(t *testing.T, c *launcher.Cluster, l *load) {
 		check(t, other.Put(t.Context(), secret.key, fmt.Append(nil, 0, " ", n+1)))
 		secret.writers[0].acknowledged.Store(n + 1)
 	}
+
+	// The load's client reads the key. A stale answer from the old leader would lack the key.
 	var readers sync.WaitGroup
 	for range loadReaders {
 		readers.Go(func() { l.check(secret) })
@@ -161,6 +168,7 @@ func transfer(t *testing.T, c *launcher.Cluster) {
 	})
 }
 
+// leaderOf waits until a store leads the first region, and returns the store's id.
 func leaderOf(t *testing.T, c *launcher.Cluster) uint64 {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), recovery)
@@ -170,7 +178,8 @@ func leaderOf(t *testing.T, c *launcher.Cluster) uint64 {
 	return id
 }
 
-// othersOf returns all stores except one, the next one first.
+// othersOf returns the ids of all stores except id. The stores must have the ids 1 to n. The list
+// begins after id and wraps around: for store 2 of three, it is 3, 1.
 func othersOf(c *launcher.Cluster, id uint64) (ids []uint64) {
 	n := uint64(len(c.Stores()))
 	for i := range n - 1 {
@@ -179,8 +188,10 @@ func othersOf(c *launcher.Cluster, id uint64) (ids []uint64) {
 	return ids
 }
 
-// A swap depends on the value that the leader has read. If another leader writes it, it must read
-// again.
+// Several goroutines increment a counter by compare-and-swap, while leadership moves after every 50
+// swaps. A swap is valid only for the value that its leader has read, so it must read again after a
+// change of the leader. In the end, the counter must include every acknowledged swap, and at most
+// the undetermined swaps in addition.
 func TestCompareAndSwapIsAtomicDuringTransfers(t *testing.T) {
 	t.Parallel() // it mostly waits
 	const goroutines, moves = 8, 10
@@ -189,6 +200,7 @@ func TestCompareAndSwapIsAtomicDuringTransfers(t *testing.T) {
 	client.SetAtomicForCAS(true)
 	key := []byte("counter")
 	check(t, client.Put(t.Context(), key, []byte("0")))
+
 	var stop atomic.Bool
 	var swapped, unknown atomic.Int64
 	increment := func() error {
@@ -211,7 +223,8 @@ func TestCompareAndSwapIsAtomicDuringTransfers(t *testing.T) {
 		}
 		return nil
 	}
-	moved := make(chan struct{})
+
+	moved := make(chan struct{}) // is closed after the last transfer
 	go func() {
 		defer close(moved)
 		defer stop.Store(true)
@@ -233,6 +246,7 @@ func TestCompareAndSwapIsAtomicDuringTransfers(t *testing.T) {
 		return nil
 	})
 	<-moved
+
 	value, err := client.Get(t.Context(), key)
 	check(t, err)
 	var n int64
