@@ -2,7 +2,7 @@
 //
 //	word     = { plain | escape | quoted }      separated by blanks
 //	plain    = any byte except blanks, quotes and backslash
-//	escape   = \xNN | \n | \r | \t | \0 | \\ | \" | \' | \ and a blank
+//	escape   = \xNN | \n | \r | \t | \0 | \\ | \" | \' | \# | \- | \ and a blank
 //	quoted   = '"' { any byte except " and \ | escape } '"'  and the same with '
 //	comment  = # at the beginning of a word, to the end of the line
 
