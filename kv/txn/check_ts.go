@@ -17,16 +17,18 @@ func (read Read) CheckKeys(snap engine.Snapshot, keys [][]byte) error {
 	if !read.CheckTS {
 		return nil
 	}
+	const oneKey = true
 	for _, key := range keys {
 		end := append(slices.Clip(key), 0) // the smallest key after key
-		if err := read.checkRange(snap, key, end, true); err != nil {
+		if err := read.checkRange(snap, key, end, oneKey); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// CheckScan is CheckRange for the keys that a Scan has passed in order to return pairs.
+// CheckScan is CheckRange for the part of a range that a Scan has read. pairs is the result of that
+// Scan.
 func (read Read) CheckScan(snap engine.Snapshot, options ScanOptions, pairs []Pair) error {
 	if !read.CheckTS || options.Limit == 0 {
 		return nil
@@ -35,7 +37,7 @@ func (read Read) CheckScan(snap engine.Snapshot, options ScanOptions, pairs []Pa
 	if len(pairs) == int(options.Limit) {
 		end = pairs[len(pairs)-1].Key // the scan has stopped at its last pair
 		if !options.Reverse {
-			end = append(slices.Clip(end), 0)
+			end = append(slices.Clip(end), 0) // the upper bound is exclusive, so go just past that key
 		}
 	}
 	if options.Reverse {
@@ -53,11 +55,14 @@ func (read Read) CheckRange(snap engine.Snapshot, start, end []byte) error {
 	if !read.CheckTS {
 		return nil
 	}
-	return read.checkRange(snap, start, end, false)
+	const oneKey = false
+	return read.checkRange(snap, start, end, oneKey)
 }
 
-// checkRange is CheckRange. If the range has only one key, its newest record decides.
+// checkRange is CheckRange. oneKey says that the range has only one key. Then checkRange stops
+// after that key's newest record.
 func (read Read) checkRange(snap engine.Snapshot, start, end []byte, oneKey bool) error {
+	// conflict completes the error e, and returns the results that end a walk with that error.
 	conflict := func(key mvcc.Key, e WriteConflictError) (more bool, err error) {
 		e.Key, err = mvcc.Key(bytes.Clone(key)).User()
 		if err != nil {
@@ -81,7 +86,8 @@ func (read Read) checkRange(snap engine.Snapshot, start, end []byte, oneKey bool
 	}
 	return mvcc.WalkVersions(snap, lower, upper, func(key mvcc.Key, v mvcc.Version) (bool, error) {
 		if v.CommitTS <= read.TS {
-			return !oneKey, nil // the other records of this key are older still
+			// The other records of this key are older still. Go on only if other keys may follow.
+			return !oneKey, nil
 		}
 		return conflict(key, WriteConflictError{ConflictStartTS: v.StartTS, ConflictCommitTS: v.CommitTS})
 	})

@@ -14,7 +14,7 @@ import (
 // first: that is the instant at which the transaction commits. The other keys follow in any order,
 // and other clients may commit them if this client dies.
 //
-// It may arrive again: keys on which the transaction is committed stay as they are.
+// A commit may arrive again: keys on which the transaction is committed stay as they are.
 //
 // Errors, which leave no batch: TxnLockNotFoundError; CommitTSExpiredError; ErrBadTimestamp, unless
 // 0 < startTS < commitTS <= MaxTimestamp, or if another transaction has committed a key at
@@ -92,14 +92,15 @@ func committed(lock mvcc.Lock) mvcc.Write {
 
 // extendCommit completes the record *write, which will replace lock at commitTS.
 //
-// The key may already have a record at commitTS, because a commit timestamp that a store has chosen
-// may be the start of another transaction. If that record is a rollback, *write replaces it and
-// gets the flag OverlappedRollback. If it is a commit, it must stay, and extendCommit fails.
+// The key may already have a record at commitTS. In a fast commit the stores choose the commit
+// timestamp, so it may equal a timestamp of another transaction. If that record is a rollback,
+// *write replaces it and gets the flag OverlappedRollback. If the record is a commit, it must stay,
+// and extendCommit fails.
 //
 // Errors: ErrBadTimestamp if another transaction has committed the key at commitTS; any error of
 // the reader.
 func extendCommit(reader *mvcc.Reader, key mvcc.Key, lock *mvcc.Lock, commitTS uint64, write *mvcc.Write) error {
-	if lock.Kind == mvcc.KindPessimistic { // the client forgot to release it, and it changes nothing
+	if lock.Kind == mvcc.KindPessimistic { // a lock that the client forgot to release; it changes no value
 		write.Kind = mvcc.KindLock
 	}
 	other, found, err := reader.At(key, commitTS)

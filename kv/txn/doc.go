@@ -3,7 +3,8 @@
 // If it dies, the next client that meets its locks finishes its work.
 //
 // A command is a pure function from a snapshot and a request to a result and a batch. The server
-// takes latches on the keys, and writes the batch before other commands read the keys.
+// takes latches on the keys, and writes the batch before other commands read the keys. A latch is
+// an in-memory mutex for a key, and is not the lock of a transaction.
 //
 //	request ──► server: latches ──► Snapshot ──► txn.Prewrite, Commit … ──► *engine.Batch ──► Write ──► response
 //
@@ -27,14 +28,14 @@
 //  1. A read at ts sees each transaction that committed at or below ts in full, and nothing of the
 //     others.
 //  2. Of two transactions that write the same key and overlap in time, at most one commits.
-//  3. A transaction is committed if and only if its primary is. (An async commit: if all of its
-//     keys are locked.)
+//  3. A transaction is committed if and only if its primary is. The exception is an async commit
+//     (fast_commit.go), which is committed as soon as all of its keys are locked.
 //  4. Committed stays committed, and rolled back stays rolled back.
-//  5. Every command may arrive twice, late, or after its opposite. A repeated command changes
-//     nothing.
+//  5. Every command may arrive twice, late, or after its opposite, such as a prewrite after the
+//     rollback. A repeated command changes nothing.
 //  6. A command writes one batch or nothing. Invalid input is an error and never causes a panic.
-//  7. A command that needs a record that was collected fails, on every store that has applied the
-//     collection.
+//  7. If garbage collection has removed a record that a command needs, the command fails. That
+//     holds on every store that has applied the removal.
 //
 // The caller guarantees that no other command writes the keys between the snapshot and the end of
 // the write, that timestamps are unique and increase, and that a commit timestamp is allocated

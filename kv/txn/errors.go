@@ -76,8 +76,8 @@ func (e *TxnLockNotFoundError) Error() string {
 		e.StartTS, quote(e.Key))
 }
 
-// TxnNotFoundError means that the primary has neither a lock nor a record of the transaction. It
-// may still be about to prewrite.
+// TxnNotFoundError means that the primary has neither a lock nor a record of the transaction. The
+// transaction's prewrite may still arrive.
 type TxnNotFoundError struct {
 	StartTS uint64
 	Primary []byte
@@ -109,11 +109,11 @@ type AssertionFailedError struct {
 }
 
 func (e *AssertionFailedError) Error() string {
-	is := "exists"
+	actual := "exists"
 	if e.Assertion == AssertExists {
-		is = "doesn't exist"
+		actual = "doesn't exist"
 	}
-	return fmt.Sprintf("assertion of transaction %d failed: key %s %s", e.StartTS, quote(e.Key), is)
+	return fmt.Sprintf("assertion of transaction %d failed: key %s %s", e.StartTS, quote(e.Key), actual)
 }
 
 // CommittedError means that the transaction can't be rolled back, because it is committed.
@@ -127,8 +127,10 @@ func (e *CommittedError) Error() string {
 }
 
 // PessimisticLockNotFoundError means that a pessimistic transaction has lost its lock on the key,
-// and another one may have written it. Start it again. The protocol has no field for this error and
-// the next one, so clients find their names in the text.
+// and another transaction may have written the key. Start the transaction again.
+//
+// The protocol has no field for this error, nor for PessimisticLockRolledBackError. Clients
+// recognize both by the name at the beginning of the error's text.
 type PessimisticLockNotFoundError struct {
 	StartTS uint64
 	Key     []byte
@@ -151,9 +153,9 @@ func (e *PessimisticLockRolledBackError) Error() string {
 		e.StartTS, quote(e.Key))
 }
 
-// TooOldError means that garbage collection has reached the start of the transaction, so it may
-// miss data, conflicts, and its own outcome. Start it again, unless an earlier commit request got
-// no answer.
+// TooOldError means that garbage collection has reached the start of the transaction. The records
+// that show its data, its conflicts and its own outcome may be gone. Start the transaction again,
+// unless an earlier commit request got no answer: then it may have committed.
 type TooOldError struct{ StartTS, SafePoint uint64 }
 
 func (e *TooOldError) Error() string {

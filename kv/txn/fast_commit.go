@@ -24,8 +24,8 @@ type FastCommit struct {
 	// written. Timestamps.Prewrite sets it.
 	MaxReadTS uint64
 
-	// MaxCommitTS is the highest timestamp at which the client can commit. Above it, the
-	// transaction needs two phases. 0 is no limit.
+	// MaxCommitTS is the highest timestamp that the client accepts for a fast commit. If the store
+	// would choose a higher one, the transaction needs two phases. 0 is no limit.
 	MaxCommitTS uint64
 }
 
@@ -37,24 +37,26 @@ type FastCommit struct {
 //   - The request locks some keys and only checks others. A check leaves no record, so a repeated
 //     check may fail although the first request has committed the transaction.
 //
-// Keys that were prewritten before keep their timestamp: others may have acted on it.
+// A key that was prewritten before keeps its timestamp, because other clients may have seen it.
 func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 	if !req.AsyncCommit && !req.OnePC {
 		return Prewritten{}
 	}
-	ts := req.StartTS + 1
-	repeated := false // some key was prewritten before
-	added := false    // some key gets a new lock
-	checks := false   // some key is only checked
+	ts := req.StartTS + 1 // the lowest timestamp at which all keys can commit
+	repeated := false     // some key was prewritten before
+	added := false        // some key gets a new lock
+	checks := false       // some key is only checked
 	for _, t := range targets {
 		switch {
 		case t.Op == OpCheckNotExists:
-			// it leaves no lock, and other clients compute the commit timestamp from the locks
+			// This key must not raise ts. It gets no lock, and other clients compute the commit
+			// timestamp from the locks alone.
 			checks = true
 		case t.existing == nil:
 			added = true
+			// The commit must be above the records that the key has already.
 			ts = max(ts, t.above+1)
-			if t.replaced != nil {
+			if t.replaced != nil { // the new lock replaces a pessimistic lock
 				ts = max(ts, t.replaced.MinCommitTS)
 			}
 		case t.existing.AsyncCommit:
@@ -64,6 +66,8 @@ func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 			return Prewritten{}
 		}
 	}
+
+	// The request's own bounds apply only if it adds a lock.
 	if added {
 		ts = max(ts, req.MinCommitTS, req.ForUpdateTS+1, req.MaxReadTS+1)
 		tooHigh := req.MaxCommitTS > 0 && ts > req.MaxCommitTS
@@ -71,6 +75,7 @@ func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 			return Prewritten{}
 		}
 	}
+
 	switch {
 	case !req.OnePC:
 		return Prewritten{MinCommitTS: ts}

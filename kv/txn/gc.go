@@ -15,21 +15,21 @@ const (
 	maxReadRecords = 16 << 10
 	// maxRemovedRecords is how many records CollectGarbage removes at once.
 	maxRemovedRecords = 1024
-	// maxRemovedBytes is the size at which its batch is full, too: that many long keys would not
-	// fit into a log entry.
+	// maxRemovedBytes also limits the batch of CollectGarbage, because maxRemovedRecords records
+	// with long keys would not fit into one Raft log entry.
 	maxRemovedBytes = 1 << 20
 )
 
-// FindGarbage returns the first keys from start on that have records for CollectGarbage, and where
-// to continue, or nil at the end of the range. An empty start is the first key. Errors come from
-// the snapshot.
+// FindGarbage returns keys that have records for CollectGarbage to remove. It searches from start
+// on, and does a limited amount of work. next is the start for the next call, or nil at the end of
+// the range. An empty start is the first key. Errors come from the snapshot.
 func FindGarbage(snap engine.Snapshot, start []byte, safePoint uint64) (keys [][]byte, next []byte, err error) {
 	var found keyList
 	var g garbage
 	read := 0
 	err = mvcc.WalkVersions(snap, mvcc.NewBound(start), nil, func(key mvcc.Key, v mvcc.Version) (bool, error) {
 		read++
-		if !bytes.Equal(key, g.key) {
+		if !bytes.Equal(key, g.key) { // the first record of another key
 			g = garbage{key: bytes.Clone(key), safePoint: safePoint}
 			if found.full() || read > maxReadRecords {
 				next, err = key.User()
@@ -61,10 +61,10 @@ func FindGarbage(snap engine.Snapshot, start []byte, safePoint uint64) (keys [][
 // Every lock of a transaction that began at or below safePoint must have been resolved before: see
 // ScanLocks.
 //
-// A batch that removes something also raises the safe point of each store that applies it: see
-// Timestamps.Run.
+// A batch that removes something also raises the safe point of each store that applies it. The
+// store then refuses commands that may need the removed records: see Timestamps.Run.
 //
-// more says that the batch would have been too large: write it, and call CollectGarbage again.
+// more says that the batch is full and garbage is left: write it, and call CollectGarbage again.
 // Reads between two batches return the same results as before.
 // Errors, which leave no batch: errors from the snapshot.
 func CollectGarbage(snap engine.Snapshot, keys [][]byte, safePoint uint64) (batch *engine.Batch, more bool, err error) {
@@ -72,8 +72,11 @@ func CollectGarbage(snap engine.Snapshot, keys [][]byte, safePoint uint64) (batc
 	for _, user := range keys {
 		key := mvcc.NewKey(user)
 		g := garbage{key: key, safePoint: safePoint}
-		var deleted *mvcc.Version // a delete hides older versions, so it is removed after them
-		err := mvcc.WalkVersions(snap, key, key.At(0), func(_ mvcc.Key, v mvcc.Version) (bool, error) {
+		// The newest delete is removed last. If it were removed in an earlier batch than the puts
+		// below it, a reader would see one of those puts again.
+		var deleted *mvcc.Version
+		end := key.At(0) // timestamp 0 sorts after all versions of the key
+		err := mvcc.WalkVersions(snap, key, end, func(_ mvcc.Key, v mvcc.Version) (bool, error) {
 			if !g.next(v) {
 				return true, nil
 			}
@@ -104,6 +107,7 @@ func CollectGarbage(snap engine.Snapshot, keys [][]byte, safePoint uint64) (batc
 	return batch, more, nil
 }
 
+// removeVersion removes a write record, and its value if that is in the default column family.
 func removeVersion(batch *engine.Batch, key mvcc.Key, v mvcc.Version) {
 	mvcc.DeleteWrite(batch, key, v.CommitTS)
 	if v.Kind == mvcc.KindPut && v.ShortValue == nil {
@@ -125,8 +129,8 @@ func (g *garbage) next(v mvcc.Version) bool {
 		return false
 	}
 	isGarbage := g.covered || v.Kind != mvcc.KindPut
-	// An imported put may have hidden a duplicate, which FindDuplicates must still find at the end
-	// of a long import.
+	// An imported put has StartTS == CommitTS: see Import. It doesn't make the put below it
+	// garbage, because FindDuplicates must still find that put at the end of a long import.
 	imported := v.StartTS == v.CommitTS
 	hidesOlder := v.Kind == mvcc.KindDelete || (v.Kind == mvcc.KindPut && !imported)
 	if hidesOlder {

@@ -1,3 +1,5 @@
+// Garbage collection. Package scripttest explains the notation of the scripts.
+
 package txn_test
 
 import (
@@ -16,6 +18,8 @@ import (
 )
 
 func TestGarbageCollection(t *testing.T) {
+	// Key a gets a long value at 15, the value 2 at 25, a delete at 35, and the value 4 at 45. It
+	// also has rollback records at 17 and 27.
 	const history = `
 			prewrite 10 a=long    -> ok
 			commit 10 15 a        -> ok
@@ -53,11 +57,13 @@ func TestGarbageCollectionInBatches(t *testing.T) {
 	for i := range versions {
 		op := "hot=" + fmt.Sprint(i)
 		if i == versions-1 {
-			op = "-hot"
+			op = "-hot" // the newest version is a delete, so all versions are garbage
 		}
-		s.Do(fmt.Sprintf("prewrite %d %s", 10*i+10, op))
-		require.Equal(t, "ok", s.Do(fmt.Sprintf("commit %d %d hot", 10*i+10, 10*i+15)))
+		startTS, commitTS := 10*i+10, 10*i+15
+		s.Do(fmt.Sprintf("prewrite %d %s", startTS, op))
+		require.Equal(t, "ok", s.Do(fmt.Sprintf("commit %d %d hot", startTS, commitTS)))
 	}
+
 	batches := 0
 	more := true
 	for more {
@@ -71,10 +77,12 @@ func TestGarbageCollectionInBatches(t *testing.T) {
 		require.NoError(t, s.Engine.Write(batch, engine.Buffered))
 		require.Equal(t, "none", s.Do(fmt.Sprintf("get %d hot", safePoint)))
 	}
-	assert.Equal(t, 3, batches)
+	assert.Equal(t, 3, batches) // a batch removes about 1024 records
 	assert.Empty(t, s.Do("records hot"))
 }
 
+// A key of the maximum size has 999 versions. That is fewer than a batch may remove, so only the
+// limit on bytes keeps the batch small.
 func TestGarbageOfALongKeyFitsIntoALogEntry(t *testing.T) {
 	s := scripttest.New(t)
 	key := bytes.Repeat([]byte("k"), txn.MaxKeySize)
@@ -88,12 +96,15 @@ func TestGarbageOfALongKeyFitsIntoALogEntry(t *testing.T) {
 	snap, err := s.Engine.Snapshot()
 	require.NoError(t, err)
 	defer snap.Close()
-	batch, more, err := txn.CollectGarbage(snap, [][]byte{key}, 1<<20)
+	const safePoint = 1 << 20 // above all versions
+	batch, more, err := txn.CollectGarbage(snap, [][]byte{key}, safePoint)
 	require.NoError(t, err)
 	assert.Less(t, batch.Size(), command.MaxSize)
 	assert.True(t, more)
 }
 
+// Each of 300 keys has a lock of transaction 10, and a rollback record at 5, which is garbage at
+// the safe point 7. FindLocks and FindGarbage return at most 256 keys, so each needs two calls.
 func TestWorkOnARangeIsSplit(t *testing.T) {
 	s := scripttest.New(t)
 	s.Quick = true

@@ -14,17 +14,17 @@ import (
 type Read struct {
 	TS uint64 // or Latest
 
-	// What the client has learned about locks from CheckStatus. Both lists have start timestamps.
-	// Resolved has transactions that are rolled back, or that will commit above TS. Committed has
-	// transactions that are committed at or below TS.
+	// Resolved and Committed say what the client has learned about locks from CheckStatus. Both
+	// lists have start timestamps. Resolved has transactions that are rolled back, or that will
+	// commit above TS. Committed has transactions that are committed at or below TS.
 	Resolved, Committed []uint64
 
 	// With IgnoreLocks a read never fails because of a lock. It may miss a transaction that commits
 	// below TS (isolation level "read committed").
 	IgnoreLocks bool
 
-	// CheckTS says that the client wants the newest versions, and hopes that TS still sees them:
-	// see CheckKeys and CheckRange.
+	// CheckTS says that the client wants the newest versions, but reuses an older timestamp as TS.
+	// CheckKeys and CheckRange refuse the read if there is something newer: see check_ts.go.
 	CheckTS bool
 
 	// With NeedCommitTS, BatchGet sets Pair.CommitTS. It ignores Committed then: a lock doesn't say
@@ -97,8 +97,9 @@ func (read Read) exempts(key []byte, lock *mvcc.Lock) bool {
 	if read.IgnoreLocks || lock.Kind == mvcc.KindPessimistic { // a pessimistic lock has no value yet
 		return true
 	}
-	// A locked primary shows that the transaction was not committed when the read began. That
-	// doesn't hold for an async commit, which can be committed while its primary is still locked.
+	// A read at Latest may pass the lock of a primary. That lock shows that its transaction was not
+	// committed when the read began. An async commit is the exception: it can be committed while
+	// its primary is still locked.
 	return read.TS == Latest && !lock.AsyncCommit && bytes.Equal(key, lock.Primary)
 }
 

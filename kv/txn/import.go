@@ -18,10 +18,13 @@ type Version struct {
 	Deleted    bool
 }
 
-// Import returns the batch that adds versions, whose keys must ascend. It neither waits for locks
-// nor looks for conflicts, and reads above their timestamps change: the caller must know that no
-// transaction depends on these keys. Importing a version again changes nothing. The caller must not
-// change the values afterwards.
+// Import returns the batch that adds the versions, whose keys must ascend. Each write record gets
+// its commit timestamp as its start timestamp too. Importing a version again changes nothing.
+//
+// Import neither waits for locks nor looks for conflicts, and it changes the results of reads above
+// the versions' timestamps. So the caller must know that no transaction depends on these keys. The
+// caller must not change the values afterwards.
+//
 // Errors, which leave no batch: ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge, ErrBadTimestamp, or
 // an error from the snapshot.
 func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
@@ -44,20 +47,22 @@ func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
 		case len(v.Value) > mvcc.MaxShortValue:
 			mvcc.PutValue(batch, key, v.CommitTS, v.Value)
 		default:
-			w.ShortValue = append([]byte{}, v.Value...)
+			w.ShortValue = append([]byte{}, v.Value...) // nil would mean a long value
 		}
 		mvcc.PutWrite(batch, key, v.CommitTS, w)
 		imported[string(key)] = v.CommitTS
 	}
 
-	// Locks and rollbacks point to the last change below them. A read that follows such a pointer
-	// would skip the new version. So clear these pointers.
+	// A lock or a write record may have a LastChange, which points to the last put or delete below
+	// it. A read that follows a pointer to an older version would skip the imported version. So
+	// clear those pointers.
 	skips := func(key mvcc.Key, c mvcc.LastChange) bool {
 		isPointer := c.Records > 0
 		return isPointer && c.CommitTS < imported[string(key)]
 	}
 	lower := mvcc.NewKey(versions[0].Key)
-	upper := mvcc.NewKey(versions[len(versions)-1].Key).At(0)
+	lastKey := mvcc.NewKey(versions[len(versions)-1].Key)
+	upper := lastKey.At(0) // timestamp 0 sorts after all versions of the key
 	err := mvcc.WalkLocks(snap, lower, upper, func(key mvcc.Key, l *mvcc.Lock) (bool, error) {
 		if skips(key, l.LastChange) {
 			l.LastChange = mvcc.LastChange{}
@@ -89,10 +94,10 @@ func FindDuplicates(snap engine.Snapshot, start, end []byte, minCommitTS uint64,
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
 	var (
-		current mvcc.Key
-		newest  mvcc.Version // the first put of current
-		puts    int
-		done    bool // older versions of current don't matter
+		current mvcc.Key     // the key whose records the walk visits
+		newest  mvcc.Version // the newest put of current
+		puts    int          // how many puts of current the walk has visited
+		done    bool         // older versions of current don't matter
 	)
 	report := func(v mvcc.Version) error {
 		user, err := current.User()

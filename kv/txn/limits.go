@@ -16,10 +16,11 @@ const (
 	// MaxResultSize bounds the keys, values and locks that one request returns, in bytes. A lock
 	// counts with its primary and its secondaries.
 	MaxResultSize = 32 << 20
-	// maxLockedBytes is the size at which a prewrite reports no more locks. The client learns the
-	// others when it tries again.
+	// maxLockedBytes bounds the total size of other transactions' locks that one prewrite reports.
+	// The client learns about the remaining locks when it tries again.
 	maxLockedBytes = 1 << 20
-	// lockBytes is the size that a result counts for the timestamps and other numbers of a lock.
+	// lockBytes is how many bytes the timestamps and other numbers of a lock add to a result's
+	// size.
 	lockBytes = 64
 )
 
@@ -65,7 +66,7 @@ func checkKey(key []byte) error {
 	return nil
 }
 
-// checkStart returns an error for a timestamp that no transaction can have.
+// checkStart returns an error for a start timestamp that no transaction can have.
 func checkStart(startTS uint64) error {
 	if startTS == 0 || startTS > MaxTimestamp {
 		return fmt.Errorf("%w: transaction %d", ErrBadTimestamp, startTS)

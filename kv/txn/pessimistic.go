@@ -30,9 +30,9 @@ type LockRequest struct {
 	Keys        []LockKey
 	Primary     []byte
 	StartTS     uint64
-	ForUpdateTS uint64 // no key may have a newer version
+	ForUpdateTS uint64 // a version above this timestamp is a conflict
 	TTL         uint64 // milliseconds: see mvcc.Lock
-	MinCommitTS uint64
+	MinCommitTS uint64 // see mvcc.Lock
 
 	First        bool // the transaction has no lock, and asks for one key: it can't be in a deadlock
 	ReturnValues bool // return the values of the keys
@@ -50,8 +50,8 @@ type LockKey struct {
 	NotExists bool // the key must not have a value
 }
 
-// LockedKey is the newest value of a locked key at ForUpdateTS, or at ConflictTS. Value is nil
-// unless ReturnValues or ConflictTS is set.
+// LockedKey is the result for one key. Found and Value describe the key at ForUpdateTS, or at
+// ConflictTS if that is set. Value is nil unless ReturnValues or ConflictTS is set.
 type LockedKey struct {
 	Found      bool
 	Value      []byte
@@ -219,7 +219,8 @@ func (req *LockRequest) conflict(key []byte, newest mvcc.Version) error {
 		ConflictStartTS: newest.StartTS, ConflictCommitTS: newest.CommitTS}
 }
 
-// lockWithOptions is lockKey with validation, Force, OnlyIfExists and NotExists.
+// lockWithOptions checks the key, calls lockKey, and applies the options Force, OnlyIfExists and
+// NotExists. req is a copy, so a change to it concerns only this key.
 func lockWithOptions(reader *mvcc.Reader, batch *engine.Batch, req LockRequest, k LockKey) (LockedKey, error) {
 	if err := checkKey(k.Key); err != nil {
 		return LockedKey{}, err
@@ -229,38 +230,38 @@ func lockWithOptions(reader *mvcc.Reader, batch *engine.Batch, req LockRequest, 
 		return LockedKey{}, err
 	}
 	var conflictTS uint64
-	if forcedTS > req.ForUpdateTS {
+	if forcedTS > req.ForUpdateTS { // with Force, lock and read the key at that newer timestamp
 		conflictTS = forcedTS
 		req.ForUpdateTS = forcedTS
 		req.ReturnValues = true
 	}
-	var lock engine.Batch // kept apart until the options have allowed the lock
-	result, err := lockKey(reader, &lock, &req, k.Key)
+	var lockBatch engine.Batch // joins batch only if the options allow the lock
+	result, err := lockKey(reader, &lockBatch, &req, k.Key)
 	if err != nil {
 		return LockedKey{}, err
 	}
 
 	// NotExists and OnlyIfExists can forbid the lock. If a version above the client's ForUpdateTS
 	// has decided that, the version is a conflict even with Force.
-	exists := result.Found && k.NotExists
-	missing := !result.Found && req.OnlyIfExists
+	mustNotExistButDoes := result.Found && k.NotExists
+	skipMissingKey := !result.Found && req.OnlyIfExists
 	forcedPastVersion := conflictTS > 0 && newest != nil
-	if (exists || missing) && forcedPastVersion {
+	if (mustNotExistButDoes || skipMissingKey) && forcedPastVersion {
 		return LockedKey{}, req.conflict(k.Key, *newest)
 	}
-	if exists {
+	if mustNotExistButDoes {
 		return LockedKey{}, &AlreadyExistError{Key: k.Key}
 	}
-	if !missing {
-		batch.Append(&lock)
+	if !skipMissingKey {
+		batch.Append(&lockBatch)
 	}
 	result.ConflictTS = conflictTS
 	return result, nil
 }
 
-// forcedTS returns the ForUpdateTS that a request with Force needs for a key, and 0 for other
-// requests. If the key is locked, it is the lock's ForUpdateTS. Otherwise it is the timestamp of
-// the key's newest record, which is returned, too.
+// forcedTS returns the ForUpdateTS at which a request with Force can lock a key without a conflict.
+// Without Force it returns 0. If the key is locked, ts is the lock's ForUpdateTS, and newest is
+// nil. Otherwise newest is the key's newest write record, and ts is its CommitTS.
 func (req *LockRequest) forcedTS(reader *mvcc.Reader, key mvcc.Key) (ts uint64, newest *mvcc.Version, err error) {
 	if !req.Force {
 		return 0, nil, nil

@@ -1,3 +1,8 @@
+// Pessimistic transactions. Package scripttest explains the notation of the scripts. "lock 10 20 a"
+// locks key a for transaction 10 with the for-update timestamp 20. In a prewrite, "a?=1" says that
+// the transaction expects its pessimistic lock on a. A "forgotten" lock is a pessimistic lock that
+// its transaction has neither prewritten nor released.
+
 package txn_test
 
 import "testing"
@@ -76,6 +81,8 @@ func TestPessimisticLocks(t *testing.T) {
 			commit 5 6 a          -> ok
 			lock 10 10 a          -> exists
 			lock 10 12 !a         -> AlreadyExist`,
+		// The transaction first locks a with the primary "old", and then makes a its primary. So
+		// the lock on a still names the old primary.
 		"the primary has a lock from the time of another primary": `
 			lock 10s 10s old a    -> none none
 			prewrite 10s b=1 --primary=a --for-update=10s -> ok

@@ -50,7 +50,7 @@ type PrewriteRequest struct {
 	Primary   []byte     // a key of the transaction, the same in all its requests
 	StartTS   uint64
 	TTL       uint64 // milliseconds: see mvcc.Lock
-	TxnSize   uint64
+	TxnSize   uint64 // see mvcc.Lock
 
 	MinCommitTS uint64 // 0, or the lowest timestamp at which the transaction may commit
 	ForUpdateTS uint64 // the for-update timestamp of a pessimistic transaction; 0 for an optimistic one

@@ -24,10 +24,10 @@ type target struct {
 	// review sets these:
 	existing *mvcc.Lock // the transaction has prewritten the key before: its lock and its value stay as they are
 	replaced *mvcc.Lock // the pessimistic lock that the new one replaces, or nil
-	// The key may have records up to this timestamp that are no conflict. The commit timestamp must
-	// be higher.
+	// above is a timestamp that the commit timestamp must exceed. The key may have records up to
+	// this timestamp that are no conflict.
 	above      uint64
-	lastChange mvcc.LastChange // for OpLock
+	lastChange mvcc.LastChange // for the new lock; set only for OpLock
 	assertion  error           // the result of checkAssertion
 }
 
@@ -62,7 +62,8 @@ func (req *PrewriteRequest) review(reader *mvcc.Reader, t *target, held *mvcc.Lo
 		}
 	} else {
 		if t.ForUpdateTS > 0 && held.ForUpdateTS != t.ForUpdateTS {
-			// Another request has taken this lock. Other transactions may have written in between.
+			// This is not the lock that the client expects: another request of the transaction has
+			// taken it. Other transactions may have written the key between the two requests.
 			return &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: t.Key}
 		}
 		t.replaced = held
@@ -78,13 +79,15 @@ func (req *PrewriteRequest) review(reader *mvcc.Reader, t *target, held *mvcc.Lo
 	return err
 }
 
-// PrewriteMayWait reports whether the prewrite of the transaction startTS may wait for a lock. The
-// transaction may hold locks in other regions, and no deadlock detector sees such a wait. So it
-// waits only for an older transaction that has begun to commit, which in turn waits only for still
-// older ones (like "wait-die" of Rosenkrantz et al. 1978, with the ages reversed).
+// PrewriteMayWait reports whether the prewrite of the transaction startTS may wait for a lock.
 //
-// It doesn't wait for a holder that can only commit above startTS, either. That commit would be a
-// conflict, and meanwhile other transactions would queue up behind this one.
+// The transaction may hold locks in other regions, and no deadlock detector sees the wait of a
+// prewrite. So a prewrite waits only for an older transaction that has begun to commit, which means
+// that its lock is not pessimistic. That transaction in turn waits only for still older ones, so no
+// cycle can form. This is "wait-die" of Rosenkrantz et al. 1978, with the ages reversed.
+//
+// A prewrite doesn't wait for a holder that can only commit above startTS, either. That commit
+// would be a conflict, and meanwhile other transactions would queue up behind this one.
 func PrewriteMayWait(startTS uint64, lock mvcc.Lock) bool {
 	return lock.StartTS < startTS && lock.Kind != mvcc.KindPessimistic && lock.MinCommitTS <= startTS
 }
@@ -109,10 +112,11 @@ func (req *PrewriteRequest) pessimisticVerdict(m Mutation, refusal error) error 
 			return nil
 		}
 		if isLocked {
-			// The holder can't be about to commit. A TTL of 0 tells the client to end it at once.
+			// Because of that protection, the holder can't be about to commit. A TTL of 0 tells the
+			// client to end the holder's transaction at once.
 			locked.Lock.TTL = 0
 		}
-	default:
+	default: // CheckConflict
 		if isNewer {
 			conflict.Reason = LazyUniquenessCheck
 		}
@@ -156,9 +160,10 @@ func checkUnlocked(reader *mvcc.Reader, req *PrewriteRequest, t target) (newest 
 	return newest, nil
 }
 
-// asserts reports whether Prewrite checks the assertion of a key. With FastAssertions it does so
-// only where TiKV reads the key's history anyway. That is not the case under the transaction's
-// pessimistic lock, nor in the first request for an unchecked key.
+// asserts reports whether Prewrite checks the assertion of a key. With FastAssertions it checks
+// only keys whose history TiKV would read anyway. That leaves out two kinds of keys of a
+// pessimistic transaction: a key that has the transaction's pessimistic lock, and a key with
+// CheckNothing, unless the request is a retry.
 func (req *PrewriteRequest) asserts(t target) bool {
 	if t.Assertion == AssertNothing {
 		return false
@@ -199,6 +204,7 @@ func (req *PrewriteRequest) putLocks(batch *engine.Batch, targets []target) (Pre
 			continue
 		}
 		// If a record is above all timestamps of the request, the client hasn't seen that record.
+		// Timestamps.Prewrite then keeps the transaction from committing at the same timestamp.
 		if t.above > req.ForUpdateTS && t.above >= req.MinCommitTS {
 			result.aboveUnseen = true
 		}
@@ -207,6 +213,7 @@ func (req *PrewriteRequest) putLocks(batch *engine.Batch, targets []target) (Pre
 			mvcc.PutLock(batch, t.key, lock)
 			continue
 		}
+		// A one-phase commit writes the version at once, and leaves no lock.
 		mvcc.PutWrite(batch, t.key, result.OnePCCommitTS, committed(lock))
 		if t.replaced != nil {
 			mvcc.DeleteLock(batch, t.key)

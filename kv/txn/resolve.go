@@ -1,8 +1,8 @@
 // Locks of a range: finding them, and committing or rolling them back.
 //
-// Resolve and CollectGarbage work in two steps. The first one reads a part of the range without
-// latches and returns keys. The second one reads these keys again, with latches, and returns a
-// batch.
+// Resolving locks and collecting garbage both work in two steps. First FindLocks or FindGarbage
+// reads a part of the range without latches, and returns keys. Then the caller latches those keys,
+// and Resolve or CollectGarbage reads them again and returns a batch.
 
 package txn
 
@@ -13,10 +13,12 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// ScanLocks returns the locks of transactions that began at or below maxTS, on keys from start,
-// inclusive, to end, exclusive, at most limit of them; 0 is no limit. An empty key is no bound.
-// Errors: any error from the snapshot; ErrResultTooLarge, because fewer locks than limit would tell
-// the client that there are no more.
+// ScanLocks returns the locks of transactions that began at or below maxTS, on the keys from start,
+// inclusive, to end, exclusive. An empty key is no bound. It returns at most limit locks; 0 is no
+// limit.
+//
+// Errors: any error from the snapshot; ErrResultTooLarge. ScanLocks can't shorten a large result
+// instead, because the client concludes from fewer than limit locks that there are no more.
 func ScanLocks(snap engine.Snapshot, start, end []byte, maxTS uint64, limit uint32) ([]*KeyIsLockedError, error) {
 	var found []*KeyIsLockedError
 	var size resultSize
@@ -59,9 +61,10 @@ func (l *keyList) add(key []byte) {
 
 func (l *keyList) full() bool { return len(l.keys) >= maxFoundKeys || l.bytes >= maxFoundBytes }
 
-// FindLocks returns the first keys from start on that are locked by transactions in ended, and
-// where to continue, or nil at the end of the range. An empty start is the first key. Errors come
-// from the snapshot.
+// FindLocks returns a limited number of keys from start on that are locked by the transactions in
+// ended. The keys of that map are start timestamps: see Resolve. next is the start for the next
+// call, or nil at the end of the range. An empty start is the first key. Errors come from the
+// snapshot.
 func FindLocks(snap engine.Snapshot, start []byte, ended map[uint64]uint64) (keys [][]byte, next []byte, err error) {
 	var found keyList
 	err = mvcc.WalkLocks(snap, mvcc.NewBound(start), nil, func(key mvcc.Key, lock *mvcc.Lock) (bool, error) {
@@ -132,8 +135,8 @@ func commitResolved(reader *mvcc.Reader, batch *engine.Batch, key []byte, lock *
 	case commitTS <= lock.StartTS || commitTS > MaxTimestamp:
 		return fmt.Errorf("%w: transaction %d can't commit at %d", ErrBadTimestamp, lock.StartTS, commitTS)
 	case lock.Kind == mvcc.KindPessimistic:
-		// The key was no part of the commit, so another transaction may have a version at that very
-		// timestamp.
+		// The transaction never prewrote this key, so only remove the lock. Don't write a record:
+		// another transaction may have a version of the key at exactly commitTS.
 		mvcc.DeleteLock(batch, mvcc.NewKey(key))
 		return nil
 	}

@@ -1,4 +1,5 @@
-// Rollbacks: by the client that gives up, and by others after its death.
+// Rollbacks. A client rolls its own transaction back when it gives up. Other clients roll the
+// transaction back if its client has died.
 
 package txn
 
@@ -7,11 +8,11 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Rollback returns the batch that rolls the transaction back on the keys. From then on it can't
-// lock or commit them, whatever arrives late.
+// Rollback returns the batch that rolls the transaction back on the keys. From then on the
+// transaction can't lock or commit them, even if such a request arrives late.
 //
-// It may arrive again, and before the prewrite. Errors, which leave no batch: CommittedError;
-// ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp; errors from the snapshot.
+// A rollback may arrive twice, and it may arrive before the prewrite. Errors, which leave no batch:
+// CommittedError; ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp; errors from the snapshot.
 func Rollback(snap engine.Snapshot, keys [][]byte, startTS uint64) (*engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
 		return nil, err
@@ -40,7 +41,8 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 	if err != nil {
 		return nil, err
 	}
-	if lock != nil && lock.StartTS == startTS && currentTS > 0 && !expired(lock, currentTS) {
+	hasOwnLock := lock != nil && lock.StartTS == startTS
+	if hasOwnLock && currentTS > 0 && !expired(lock, currentTS) {
 		return nil, &KeyIsLockedError{Key: key, Lock: *lock}
 	}
 	batch := &engine.Batch{}
@@ -98,7 +100,9 @@ func removeLock(batch *engine.Batch, key mvcc.Key, lock *mvcc.Lock) {
 // another transaction has a lock on the key. That transaction may still commit below startTS, so
 // the record's LastChange stays unknown. Errors come from the reader.
 //
-// A fast commit may have a version at startTS. Then that record stays, and gets OverlappedRollback.
+// The rollback record belongs at startTS. Another transaction's fast commit may have written a
+// version at exactly that timestamp. Then that version stays, and gets the flag OverlappedRollback,
+// which stands for the rollback.
 func recordRollback(reader *mvcc.Reader, batch *engine.Batch, key mvcc.Key, startTS uint64, lockedByOther bool) error {
 	other, found, err := reader.At(key, startTS)
 	if err != nil {
@@ -129,5 +133,5 @@ func expired(lock *mvcc.Lock, currentTS uint64) bool {
 	return now > began && now-began > lock.TTL
 }
 
-// physical returns the milliseconds of a timestamp.
+// physical returns the milliseconds of a timestamp. The lowest 18 bits are a logical counter.
 func physical(ts uint64) uint64 { return ts >> 18 }

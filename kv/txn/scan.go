@@ -142,8 +142,8 @@ type result struct {
 	size  resultSize
 }
 
-// add appends a pair. An error in the pair fails the whole request, unless it is a
-// KeyIsLockedError. Errors: pair.Err, ErrResultTooLarge.
+// add appends a pair. It returns pair.Err, unless that is a KeyIsLockedError: any other error in a
+// pair fails the whole request. Errors: pair.Err, ErrResultTooLarge.
 func (r *result) add(pair Pair) error {
 	var locked *KeyIsLockedError
 	if pair.Err != nil && !errors.As(pair.Err, &locked) {

@@ -12,7 +12,8 @@ import (
 	"tinykv/kv/txn/scripttest"
 )
 
-// run runs each script on an empty store.
+// run runs each script on an empty store. Each line of a script has the form "command -> expected
+// result".
 func run(t *testing.T, scripts map[string]string) {
 	for name, text := range scripts {
 		t.Run(name, func(t *testing.T) {

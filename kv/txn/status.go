@@ -31,7 +31,7 @@ type StatusRequest struct {
 	StartTS uint64
 
 	CallerStartTS uint64 // the start of a read that has met the lock and wants to see past it; 0 for a write
-	CurrentTS     uint64 // for the time to live of the lock
+	CurrentTS     uint64 // the present time, which decides whether the lock has expired
 
 	// RollbackIfNotExist rolls the transaction back if there is no trace of it. Without it, the
 	// error is TxnNotFoundError.
@@ -169,15 +169,16 @@ func extendedStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest,
 		mvcc.DeleteLock(batch, mvcc.NewKey(req.Primary))
 		return Status{Action: TTLExpirePessimisticRollback}, nil
 	case req.CallerStartTS > MaxTimestamp && !expired(lock, req.CurrentTS):
-		// A read at Latest may pass a transaction whose primary is not committed yet.
+		// The caller reads at Latest, and no MinCommitTS can be above that. Such a read may pass a
+		// transaction whose primary is not committed yet, so the lock stays as it is.
 		return Status{Action: MinCommitTSPushed, Lock: lock}, nil
 	}
 	return primaryStatus(reader, batch, req, lock)
 }
 
 // statusWithoutRollback is primaryStatus for a primary without a lock, if the caller has met a
-// pessimistic lock. Such a lock has no value that could be committed, so no rollback record is
-// needed.
+// pessimistic lock on another key. That lock has no value that could be committed, so the caller
+// may remove it without a rollback record on the primary.
 func statusWithoutRollback(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest) (Status, error) {
 	req.RollbackIfNotExist = false
 	status, err := primaryStatus(reader, batch, req, nil)
@@ -187,9 +188,12 @@ func statusWithoutRollback(reader *mvcc.Reader, batch *engine.Batch, req StatusR
 	return status, err
 }
 
-// outdates reports whether the transaction's lock on req.Primary counts as none. A pessimistic
-// transaction may change its primary until it prewrites. So if a prewritten lock and a pessimistic
-// one name different primaries, the prewritten one is right.
+// outdates reports whether the transaction's lock on req.Primary is out of date, and must be
+// treated as no lock.
+//
+// A pessimistic transaction may change its primary until it prewrites. Here the caller has met a
+// prewritten lock that names req.Primary as the primary. If the lock on req.Primary is pessimistic
+// and names another primary, it is from before that change.
 func (req StatusRequest) outdates(lock *mvcc.Lock) bool {
 	return req.VerifyIsPrimary && !req.ResolvingPessimisticLock &&
 		lock.Kind == mvcc.KindPessimistic && !bytes.Equal(lock.Primary, req.Primary)
@@ -224,15 +228,18 @@ func Heartbeat(snap engine.Snapshot, primary []byte, startTS, ttl uint64) (uint6
 // SecondaryStatus is the status of an async commit, as some of its secondaries show it. If there is
 // neither a lock nor a commit timestamp, it is rolled back.
 type SecondaryStatus struct {
-	Locks    []*KeyIsLockedError // all keys are locked by the transaction
+	Locks    []*KeyIsLockedError // one for each key, if the transaction has prewritten them all
 	CommitTS uint64              // the transaction is committed
 }
 
 // CheckSecondaryLocks returns what the secondaries of an async commit say about it. If all
 // secondaries and the primary are locked, the transaction is committed at the greatest MinCommitTS
-// of these locks. If one of them is missing, or is only pessimistic, the transaction can't have
-// been committed, and the batch makes sure that it never will be. Errors: ErrEmptyKey,
-// ErrKeyTooLarge, ErrBadTimestamp, ErrResultTooLarge; errors from the snapshot.
+// among these locks. If a key has neither a prewritten lock nor a commit of the transaction, the
+// transaction can't have been committed. The batch then rolls it back on that key, so that it never
+// will be.
+//
+// Errors: ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp, ErrResultTooLarge; errors from the
+// snapshot.
 func CheckSecondaryLocks(snap engine.Snapshot, keys [][]byte, startTS uint64) (SecondaryStatus, *engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
 		return SecondaryStatus{}, nil, err
@@ -247,7 +254,8 @@ func CheckSecondaryLocks(snap engine.Snapshot, keys [][]byte, startTS uint64) (S
 		if err != nil {
 			return SecondaryStatus{}, nil, err
 		}
-		if lock != nil && lock.StartTS == startTS && lock.Kind != mvcc.KindPessimistic {
+		prewritten := lock != nil && lock.StartTS == startTS && lock.Kind != mvcc.KindPessimistic
+		if prewritten {
 			locked := &KeyIsLockedError{Key: key, Lock: *lock}
 			if err := size.add(locked.size()); err != nil {
 				return SecondaryStatus{}, nil, err

@@ -4,6 +4,9 @@
 //	──────────────┼──────────────────────────────────┼──────────────────────► timestamps
 //	  refused: the records may be collected             fast commits land here
 //
+// A fast commit is an async commit or a one-phase commit: see fast_commit.go. The store chooses its
+// commit timestamp, which must be above every read that the store has served.
+//
 // The server and the simulators call the same methods, in this order:
 //
 //	Timestamps.Admit ──► latches ──► snapshot ──► Timestamps.Run ──► the command ──► write
@@ -28,8 +31,10 @@ type Access struct {
 	// Fast says that the command may be a fast commit: reads of its keys must wait for its write.
 	Fast bool
 
-	readTS uint64 // fast commits must land above it, too
-	needs  history
+	// readTS is a second timestamp at which the command or its caller reads, or 0. Fast commits
+	// must land above it, too.
+	readTS uint64
+	needs  history // what garbage collection must have left
 }
 
 // history is the part of a key's history that a command can't do without.
@@ -73,7 +78,7 @@ func (req StatusRequest) Access() Access {
 // Timestamps is what a store remembers of timestamps until it stops. The zero value is ready. Its
 // methods may be called from any goroutine.
 type Timestamps struct {
-	maxReadTS atomic.Uint64 // see FastCommit
+	maxReadTS atomic.Uint64 // see FastCommit.MaxReadTS
 	safePoint atomic.Uint64 // see SetSafePoint
 	allocated atomic.Uint64 // the highest timestamp that this store has got from the scheduler
 	covered   sync.Map      // region id -> the Leadership in which maxReadTS covers the reads of earlier leaders
@@ -96,13 +101,16 @@ func raise(v *atomic.Uint64, ts uint64) {
 // can turn the fast commits of a store off for at most this time.
 const maxFutureMillis = 60_000
 
-// Admit calls Observe, unless the command is far in the future: the store could then make no fast
-// commit until that time. expected is an estimate of the scheduler's timestamp, or 0. If the
-// command is far ahead of that, Admit gets a timestamp from allocate. If allocate is nil, there is
-// no scheduler, and every command is admitted.
+// Admit calls Observe, unless the command's timestamp is far in the future. After observing such a
+// timestamp, the store could make no fast commit until that time.
+//
+// expected is an estimate of the scheduler's present timestamp, or 0. If the command is far beyond
+// the estimate, Admit calls allocate to learn the scheduler's real timestamp. If allocate is nil,
+// there is no scheduler, and every command is admitted.
+//
 // Errors: ErrBadTimestamp; any error of allocate.
 func (t *Timestamps) Admit(a Access, expected uint64, allocate func() (uint64, error)) error {
-	const margin = maxFutureMillis << 18
+	const margin = maxFutureMillis << 18 // a timestamp has its milliseconds above the lowest 18 bits
 	ts := a.Highest()
 	present := max(expected, t.allocated.Load())
 	if allocate != nil && ts > present+margin {
@@ -133,9 +141,9 @@ func (a Access) Highest() (highest uint64) {
 	return highest
 }
 
-// SetSafePoint passes on the scheduler's safe point, so that old transactions fail whether or not
-// their keys had garbage. Safety doesn't depend on it: Run finds the safe point of each collection
-// in the data.
+// SetSafePoint tells the store the scheduler's safe point, so that old transactions fail whether or
+// not their keys had garbage. Safety doesn't depend on this call. Each batch of CollectGarbage
+// stores its safe point with the data, and Run reads it from the snapshot.
 func (t *Timestamps) SetSafePoint(at uint64) { raise(&t.safePoint, at) }
 
 // Run runs a command on snap and returns its batch, unless garbage collection may have removed
@@ -177,25 +185,27 @@ func (t *Timestamps) CheckSafePoint(snap engine.Snapshot, a Access) error {
 }
 
 // uncheckedMillis is how far above its request's own timestamps a fast commit may land before the
-// store asks the scheduler. At 0, most fast commits of a busy store would need that round trip. A
-// read of the future can hide a commit for this long.
+// store checks the commit timestamp with the scheduler: see inFuture. If it were 0, most fast
+// commits of a busy store would need that round trip. The price is that a client that reads at a
+// future timestamp can push a commit this far ahead, and new transactions miss it for that long.
 const uncheckedMillis = 10
 
-// twoPhases is a MaxCommitTS below every commit timestamp.
+// twoPhases is a MaxCommitTS below every commit timestamp. So it rules out a fast commit.
 const twoPhases = 1
 
 // Allocator gets timestamps from the scheduler. The zero value stands for a store without one.
 type Allocator struct {
 	Allocate    func() (uint64, error)
-	TryAllocate func() (uint64, error) // gives up soon, or at once: the caller can do without
+	TryAllocate func() (uint64, error) // may fail early; for callers that can do without the timestamp
 }
 
 // Prewrite sets req.MaxReadTS and calls prewrite, which is the function Prewrite except in tests.
 // The snapshot was taken in leadership l.
 //
-// If the scheduler doesn't answer, new locks need two phases, but a repeated prewrite still gets
-// the timestamp of the first one. The same holds if the commit would land in the future; then
-// prewrite is called twice.
+// A fast commit falls back to two phases in two cases. Either the store needs a timestamp from the
+// scheduler and gets none, or the commit would land in the future. The second case shows only in
+// the result of prewrite, so prewrite is then called again. In both cases a repeated request that
+// adds no lock still gets the timestamp of the first request.
 //
 // After an error the batch must not be written. Errors come from prewrite, rarely from Allocate.
 func (t *Timestamps) Prewrite(
@@ -209,7 +219,8 @@ func (t *Timestamps) Prewrite(
 		req.MaxReadTS = t.maxReadTS.Load()
 	}
 	result, batch, err := prewrite(snap, req)
-	if err == nil && t.inFuture(&req, max(result.MinCommitTS, result.OnePCCommitTS), scheduler.TryAllocate) {
+	fastCommitTS := max(result.MinCommitTS, result.OnePCCommitTS) // 0 with two phases
+	if err == nil && t.inFuture(&req, fastCommitTS, scheduler.TryAllocate) {
 		req.MaxCommitTS = twoPhases
 		result, batch, err = prewrite(snap, req)
 	}
@@ -224,20 +235,21 @@ func (t *Timestamps) Prewrite(
 	return result, batch, err
 }
 
-// inFuture reports whether a fast commit at ts may be above the start of the next transaction,
-// which would miss it. That happens after a client has read at a timestamp that the scheduler has
-// not allocated.
+// inFuture reports whether a fast commit at ts may be above the next timestamp that the scheduler
+// allocates. A transaction that begins after the commit would then not see it. That happens after a
+// client has read at a timestamp that the scheduler has not allocated.
 func (t *Timestamps) inFuture(req *PrewriteRequest, ts uint64, allocate func() (uint64, error)) bool {
-	const margin = uncheckedMillis << 18
+	const margin = uncheckedMillis << 18 // a timestamp has its milliseconds above the lowest 18 bits
 	allocated := max(req.StartTS, req.ForUpdateTS, req.MinCommitTS, t.allocated.Load())
 	if ts <= allocated+margin {
 		return false
 	}
+	// If the scheduler has reached ts-1, its next timestamp is at least ts.
 	return allocate == nil || t.CheckAllocated(ts-1, allocate) != nil
 }
 
 // CheckAllocated returns ErrBadTimestamp if the scheduler has not reached ts. It calls allocate
-// unless an earlier call has settled that. Errors: also the error of allocate.
+// only if the store has not yet got a timestamp >= ts. It also returns the error of allocate.
 func (t *Timestamps) CheckAllocated(ts uint64, allocate func() (uint64, error)) error {
 	if ts <= t.allocated.Load() {
 		return nil
@@ -253,9 +265,10 @@ func (t *Timestamps) CheckAllocated(ts uint64, allocate func() (uint64, error)) 
 	return nil
 }
 
-// coverEarlierLeaders reports whether maxReadTS covers the reads that earlier leaders of a region
-// have served. The scheduler allocated their timestamps before this peer was elected, so one new
-// timestamp covers them all.
+// coverEarlierLeaders raises maxReadTS above the reads that earlier leaders of a region have
+// served, and reports whether it has succeeded. The scheduler allocated the timestamps of those
+// reads before this peer was elected, so one new timestamp is above them all. That is needed only
+// once in each Leadership.
 func (t *Timestamps) coverEarlierLeaders(l Leadership, allocate func() (uint64, error)) bool {
 	if covered, _ := t.covered.Load(l.RegionID); covered == l {
 		return true

@@ -1,3 +1,5 @@
+// What the shell does with a typed line: parsing and quoting words, suggestions, and completion.
+
 package shell
 
 import (
@@ -82,6 +84,8 @@ func FuzzWhatIsShownCanBeTypedBack(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) { checkRoundTrip(t, text) })
 }
 
+// checkRoundTrip checks that Quote turns text into one word of printable ASCII, and that ParseWords
+// turns that word back into text. The word stands between two others, as in a command.
 func checkRoundTrip(t *testing.T, text string) {
 	t.Helper()
 	shown := Quote([]byte(text))

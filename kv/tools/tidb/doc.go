@@ -3,8 +3,8 @@
 //
 //	Prompt ── MySQL's protocol ──► tidb-server ── TiKV's and PD's protocol ──► stores and scheduler
 //
-// The package has none of TiDB's code. The module in kv/tests/tidb builds the server, and tests the
-// whole.
+// The package has none of TiDB's code. The module in kv/tests/tidb builds the server, and tests it
+// on a cluster.
 //
 // # Example
 //

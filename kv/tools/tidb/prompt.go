@@ -29,11 +29,12 @@ type Prompt struct {
 	out      io.Writer
 	servers  []*sql.DB
 	sessions map[int]*session // by number, from 1
-	current  int
-	typed    string // the beginning of a statement
+	current  int              // the number of the session that gets the next statement
+	typed    string           // the lines of a statement that has not ended yet
 }
 
-// NewPrompt returns a prompt that writes results to out. Its sessions take turns on the servers.
+// NewPrompt returns a prompt that writes results to out. Session 1 connects to the first server,
+// session 2 to the second, and so on in a circle.
 func NewPrompt(out io.Writer, servers ...*sql.DB) *Prompt {
 	return &Prompt{out: out, servers: servers, sessions: map[int]*session{}, current: 1}
 }
@@ -56,8 +57,8 @@ func (p *Prompt) Discard() (found bool) {
 	return found
 }
 
-// RunLine runs the statements that end on a line, or its command. It returns a command that is for
-// the shell of the cluster.
+// RunLine runs the SQL statements that end on a line, or the line's backslash command. If the
+// prompt doesn't handle that command itself, RunLine returns it, and the cluster's shell runs it.
 func (p *Prompt) RunLine(ctx context.Context, line string) (command string, err error) {
 	if p.typed == "" {
 		word := strings.TrimSpace(line)
@@ -72,6 +73,7 @@ func (p *Prompt) RunLine(ctx context.Context, line string) (command string, err 
 			return p.runCommand(ctx, command)
 		}
 	}
+
 	var statements []statement
 	statements, p.typed = split(p.typed + line + "\n")
 	for _, s := range statements {
@@ -84,6 +86,7 @@ func (p *Prompt) RunLine(ctx context.Context, line string) (command string, err 
 	return "", err
 }
 
+// runCommand runs a command without its backslash. It returns an unknown command for the shell.
 func (p *Prompt) runCommand(ctx context.Context, command string) (string, error) {
 	name, rest, _ := strings.Cut(command, " ")
 	switch name {
@@ -95,6 +98,8 @@ func (p *Prompt) runCommand(ctx context.Context, command string) (string, error)
 		p.current = n
 		return "", nil
 	case "start":
+		// Add a semicolon in case it is missing. The line break ends a comment, which would hide
+		// it.
 		statements, unfinished := split(rest + "\n;")
 		if len(statements) != 1 || unfinished != "" {
 			return "", errors.New(`give one statement, on this line: \start DO SLEEP(5)`)
@@ -131,8 +136,8 @@ func (p *Prompt) session() *session {
 	return p.sessions[p.current]
 }
 
-// start starts a statement in the current session, after the one that runs there. It returns the
-// earlier statement's error.
+// start starts a statement in the current session. If an earlier statement still runs there, start
+// first waits for it. The error belongs to that earlier statement.
 func (p *Prompt) start(ctx context.Context, s statement) error {
 	err := p.session().wait(ctx, p.out)
 	if ctx.Err() == nil {

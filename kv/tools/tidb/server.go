@@ -22,7 +22,7 @@ const startLimit = 10 * time.Minute
 // Config says what Start starts.
 type Config struct {
 	Program   string // the path of tidb-server
-	Dir       string // for its log and temporary files; is made
+	Dir       string // for its log and temporary files; created if it is missing
 	Scheduler string // HOST:PORT
 }
 
@@ -32,12 +32,15 @@ type Server struct {
 	*launcher.Process
 	DB *sql.DB // connects to the database "test"
 
-	addr, status *launcher.Address
+	addr, status *launcher.Address // for clients of MySQL, and for TiDB's status server
 }
 
-// Bootstrap lets TiDB create its own tables on a new cluster, and run the statements of setup. By
-// default each of those sixty tables would get a region, which takes longer, and hides the user's
-// tables among them. TiDB reads that setting only at its start, so this server stops.
+// Bootstrap lets TiDB create its own tables on a new cluster, and run the statements of setup.
+//
+// By default each of those sixty tables would get a region. That takes longer, and hides the
+// regions of the user's tables among them. So Bootstrap starts a server with the setting
+// split-table turned off. TiDB reads that setting only at its start, so Bootstrap stops this server
+// again, and the caller starts another one.
 func Bootstrap(ctx context.Context, cfg Config, setup string) error {
 	statements := filepath.Join(cfg.Dir, "setup.sql")
 	settings := filepath.Join(cfg.Dir, "bootstrap.toml")
@@ -59,8 +62,8 @@ func Bootstrap(ctx context.Context, cfg Config, setup string) error {
 	return s.Stop(ctx)
 }
 
-// Start starts a server with more flags, and returns when it answers. It has TiDB's usual ports if
-// they are free. After an error nothing runs.
+// Start starts a server, and returns when it answers. flags are added to its command line. The
+// server has TiDB's usual ports if they are free. After an error nothing runs.
 func Start(ctx context.Context, cfg Config, flags ...string) (_ *Server, err error) {
 	s := &Server{}
 	defer func() {
@@ -114,10 +117,13 @@ func openDB(addr string) (*sql.DB, error) {
 		return nil, err
 	}
 	db := sql.OpenDB(connector)
-	db.SetMaxIdleConns(0) // each session has to dial, so that it can watch its connection
+	// Don't reuse connections. A session can watch only a connection that was dialed for it: see
+	// warnings.go.
+	db.SetMaxIdleConns(0)
 	return db, nil
 }
 
+// prefer reserves addr, or any free address if that fails.
 func prefer(addr string) (*launcher.Address, error) {
 	if a, err := launcher.ReserveAt(addr); err == nil {
 		return a, nil
@@ -125,6 +131,7 @@ func prefer(addr string) (*launcher.Address, error) {
 	return launcher.Reserve()
 }
 
+// await waits until the server answers a ping.
 func (s *Server) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
@@ -146,8 +153,8 @@ func (s *Server) Addr() (host, port string) {
 	return host, port
 }
 
-// Close kills the server. Until its lease in etcd has expired, after 90 seconds, other servers
-// can't change the schema.
+// Close kills the server. Other servers can't change the schema until the killed server's lease in
+// etcd has expired, after 90 seconds.
 func (s *Server) Close() {
 	if s.Process != nil {
 		s.Kill()

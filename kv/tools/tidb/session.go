@@ -18,20 +18,21 @@ import (
 // stopLimit is how long a statement may take to stop before its connection is closed.
 const stopLimit = 5 * time.Second
 
-// changesRows matches the statements whose result is a count. Package sql returns either rows or
-// that count.
+// changesRows matches the statements whose result is a count of changed rows. Package sql has one
+// call that returns rows and another that returns the count, so execute must choose in advance.
 var changesRows = regexp.MustCompile(`(?i)^(insert|replace|update|delete)\b`)
 
 type session struct {
 	db   *sql.DB
 	conn *sql.Conn     // nil before the first statement, and after the connection has broken
-	id   atomic.Uint64 // the connection's id
-	last lastPacket    // the last packet of the connection
+	id   atomic.Uint64 // the connection's id in TiDB, for KILL QUERY
+	last lastPacket    // the last packet that conn has received: see warnings.go
 
-	running chan outcome // nil if no statement was started
-	abandon context.CancelFunc
+	running chan outcome       // gets the outcome of the started statement; nil if there is none
+	abandon context.CancelFunc // cancels that statement's context, which closes the connection
 }
 
+// outcome is how a statement has ended: with a result as text, or with an error.
 type outcome struct {
 	text string
 	err  error
@@ -45,6 +46,7 @@ func (s *session) start(st statement) {
 	s.abandon = cancel
 	go func() {
 		text, err := s.run(ctx, st)
+		// A MySQLError is an answer from the server, so the connection still works.
 		connectionBroke := err != nil && !errors.As(err, new(*mysql.MySQLError))
 		if connectionBroke && s.conn != nil {
 			_ = s.conn.Close()
@@ -85,9 +87,12 @@ func (s *session) kill(abandon context.CancelFunc) {
 	_, _ = s.db.ExecContext(ctx, fmt.Sprint("KILL QUERY ", s.id.Load()))
 }
 
+// run runs a statement, and returns its result and its warnings as text. It connects first if the
+// session has no connection.
 func (s *session) run(ctx context.Context, st statement) (_ string, err error) {
 	if s.conn == nil {
-		if s.conn, err = s.db.Conn(context.WithValue(ctx, lastPacketKey{}, &s.last)); err != nil {
+		dialCtx := context.WithValue(ctx, lastPacketKey{}, &s.last) // see dial
+		if s.conn, err = s.db.Conn(dialCtx); err != nil {
 			return "", err
 		}
 		var id uint64

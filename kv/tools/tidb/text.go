@@ -18,8 +18,9 @@ type statement struct {
 	vertical bool // it ends with \G
 }
 
-// token matches the next piece of SQL within which no statement ends. Strings and comments that
-// aren't closed reach to the end.
+// token matches the piece of SQL at the beginning of a text. A string, a quoted name or a comment
+// is one piece, so a semicolon inside it can't end a statement. A string or comment that isn't
+// closed reaches to the end of the text.
 var token = regexp.MustCompile(`(?s)^(?:` +
 	`'(?:[^'\\]|\\.)*'?` + // a string in single quotes
 	`|"(?:[^"\\]|\\.)*"?` + // a string in double quotes
@@ -31,11 +32,11 @@ var token = regexp.MustCompile(`(?s)^(?:` +
 // split returns the complete statements of a text, and the beginning of the next one. Neither
 // begins with a space or a line comment.
 func split(text string) (statements []statement, rest string) {
-	start := 0
+	start := 0 // where the current statement begins
 	for at := 0; at < len(text); {
 		t := token.FindString(text[at:])
 		if strings.HasPrefix(t, "--\n") {
-			t = "--" // an empty comment
+			t = "--" // an empty comment: token has matched the next line too
 		}
 		end := at + len(t)
 		isBlankOrComment := strings.TrimSpace(t) == "" || t[0] == '#' || strings.HasPrefix(t, "--")
@@ -56,6 +57,7 @@ func split(text string) (statements []statement, rest string) {
 // table is the result of a query. Its first row has the names of the columns.
 type table [][]string
 
+// readTable reads all rows. The table has its row of names even after an error.
 func readTable(rows *sql.Rows) (table, error) {
 	names, err := rows.Columns()
 	t := table{names}
@@ -71,6 +73,7 @@ func readTable(rows *sql.Rows) (table, error) {
 	return t, cmp.Or(err, rows.Err())
 }
 
+// cell is the text of one value in a table.
 type cell string
 
 // Scan implements sql.Scanner.
@@ -86,6 +89,7 @@ func (c *cell) Scan(value any) error {
 			*c = cell(fmt.Sprintf("0x%X", v))
 		}
 	case float64:
+		// Print these numbers without an exponent.
 		if math.Abs(v) >= 1 && math.Abs(v) < 1e15 {
 			*c = cell(strconv.FormatFloat(v, 'f', -1, 64))
 		}
@@ -114,7 +118,8 @@ func (t table) String() string {
 			b.WriteString(rule + "\n")
 		}
 		for i, text := range row {
-			b.WriteString("| " + text + strings.Repeat(" ", widths[i]-utf8.RuneCountInString(text)+1))
+			padding := widths[i] - utf8.RuneCountInString(text)
+			b.WriteString("| " + text + strings.Repeat(" ", padding+1))
 		}
 		b.WriteString("|\n")
 	}

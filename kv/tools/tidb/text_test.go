@@ -9,13 +9,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Statements are made of pieces that hide semicolons, and are fed line by line as at the prompt.
+// Each round builds three random statements from pieces. Most pieces have a semicolon inside a
+// string or a comment. split gets the text line by line, as at the prompt, and must find exactly
+// those statements.
 func TestStatementsEndOnlyAtTheirOwnSemicolons(t *testing.T) {
 	pieces := []string{
 		" ", "\n", "a", "1--1", `';'`, `'\';'`, `''';'`, `'\\'`, "'\n;\n'", `";\G"`, "`;\\`", "/* ; ' */", "/*\n;*/",
 		"-- ;'\n", "#;\"\n", " --\n", "'ü\xff;'",
 	}
-	between := []string{"", " ", "\n", ";", "-- ;\n", "# '\n", "--\n"}
+	between := []string{"", " ", "\n", ";", "-- ;\n", "# '\n", "--\n"} // split must skip these
 	rng := rand.New(rand.NewPCG(1, 0))
 	for range 500 {
 		var text, rest string

@@ -1,6 +1,7 @@
-// Warnings. The last packet of a reply says how many there are, but the driver drops that number.
-// Asking after every statement won't do: SHOW WARNINGS changes what ROW_COUNT() and others return.
-// So a session watches its connection.
+// The warnings of a statement. The last packet of a reply says how many there are, but the MySQL
+// driver drops that number. A session can't simply send SHOW WARNINGS after every statement,
+// because that changes what ROW_COUNT() and other functions return. So a session watches the bytes
+// on its connection, and sends SHOW WARNINGS only if the last packet counts warnings.
 
 package tidb
 
@@ -18,13 +19,16 @@ type lastPacket struct {
 	left  int    // the bytes of its payload that are still to come
 }
 
+// A packet begins with a header of headerBytes: three bytes for the length of the payload, and a
+// sequence number. lastPacket keeps the first keptBytes of a packet.
 const headerBytes, keptBytes = 4, 32
 
+// receive takes the next bytes of the connection. data may begin and end anywhere in a packet.
 func (p *lastPacket) receive(data []byte) {
 	for _, b := range data {
 		inHeader := p.left == 0
 		if inHeader && len(p.start) >= headerBytes {
-			p.start = p.start[:0]
+			p.start = p.start[:0] // the previous packet is complete, and b begins a new one
 		}
 		if len(p.start) < keptBytes {
 			p.start = append(p.start, b)
@@ -37,10 +41,12 @@ func (p *lastPacket) receive(data []byte) {
 	}
 }
 
-// hasWarnings reports whether the packet, which must end a reply without an error, counts warnings.
+// hasWarnings reports whether the packet's count of warnings is above 0. The packet must be the
+// last one of a successful reply.
 func (p *lastPacket) hasWarnings() bool {
 	var payload [keptBytes]byte
-	n := copy(payload[:], p.start[min(headerBytes, len(p.start)):])
+	payloadStart := min(headerBytes, len(p.start))
+	n := copy(payload[:], p.start[payloadStart:])
 	const (
 		eofBytes    = 5 // the length of an EOF packet, the old form of the end of rows
 		statusBytes = 2
@@ -68,9 +74,10 @@ func integerBytes(first byte) int {
 	return 1
 }
 
-// lastPacketKey gives dial the lastPacket that the new connection is to fill.
+// lastPacketKey is the key of a context value: the *lastPacket that a new connection must fill.
 type lastPacketKey struct{}
 
+// dial connects for the MySQL driver. It returns a watchedConn if ctx has a lastPacketKey.
 func dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 	if err != nil {
@@ -83,6 +90,7 @@ func dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	return conn, nil
 }
 
+// watchedConn is a connection that passes all bytes that it reads to last.
 type watchedConn struct {
 	net.Conn
 	last *lastPacket
@@ -94,7 +102,8 @@ func (c watchedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// showsWarnings matches the statements that keep the warnings of the one before.
+// showsWarnings matches SHOW WARNINGS, SHOW ERRORS, and their forms with COUNT(*). These statements
+// have no warnings of their own: they keep the previous statement's warnings.
 var showsWarnings = regexp.MustCompile(`(?i)^show\s+(count\s*\(\s*\*\s*\)\s*)?(warnings|errors)\b`)
 
 // warnings returns the first warnings of a statement that has just succeeded, a line for each.
@@ -113,6 +122,7 @@ func (s *session) warnings(ctx context.Context, st statement) (text string, _ er
 		if i == shown {
 			return fmt.Sprintf("%sand %d more: SHOW WARNINGS lists them\n", text, len(t)-1-shown), err
 		}
+		// The columns are the level, the code and the message.
 		text += fmt.Sprintf("%s %s: %s\n", row[0], row[1], row[2])
 	}
 	return text, err

@@ -1,3 +1,5 @@
+// Client: how a store reports its waiting requests to the active detector.
+
 package deadlock
 
 import (
@@ -13,15 +15,15 @@ import (
 	"tinykv/proto/storepb"
 )
 
-// The pauses between the attempts to find the detector. The scheduler learns of a new leader within
-// a few milliseconds.
+// The pause between two attempts to find the detector doubles from firstPause to lastPause. It can
+// begin so short because the scheduler learns of a new leader within a few milliseconds.
 const (
 	firstPause = 4 * time.Millisecond
 	lastPause  = 256 * time.Millisecond
 )
 
-// addressLife is how long the client trusts the detector's address. A store that hangs sends no
-// error.
+// addressLife is how long the client uses the detector's address before it looks it up again. An
+// error is not enough to trigger the lookup, because a store that hangs sends no error.
 const addressLife = time.Second
 
 // Client reports waits to the detector. Its methods may be called from any goroutine.
@@ -68,7 +70,8 @@ func (c *Client) Detect(ctx context.Context, w lockwait.Wait) error {
 	}
 }
 
-// report is Detect for one detector.
+// report sends the wait to the present detector, and blocks. The detector answers only if it
+// refuses the wait, and the answer has the cycle. So report never returns nil.
 func (c *Client) report(ctx context.Context, w lockwait.Wait) error {
 	conn, err := c.connect(ctx)
 	if err != nil {
@@ -97,12 +100,13 @@ func toWait(w *storepb.LockWait) lockwait.Wait {
 	return lockwait.Wait{StartTS: w.GetStartTs(), Key: w.GetKey(), LockedBy: w.GetLockedBy(), Tag: w.GetTag()}
 }
 
-// connect returns a connection to the detector.
+// connect returns a connection to the detector. It looks the address up again after addressLife,
+// and replaces the connection if the address has changed.
 func (c *Client) connect(ctx context.Context) (*grpc.ClientConn, error) {
 	c.mu.Lock()
-	conn, found := c.conn, c.found
+	conn, foundAt := c.conn, c.found
 	c.mu.Unlock()
-	if time.Since(found) < addressLife {
+	if time.Since(foundAt) < addressLife {
 		return conn, nil
 	}
 	addr, err := c.find(ctx)

@@ -1,3 +1,5 @@
+// Clients and detectors, connected by gRPC. Transactions are named by their start timestamps.
+
 package deadlock
 
 import (
@@ -39,8 +41,8 @@ func store(t *testing.T, find func() string) *Client {
 	return c
 }
 
-// wait lets a transaction wait for a key that another transaction has locked, until the returned
-// function is called.
+// wait reports that the transaction startTS waits for a key that the transaction lockedBy has
+// locked. The wait lasts until leave is called. result gets the error of Detect.
 func wait(t *testing.T, c *Client, startTS uint64, key string, lockedBy uint64) (result <-chan error, leave func()) {
 	t.Helper()
 	ctx, leave := context.WithTimeout(t.Context(), stepLimit)
@@ -50,6 +52,7 @@ func wait(t *testing.T, c *Client, startTS uint64, key string, lockedBy uint64) 
 	return ended, leave
 }
 
+// awaitWaits returns when the detector knows exactly n waits.
 func awaitWaits(t *testing.T, d *Detector, n int) {
 	t.Helper()
 	require.Eventually(t, func() bool {
@@ -59,6 +62,8 @@ func awaitWaits(t *testing.T, d *Detector, n int) {
 	}, stepLimit, time.Millisecond)
 }
 
+// Three stores report that 10 waits for 20, 20 for 30, and 30 for 10. The wait for the lowest key,
+// a, is refused.
 func TestCycleOverSeveralStoresIsFound(t *testing.T) {
 	addr, d := startDetector(t)
 	find := func() string { return addr }
@@ -81,6 +86,7 @@ func TestCycleOverSeveralStoresIsFound(t *testing.T) {
 	assert.Empty(t, first, "one failed request is enough")
 	assert.Empty(t, second)
 
+	// When 20 no longer waits, the same wait of 30 closes no cycle.
 	leave()
 	awaitWaits(t, d, 1)
 	wait(t, three, 30, "a", 10)
@@ -88,20 +94,22 @@ func TestCycleOverSeveralStoresIsFound(t *testing.T) {
 }
 
 func TestWaitsAreReportedToTheNewLeader(t *testing.T) {
-	old, d := startDetector(t)
-	next, e := startDetector(t)
+	oldAddr, oldDetector := startDetector(t)
+	newAddr, newDetector := startDetector(t)
 	var addr atomic.Value
-	addr.Store(old)
+	addr.Store(oldAddr)
 	c := store(t, func() string { return addr.Load().(string) })
 	first, _ := wait(t, c, 10, "a", 20)
-	awaitWaits(t, d, 1)
-	addr.Store(next)
-	d.SetActive(false)
-	awaitWaits(t, e, 1)
-	awaitWaits(t, d, 0)
+	awaitWaits(t, oldDetector, 1)
+	addr.Store(newAddr)
+	oldDetector.SetActive(false)
+	awaitWaits(t, newDetector, 1)
+	awaitWaits(t, oldDetector, 0)
 	assert.Empty(t, first, "the request still waits")
 }
 
+// Transaction 10 holds b and waits for a. Transaction 20 holds a and waits for b, which closes the
+// cycle. Transaction 10 is refused nevertheless, because it locks its keys in descending order.
 func TestTransactionThatLocksInOrderIsNotTheVictim(t *testing.T) {
 	addr, d := startDetector(t)
 	c := store(t, func() string { return addr })
@@ -118,7 +126,8 @@ func TestTransactionThatLocksInOrderIsNotTheVictim(t *testing.T) {
 	assert.Empty(t, inOrder)
 }
 
-// The first report names the present holder of b. The second has an earlier holder, and comes late.
+// Transaction 20 holds b, and 10 waits for it. Then a late report names 5, an earlier holder of b.
+// The detector must still know that 10 waits for 20, and find the cycle when 20 waits for 10.
 func TestLateReportHidesNoCycle(t *testing.T) {
 	addr, d := startDetector(t)
 	c := store(t, func() string { return addr })

@@ -1,3 +1,5 @@
+// Detector: the server that collects the waits of all stores.
+
 package deadlock
 
 import (
@@ -22,9 +24,9 @@ var errInactive = status.Error(codes.FailedPrecondition, "this store doesn't lea
 type Detector struct {
 	storepb.UnimplementedDeadlockServer
 
-	mu      sync.Mutex    // guards all below
-	retired chan struct{} // closed when the detector stops being active; nil while it is inactive
-	waits   *lockwait.Queue
+	mu      sync.Mutex        // guards all below
+	retired chan struct{}     // closed when the detector stops being active; nil while it is inactive
+	waits   *lockwait.Queue   // used only to find cycles
 	reports map[uint64]report // by the ID of the wait
 	lastID  uint64
 }
@@ -57,7 +59,8 @@ func (d *Detector) SetActive(active bool) {
 	}
 }
 
-// Detect implements storepb.DeadlockServer.
+// Detect implements storepb.DeadlockServer. The call stays open for as long as the request waits.
+// Detect sends a response only if it refuses the wait.
 func (d *Detector) Detect(req *storepb.LockWait, stream grpc.ServerStreamingServer[storepb.DetectResponse]) error {
 	d.mu.Lock()
 	retired := d.retired
@@ -90,8 +93,9 @@ func (d *Detector) add(wait lockwait.Wait) report {
 	added := report{wait: wait, refused: make(chan []lockwait.Wait, 1)}
 	d.reports[wait.ID] = added
 
-	// In a Queue, the requests for a key all wait for the holder that was named last. But reports
-	// can overtake each other, so here each one gets a key of its own.
+	// In a Queue, all requests for a key wait for the holder that the last Add has named. But
+	// reports can overtake each other, so a late report could replace the present holder by an
+	// earlier one. To prevent that, each wait gets a key of its own: its ID.
 	wait.Key = strconv.AppendUint(nil, wait.ID, 10)
 	for {
 		err := d.waits.Add(wait)
@@ -99,6 +103,7 @@ func (d *Detector) add(wait lockwait.Wait) report {
 		if !found {
 			return added
 		}
+		// Add has not added the wait. If another wait is the victim, try again.
 		victim := d.breakCycle(deadlock.Cycle)
 		if victim == wait.ID {
 			return added
@@ -114,7 +119,7 @@ func (d *Detector) breakCycle(cycle []lockwait.Wait) uint64 {
 	at := lockwait.Victim(cycle)
 	id := cycle[at].ID
 	d.waits.Remove(id)
-	victimLast := slices.Concat(cycle[at+1:], cycle[:at+1])
+	victimLast := slices.Concat(cycle[at+1:], cycle[:at+1]) // the same cycle, rotated
 	d.reports[id].refused <- victimLast
 	return id
 }

@@ -4,8 +4,9 @@
 //	                                       ├──► Detector, on the store that leads the first region
 //	store 2: transaction 20 waits for 10 ──┘        └──► "deadlock", to one of the requests
 //
-// A store finds cycles among its own requests itself: see package lockwait. It reports each wait of
-// a transaction that may hold locks, at once, and again whenever the lock gets another holder.
+// A store finds cycles among its own requests itself: see package lockwait. If a waiting
+// transaction may hold locks, the store also reports the wait to the detector. It reports the wait
+// at once, and again whenever the awaited lock gets another holder.
 //
 // # Invariants
 //

@@ -1,6 +1,6 @@
 // Package lockwait decides which requests wait for the locks of transactions, which go on when a
 // lock is released, and which must not wait because that would be a deadlock. It has no goroutines
-// and no clock. Package server and the simulator do the waiting.
+// and no clock. Its drivers, package server and the simulator, do the waiting.
 //
 //	LockKeys meets a lock ──────────► Table.Enqueue ──► Queue ──► the oldest transaction tries again ◄─┐
 //	                                        └──► DeadlockError                                         ├─ Table.Written

@@ -21,8 +21,8 @@ type Wait struct {
 // DeadlockError means that the transaction waits for a transaction that waits for it. Roll it back
 // and start it again.
 type DeadlockError struct {
-	// Cycle has the waits, each for the transaction of the next one, which is its LockedBy. The
-	// last is the wait that was refused.
+	// Cycle lists the waits in order: the LockedBy of each wait is the StartTS of the next one. The
+	// last wait is the one that was refused, and it waits for the transaction of the first.
 	Cycle []Wait
 }
 
@@ -38,8 +38,8 @@ func (e *DeadlockError) Error() string {
 // goroutines at once.
 //
 // All requests for a key wait for one transaction, the key's holder. That is the transaction that
-// has its lock, or for which it is reserved. A transaction may have several requests. The queue
-// knows a key only while a request for it is there.
+// has the key's lock, or for which the key is reserved (see Released). A transaction may have
+// several requests. The queue knows a key only while it has a request for that key.
 type Queue struct {
 	requests     map[uint64]Wait
 	keys         map[string]*line

@@ -1,4 +1,4 @@
-// The stage that builds Queue has its tests: see labs/tests.
+// Tests of Table. Queue is an exercise of the course, so its own tests are in labs/tests.
 
 package lockwait
 
@@ -20,9 +20,9 @@ import (
 // transaction is a transaction of TestAllTransactionsEnd.
 type transaction struct {
 	Request
-	wants []txn.LockKey
-	held  int   // the number of its locks
-	wait  *Wait // its place in the queue
+	wants []txn.LockKey // the keys of its current request
+	held  int           // the number of its locks
+	wait  *Wait         // its place in the queue; nil if it doesn't wait
 	woken bool
 }
 
@@ -56,7 +56,7 @@ func randomKeys(random *rand.Rand) []txn.LockKey {
 		{Key: []byte{byte('a' + random.IntN(5))}},
 		{Key: []byte{byte('a' + random.IntN(5))}},
 	}
-	return keys[random.IntN(2):]
+	return keys[random.IntN(2):] // both keys, or only the second
 }
 
 // Transactions lock one or two random keys at a time, and some woken requests fail. All
@@ -73,6 +73,8 @@ func TestAllTransactionsEnd(t *testing.T) {
 			tx.Request = Request{StartTS: ts + 1, Wake: func() { tx.woken = true }}
 			running = append(running, tx)
 		}
+
+		// In each step a random transaction acts, unless it waits and was not woken.
 		for step := 0; len(running) > 0; step++ {
 			require.Less(t, step, 10000, "seed %d: transactions wait forever", seed)
 			at := random.IntN(len(running))
@@ -87,7 +89,7 @@ func TestAllTransactionsEnd(t *testing.T) {
 
 			// The request runs, and may have to wait.
 			result := locks.check(tx)
-			if random.IntN(20) == 0 {
+			if random.IntN(20) == 0 { // now and then it fails for some other reason
 				result = assert.AnError
 			}
 			var err error
@@ -124,6 +126,8 @@ func TestAllTransactionsEnd(t *testing.T) {
 	}
 }
 
+// Three requests watch a key, and one of them leaves. The lock is then released twice. The other
+// two requests must be woken once each.
 func TestAllWatchersAreWokenOnce(t *testing.T) {
 	table := NewTable()
 	wakes := 0
@@ -141,6 +145,8 @@ func TestAllWatchersAreWokenOnce(t *testing.T) {
 	assert.Empty(t, table.watchers)
 }
 
+// The prewrite has met locks of transactions 10 and 30. Transaction 20 is older than 30, so it must
+// not wait. Transaction 40 is younger than both, and waits for the first lock.
 func TestPrewriteWaitsOnlyForOlderTransactions(t *testing.T) {
 	locks := []*txn.KeyIsLockedError{{Lock: mvcc.Lock{StartTS: 10}}, {Lock: mvcc.Lock{StartTS: 30}}}
 	assert.Nil(t, PrewriteAwaits(20, txn.Prewritten{Locked: locks}))

@@ -1,4 +1,6 @@
-// Table: all requests that wait for locks in a store, in the terms of the commands of package txn.
+// Table: all requests that wait for locks in a store. It connects Queue with the commands of
+// package txn. Requests for pessimistic locks wait in the queue (Enqueue). Reads and prewrites only
+// watch a key until its lock is released (Watch).
 
 package lockwait
 
@@ -12,8 +14,8 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Request is a request that may wait several times. Whenever it is woken, its driver runs its
-// command again.
+// Request is a request that may wait several times. Whenever it is woken, the table's caller runs
+// the request's command again.
 type Request struct {
 	StartTS uint64
 	Tag     []byte // see Wait
@@ -35,7 +37,7 @@ func (r *Request) Wait() Wait { return r.wait }
 // several goroutines at once.
 type Table struct {
 	queue    *Queue
-	lastID   uint64
+	lastID   uint64                // the ID of the newest Wait
 	queued   map[string][]*Request // the requests of Enqueue, by key
 	watchers map[string][]*Request // the requests of Watch, by key
 }
@@ -54,7 +56,8 @@ func NewTable() *Table {
 func (t *Table) Enqueue(r *Request, keys []txn.LockKey, result error) (*Wait, error) {
 	at, holder := t.firstBlocked(r, keys, result)
 	if at == len(keys) {
-		return nil, nil // the request keeps its reservation until its locks are written
+		// Don't call Leave yet: a woken request keeps its reservation until its locks are written.
+		return nil, nil
 	}
 	t.Leave(r)
 	t.lastID++
@@ -74,6 +77,7 @@ func (t *Table) Enqueue(r *Request, keys []txn.LockKey, result error) (*Wait, er
 func (t *Table) add(w Wait) error {
 	for {
 		err := t.queue.Add(w)
+		// Add has made w.LockedBy the holder of the key, even if it has failed.
 		t.handOver(w.Key, w.LockedBy)
 		deadlock, found := errors.AsType[*DeadlockError](err)
 		if !found {
@@ -91,9 +95,10 @@ func (t *Table) add(w Wait) error {
 	}
 }
 
-// Victim returns the index of the wait that is refused in order to break a cycle. That is the last
-// wait for the lowest key. Its transaction holds a higher key, so a transaction that locks its keys
-// in their sort order is never the victim.
+// Victim returns the index of the wait that is refused in order to break a cycle. That is the wait
+// for the lowest key, or the last such wait if there are several. Another transaction of the cycle
+// waits for a key that the victim holds, and that key is higher. So a transaction that locks its
+// keys in ascending order is never the victim.
 func Victim(cycle []Wait) (at int) {
 	for i, w := range cycle {
 		if bytes.Compare(w.Key, cycle[at].Key) <= 0 {
@@ -103,7 +108,8 @@ func Victim(cycle []Wait) (at int) {
 	return at
 }
 
-// Free returns the number of keys before the key for which Enqueue would let the request wait.
+// Free returns how many keys at the beginning of keys the request need not wait for. It takes the
+// arguments of Enqueue, but changes nothing.
 func (t *Table) Free(r *Request, keys []txn.LockKey, result error) int {
 	at, _ := t.firstBlocked(r, keys, result)
 	return at
@@ -114,14 +120,14 @@ func (t *Table) Free(r *Request, keys []txn.LockKey, result error) int {
 func (t *Table) firstBlocked(r *Request, keys []txn.LockKey, result error) (at int, holder uint64) {
 	locked, isLocked := errors.AsType[*txn.KeyIsLockedError](result)
 	if result != nil && !isLocked {
-		return len(keys), 0
+		return len(keys), 0 // the request has failed for another reason, and doesn't wait
 	}
 	for i, k := range keys {
 		if isLocked && bytes.Equal(k.Key, locked.Key) {
 			return i, locked.Lock.StartTS
 		}
-		if other := t.queue.Reserved(k.Key); other > 0 && other < r.StartTS {
-			return i, other
+		if reservedFor := t.queue.Reserved(k.Key); reservedFor > 0 && reservedFor < r.StartTS {
+			return i, reservedFor
 		}
 	}
 	return len(keys), 0
@@ -180,8 +186,10 @@ func remove(lists map[string][]*Request, key string, r *Request) {
 	}
 }
 
-// Written wakes the requests for the locks that a batch of the transaction startTS has removed.
-// Call it after the write, while the keys are latched.
+// Written tells the table about a batch that the transaction startTS has written. For each lock
+// that the batch puts, the transaction becomes the holder of the key. For each lock that the batch
+// removes, Written wakes the next queued request and all watchers. Call it after the write, while
+// the keys are latched.
 func (t *Table) Written(batch *engine.Batch, startTS uint64) {
 	if len(t.queued)+len(t.watchers) == 0 {
 		return
@@ -190,7 +198,7 @@ func (t *Table) Written(batch *engine.Batch, startTS uint64) {
 		if op.CF != engine.Lock {
 			continue
 		}
-		key, _ := mvcc.Key(op.Key).User() // a command has just encoded it
+		key, _ := mvcc.Key(op.Key).User() // can't fail: a command has just encoded the key
 		if op.Kind == engine.OpPut {
 			t.queue.Locked(key, startTS)
 			t.handOver(key, startTS)

@@ -15,6 +15,7 @@ import (
 // operation is one key.
 func BenchmarkScan(b *testing.B) {
 	const keys = 20_000
+	const readTS = 55 // the versions are at 10, 20, ..., so this is in the middle of ten versions
 	for _, versions := range []int{1, 10} {
 		e, err := pebble.Open(b.TempDir(), pebble.Options{})
 		require.NoError(b, err)
@@ -22,8 +23,9 @@ func BenchmarkScan(b *testing.B) {
 			batch := &engine.Batch{}
 			for v := range versions {
 				ts := uint64(10 * (v + 1))
-				mvcc.PutWrite(batch, mvcc.NewKey(fmt.Appendf(nil, "user%016d", i)), ts,
-					mvcc.Write{Kind: mvcc.KindPut, StartTS: ts - 5, ShortValue: make([]byte, 100)})
+				key := mvcc.NewKey(fmt.Appendf(nil, "user%016d", i))
+				put := mvcc.Write{Kind: mvcc.KindPut, StartTS: ts - 5, ShortValue: make([]byte, 100)}
+				mvcc.PutWrite(batch, key, ts, put)
 			}
 			require.NoError(b, e.Write(batch, engine.Buffered))
 		}
@@ -32,8 +34,9 @@ func BenchmarkScan(b *testing.B) {
 		for _, reverse := range []bool{false, true} {
 			b.Run(fmt.Sprintf("versions=%d/reverse=%t", versions, reverse), func(b *testing.B) {
 				b.ReportAllocs()
+				// Begin another scan whenever one ends, until b.N keys are read.
 				for read := 0; read < b.N; {
-					scanner, err := mvcc.NewScanner(snap, mvcc.ScanOptions{TS: 55, Reverse: reverse})
+					scanner, err := mvcc.NewScanner(snap, mvcc.ScanOptions{TS: readTS, Reverse: reverse})
 					require.NoError(b, err)
 					for read < b.N {
 						if _, ok := scanner.Next(); !ok {

@@ -15,19 +15,20 @@
 //
 // # Invariants
 //
-//  1. Keys are stored in memcomparable form, so the versions of a key are together, and in the
-//     order of the users' keys.
+//  1. Keys are stored in memcomparable form. So all versions of a key are next to each other, and
+//     the stored keys sort as the users' keys do.
 //  2. A key has at most one lock. A transaction has at most one write record for a key.
 //  3. A long value exists as long as a lock or a put refers to it.
-//  4. A lock or rollback record that points to the last change stays correct: no put or delete
-//     appears between the two later.
+//  4. A lock or rollback record may point to the last put or delete below it (LastChange). That
+//     pointer stays correct: no put or delete is later written between the two records.
 //  5. The number of steps of a read doesn't depend on how many newer versions, or records of failed
 //     transactions, the key has.
 //  6. Results belong to the caller. A damaged record is engine.ErrCorrupt.
 //
-// The layout and the records are TiKV's. What is known about one of them holds for the other.
+// The layout and the records are TiKV's. So TiKV's documentation of them applies here too.
 //
 // # What it leaves out
 //
-// Decisions: the functions write what they are told, and reads of versions ignore locks.
+// The package makes no decisions. Its functions write what the caller tells them to write, and
+// reads of versions ignore locks.
 package mvcc

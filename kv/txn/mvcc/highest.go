@@ -1,4 +1,5 @@
-// The highest timestamp in the data, for a scheduler that has lost its records.
+// The highest timestamp in the data. A scheduler that has lost its own data must continue with
+// timestamps above it.
 
 package mvcc
 

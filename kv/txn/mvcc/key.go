@@ -75,9 +75,11 @@ func splitVersion(stored []byte) (k Key, ts uint64, err error) {
 }
 
 // KeyOf returns the key to which a stored key of cf belongs. For a version or a value, that is the
-// stored key without its timestamp. The result is a part of stored. A region may begin only at such
-// a key, so that a key stays together with its lock and all versions. For a column family without
-// transactions it returns false.
+// stored key without its timestamp. The result shares its bytes with stored. KeyOf returns false
+// for a column family that transactions don't use.
+//
+// A region may begin only at a key that KeyOf returns, so that a key's lock and all its versions
+// stay in one region.
 func KeyOf(cf engine.CF, stored []byte) (Key, bool) {
 	switch cf {
 	case engine.Lock:

@@ -4,6 +4,8 @@
 //	                                                 c minimal commit timestamp, a secondaries of an async commit,
 //	                                                 l last change
 //
+// The first four parts are always there. Each field is optional, and begins with its letter.
+//
 // The format is TiKV's (components/txn_types/src/lock.rs), without the fields of features that we
 // don't have.
 
@@ -36,8 +38,8 @@ type Lock struct {
 	// TxnSize is the number of keys that the transaction locks in this region. It is a hint for
 	// clients that resolve its locks.
 	TxnSize     uint64
-	MinCommitTS uint64 // the transaction must not commit below it; 0 is no limit
-	LastChange  LastChange
+	MinCommitTS uint64     // the transaction must not commit below it; 0 is no limit
+	LastChange  LastChange // for the write record that replaces a lock of KindLock
 
 	// With AsyncCommit the transaction is committed as soon as all of its keys are locked. The lock
 	// of the primary then lists the other keys.
@@ -69,8 +71,10 @@ func (r *Reader) Lock(key Key) (*Lock, error) {
 }
 
 func encodeLock(l Lock) []byte {
-	b := make([]byte, 0, 64+len(l.Primary)+len(l.ShortValue))
-	b = appendBytes(append(b, byte(l.Kind)), l.Primary)
+	const roomForNumbers = 64 // an estimate
+	b := make([]byte, 0, roomForNumbers+len(l.Primary)+len(l.ShortValue))
+	b = append(b, byte(l.Kind))
+	b = appendBytes(b, l.Primary)
 	b = binary.AppendUvarint(b, l.StartTS)
 	b = binary.AppendUvarint(b, l.TTL)
 	b = appendShortValue(b, l.ShortValue)
@@ -78,7 +82,8 @@ func encodeLock(l Lock) []byte {
 	b = appendTimestamp(b, fieldTxnSize, l.TxnSize)
 	b = appendTimestamp(b, fieldMinCommitTS, l.MinCommitTS)
 	if l.AsyncCommit {
-		b = binary.AppendUvarint(append(b, fieldAsyncCommit), uint64(len(l.Secondaries)))
+		b = append(b, fieldAsyncCommit)
+		b = binary.AppendUvarint(b, uint64(len(l.Secondaries)))
 		for _, key := range l.Secondaries {
 			b = appendBytes(b, key)
 		}
@@ -90,13 +95,15 @@ func encodeLock(l Lock) []byte {
 func decodeLock(stored []byte) (*Lock, error) {
 	d := &decoder{rest: stored}
 	l := &Lock{Kind: Kind(d.byte()), Primary: d.bytes(), StartTS: d.uvarint(), TTL: d.uvarint()}
-	if !l.Kind.changes() && l.Kind != KindLock && l.Kind != KindPessimistic {
+	isKindOfLock := l.Kind.changes() || l.Kind == KindLock || l.Kind == KindPessimistic
+	if !isKindOfLock {
 		d.corrupt = true
 	}
 	for d.more() {
 		switch d.byte() {
 		case fieldShortValue:
-			l.ShortValue = d.take(int64(d.byte()))
+			length := d.byte()
+			l.ShortValue = d.take(int64(length))
 		case fieldForUpdateTS:
 			l.ForUpdateTS = d.uint64()
 		case fieldTxnSize:

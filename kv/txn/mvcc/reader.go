@@ -185,7 +185,7 @@ func (r *Reader) Outcome(key Key, startTS uint64) (outcome Outcome, commitTS uin
 		return Unknown, 0, err
 	}
 	// From the start timestamp upwards: most transactions commit soon, and then there are few
-	// records in between.
+	// records in between. Newer records have smaller stored keys, so the iterator moves backwards.
 	for ok := it.SeekLT(key.At(startTS - 1)); ok && key.hasVersion(it.Key()); ok = it.Prev() {
 		version, err := decodeVersion(it)
 		switch {

@@ -1,3 +1,5 @@
+// Reader and Scanner, on records that the tests write directly.
+
 package mvcc
 
 import (
@@ -14,6 +16,7 @@ import (
 	"tinykv/kv/engine/mem"
 )
 
+// newEngine returns an engine in memory that has the records of batch.
 func newEngine(t *testing.T, batch *engine.Batch) engine.Engine {
 	t.Helper()
 	e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
@@ -65,6 +68,8 @@ func newSnapshot(t *testing.T, batch *engine.Batch) *countingSnapshot {
 	return &countingSnapshot{Snapshot: snap}
 }
 
+// A key has a put at 5, rollbacks at 10 to 999, and newer puts at 1000 to 1999. Reads at 999 must
+// find the put at 5 without stepping through the other records.
 func TestNewerVersionsAndRollbacksCostNothing(t *testing.T) {
 	batch := &engine.Batch{}
 	key := NewKey([]byte("hot"))
@@ -73,7 +78,7 @@ func TestNewerVersionsAndRollbacksCostNothing(t *testing.T) {
 		PutWrite(batch, key, ts, Write{
 			Kind:       KindRollback,
 			StartTS:    ts,
-			LastChange: LastChange{CommitTS: 5, Records: ts - 9},
+			LastChange: LastChange{CommitTS: 5, Records: ts - 9}, // 1 for the first rollback
 		})
 	}
 	for ts := uint64(1000); ts < 2000; ts++ {
@@ -88,16 +93,18 @@ func TestNewerVersionsAndRollbacksCostNothing(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, found)
 	assert.Equal(t, "old", string(value))
-	assert.LessOrEqual(t, snap.moves, 2)
+	assert.LessOrEqual(t, snap.moves, 2) // one seek to the rollback at 999, and one to the put
 
 	for _, reverse := range []bool{false, true} {
 		snap.moves = 0
 		assert.Equal(t, "hot=old next=", scan(t, snap, ScanOptions{TS: 999, Reverse: reverse}))
+		// A scanner may step over nearRecords records before each of its few seeks.
 		assert.LessOrEqual(t, snap.moves, 10+4*nearRecords)
 	}
 }
 
-// scan returns the entries of a scan in ascending order.
+// scan returns the entries of a scan as text, such as "a=1 b locked by 10". The keys ascend, even
+// for a reverse scan.
 func scan(t *testing.T, snap engine.Snapshot, options ScanOptions) string {
 	t.Helper()
 	scanner, err := NewScanner(snap, options)
@@ -126,7 +133,8 @@ func scan(t *testing.T, snap engine.Snapshot, options ScanOptions) string {
 	return string(bytes.Join(entries, []byte(" ")))
 }
 
-// Random histories against a plain list of versions.
+// Six keys get random histories. At many timestamps, Get and scans in both directions must return
+// the same as a model that keeps a plain list of each key's puts and deletes.
 func TestReadsMatchModel(t *testing.T) {
 	for seed := range uint64(30) {
 		random := rand.New(rand.NewPCG(seed, 2))
@@ -138,7 +146,7 @@ func TestReadsMatchModel(t *testing.T) {
 		snap := newSnapshot(t, batch)
 		reader := NewReader(snap)
 		for ts := uint64(0); ts < 130; ts += 1 + uint64(random.IntN(5)) {
-			var all [][]byte
+			var all [][]byte // the entries that a scan at ts must return
 			for i := range model {
 				want, exists := model[i].at(ts)
 				value, found, err := reader.Get(NewKey(modelName(i)), ts)
@@ -165,19 +173,19 @@ func TestReadsMatchModel(t *testing.T) {
 	}
 }
 
-// modelName returns keys of which some are prefixes of others.
+// modelName returns the user's key number i. Each key is a prefix of the next one.
 func modelName(i int) []byte { return bytes.Repeat([]byte("k"), 1+3*i) }
 
 // modelKey is the history of a key.
 type modelKey struct {
 	changes []Version // puts and deletes, ascending
-	lock    uint64
+	lock    uint64    // the start timestamp of its lock; 0: none
 }
 
-// fill writes random records, among them long runs of locks and rollbacks, some of which don't know
-// the last change.
+// fill adds random records of key to batch, and notes them in m. Most records are locks and
+// rollbacks, so they form long runs. About half of those have no LastChange.
 func (m *modelKey) fill(random *rand.Rand, batch *engine.Batch, key Key) {
-	last := LastChange{Records: 1}
+	last := LastChange{Records: 1} // the correct LastChange for the next record
 	ts := uint64(1)
 	for range random.IntN(60) {
 		ts += 1 + uint64(random.IntN(3))
@@ -185,9 +193,9 @@ func (m *modelKey) fill(random *rand.Rand, batch *engine.Batch, key Key) {
 		switch random.IntN(12) {
 		case 0:
 			v.Kind = KindDelete
-		case 1:
+		case 1: // a put with a long value
 			PutValue(batch, key, ts-1, fmt.Appendf(nil, "long%d", ts-1))
-		case 2:
+		case 2: // a put with a short value
 			v.ShortValue = fmt.Append(nil, ts-1)
 		default:
 			v.Kind = KindLock
@@ -211,6 +219,7 @@ func (m *modelKey) fill(random *rand.Rand, batch *engine.Batch, key Key) {
 	}
 }
 
+// at returns the value of the key at ts.
 func (m *modelKey) at(ts uint64) (value string, found bool) {
 	for _, v := range slices.Backward(m.changes) {
 		switch {
@@ -226,6 +235,7 @@ func (m *modelKey) at(ts uint64) (value string, found bool) {
 	return "", false
 }
 
+// The put has no short value, and the default column family has no long value for it.
 func TestMissingValueIsCorrupt(t *testing.T) {
 	batch := &engine.Batch{}
 	key := NewKey([]byte("k"))
@@ -242,6 +252,8 @@ func TestMissingValueIsCorrupt(t *testing.T) {
 	assert.ErrorIs(t, scanner.Close(), engine.ErrCorrupt)
 }
 
+// The LastChange of the record at 20 points to that record itself. Reads must ignore the pointer,
+// or they would never end.
 func TestLastChangeNeverLeadsUpwards(t *testing.T) {
 	batch := &engine.Batch{}
 	key := NewKey([]byte("k"))

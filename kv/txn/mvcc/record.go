@@ -51,7 +51,7 @@ const MaxShortValue = 255
 // The zero value means "unknown", and then readers step through the records.
 type LastChange struct {
 	CommitTS uint64 // 0, with Records > 0: there is no put or delete below the record
-	Records  uint64 // how many records away it is; an estimate that our readers don't need
+	Records  uint64 // about how many records away the change is; 0: the LastChange is unknown
 }
 
 // known reports whether the last change is known.
@@ -76,7 +76,8 @@ func appendShortValue(b, value []byte) []byte {
 	return append(append(b, fieldShortValue, byte(len(value))), value...)
 }
 
-// appendTimestamp appends a field with a number of eight bytes, unless it is 0.
+// appendTimestamp appends a field whose value is a number of eight bytes, usually a timestamp. If
+// the number is 0, it appends nothing.
 func appendTimestamp(b []byte, field byte, ts uint64) []byte {
 	if ts == 0 {
 		return b
@@ -93,7 +94,7 @@ func appendLastChange(b []byte, c LastChange) []byte {
 	return binary.AppendUvarint(b, c.Records)
 }
 
-// appendBytes appends a length and the bytes. TiKV's lengths are signed.
+// appendBytes appends a length and the bytes. The length is a signed varint, as in TiKV.
 func appendBytes(b, bytes []byte) []byte {
 	return append(binary.AppendVarint(b, int64(len(bytes))), bytes...)
 }
@@ -148,6 +149,7 @@ func (d *decoder) uvarint() uint64 {
 	return n
 }
 
+// bytes reads what appendBytes has written.
 func (d *decoder) bytes() []byte {
 	n, size := binary.Varint(d.rest)
 	if d.corrupt || size <= 0 {
@@ -162,7 +164,8 @@ func (d *decoder) lastChange() LastChange {
 	return LastChange{CommitTS: d.uint64(), Records: d.uvarint()}
 }
 
-// err returns the error for a record of this type that could not be decoded, or nil.
+// err returns nil, or ErrCorrupt if decoding has failed. record is "lock" or "write". The message
+// shows the first bytes of stored.
 func (d *decoder) err(record string, stored []byte) error {
 	if !d.corrupt {
 		return nil

@@ -1,3 +1,5 @@
+// The encoding of locks and write records. The tops of lock.go and write.go show the formats.
+
 package mvcc
 
 import (
@@ -14,7 +16,7 @@ func TestRecordsAreTiKVs(t *testing.T) {
 	put := Write{Kind: KindPut, StartTS: 5, ShortValue: []byte("x")}
 	assert.Equal(t, "P\x05v\x01x", string(encodeWrite(put)))
 	overlapped := Write{Kind: KindDelete, StartTS: 300, OverlappedRollback: true}
-	assert.Equal(t, "D\xac\x02R", string(encodeWrite(overlapped)))
+	assert.Equal(t, "D\xac\x02R", string(encodeWrite(overlapped))) // AC 02 is 300 as a varint
 	unchanged := Write{Kind: KindLock, StartTS: 5, LastChange: LastChange{CommitTS: 3, Records: 2}}
 	assert.Equal(t, "L\x05l\x00\x00\x00\x00\x00\x00\x00\x03\x02", string(encodeWrite(unchanged)))
 
@@ -75,11 +77,21 @@ func TestDamagedRecordsAreCorrupt(t *testing.T) {
 		AsyncCommit: true,
 		Secondaries: [][]byte{[]byte("x")},
 	})
+	// These prefixes end within the fixed part of the lock: kind, primary, start timestamp and TTL.
 	for n := range 5 {
 		_, err := decodeLock(lock[:n])
 		assert.ErrorIs(t, err, engine.ErrCorrupt, "the first %d bytes of a lock", n)
 	}
-	for _, stored := range []string{"", "P", "X\x05", "P\x05?", "P\x05v", "P\x05v\x02x", "L\x05l\x00", "S\x05"} {
+	for _, stored := range []string{
+		"",            // no kind
+		"P",           // no start timestamp
+		"X\x05",       // an unknown kind
+		"P\x05?",      // an unknown field
+		"P\x05v",      // a short value without a length
+		"P\x05v\x02x", // a short value with one of its two bytes
+		"L\x05l\x00",  // an incomplete last change
+		"S\x05",       // no write record has the kind of a pessimistic lock
+	} {
 		_, err := decodeWrite([]byte(stored))
 		assert.ErrorIs(t, err, engine.ErrCorrupt, "%q", stored)
 	}

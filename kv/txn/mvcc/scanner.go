@@ -1,7 +1,8 @@
 // Scanner: the keys of a range in order, each with its lock and its visible value.
 //
-// It moves two iterators together, over locks and over write records, and stops at the nearest key
-// of both. Within the versions of a key it steps if the target is near, and seeks if not.
+// The scanner has one iterator over locks and one over write records. Its next key is whichever key
+// the two iterators reach first. To find a version of that key, it first steps from record to
+// record, and seeks only if the version is not near.
 
 package mvcc
 
@@ -63,8 +64,8 @@ func NewScanner(snapshot engine.Snapshot, options ScanOptions) (*Scanner, error)
 	return &Scanner{options: options, reader: NewReader(snapshot), writes: writes, locks: locks}, nil
 }
 
-// Close releases the scanner and returns the error that ended it early: one of the snapshot, or
-// engine.ErrCorrupt.
+// Close releases the scanner. It returns the error that ended the scan early, if there was one: an
+// error from the snapshot, or engine.ErrCorrupt.
 func (s *Scanner) Close() error {
 	s.reader.Close()
 	for _, it := range []engine.Iterator{s.locks, s.writes} {
@@ -104,23 +105,23 @@ func (s *Scanner) nearest() Key {
 	if s.err == nil {
 		s.err = s.writes.Err()
 	}
-	locked := s.locks.Key()
-	if s.err != nil || !s.writes.Valid() { // only locks can be left; locked is nil after the last one
-		return bytes.Clone(locked)
+	lockKey := s.locks.Key()               // nil after the last lock
+	if s.err != nil || !s.writes.Valid() { // only locks can be left
+		return bytes.Clone(lockKey)
 	}
-	written, _, err := splitVersion(s.writes.Key())
+	writeKey, _, err := splitVersion(s.writes.Key())
 	if err != nil {
 		s.err = err
 		return nil
 	}
-	lockFirst := bytes.Compare(locked, written) < 0
+	lockFirst := bytes.Compare(lockKey, writeKey) < 0
 	if s.options.Reverse {
 		lockFirst = !lockFirst
 	}
-	if locked != nil && lockFirst {
-		return bytes.Clone(locked)
+	if lockKey != nil && lockFirst {
+		return bytes.Clone(lockKey)
 	}
-	return bytes.Clone(written)
+	return bytes.Clone(writeKey)
 }
 
 func (s *Scanner) moveLocks() {
@@ -131,7 +132,7 @@ func (s *Scanner) moveLocks() {
 	}
 }
 
-// readVersion completes an entry and moves the iterator over write records to the next key.
+// readVersion sets the entry's Found and Value, and moves s.writes to the next key.
 func (s *Scanner) readVersion(entry *Entry) {
 	find, leave := s.findForward, s.leaveForward
 	if s.options.Reverse {
@@ -168,6 +169,7 @@ func (s *Scanner) findForward(key Key) (Version, bool, error) {
 		if version.Kind.changes() {
 			return version, true, nil
 		}
+		// This lock or rollback record changes no value, so continue below it.
 		before, more := version.before()
 		if !more {
 			return Version{}, false, nil
@@ -178,7 +180,10 @@ func (s *Scanner) findForward(key Key) (Version, bool, error) {
 
 // leaveForward moves past the oldest record of a key.
 func (s *Scanner) leaveForward(key Key) {
-	s.target = append(key.appendAt(s.target[:0], 0), 0)
+	// Timestamp 0 gives the greatest stored key that a version of key can have. One more byte
+	// gives a target just after it.
+	oldest := key.appendAt(s.target[:0], 0)
+	s.target = append(oldest, 0)
 	s.forwardTo(s.target)
 }
 
@@ -195,7 +200,9 @@ func (s *Scanner) forwardTo(target []byte) {
 	}
 }
 
-// findReverse is findForward with the iterator on the oldest record of the key.
+// findReverse returns the same version as findForward, but starts on the oldest record of the key.
+// It steps towards newer records, and remembers the last put or delete that is not above the
+// scanner's timestamp.
 func (s *Scanner) findReverse(key Key) (visible Version, found bool, err error) {
 	for range nearRecords {
 		if !key.hasVersion(s.writes.Key()) {
@@ -221,5 +228,5 @@ func (s *Scanner) leaveReverse(key Key) {
 		}
 		s.writes.Prev()
 	}
-	s.writes.SeekLT(key)
+	s.writes.SeekLT(key) // a key without a timestamp sorts before all its versions
 }
