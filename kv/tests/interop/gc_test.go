@@ -18,7 +18,7 @@ import (
 // versionsOf returns how many write records a key has.
 func versionsOf(t *testing.T, store *tikv.KVStore, key string) int {
 	t.Helper()
-	bo := tikv.NewBackofferWithVars(t.Context(), 10_000, nil)
+	bo := tikv.NewBackofferWithVars(t.Context(), 10_000 /* ms of backoff */, nil)
 	at, err := store.GetRegionCache().LocateKey(bo, []byte(key))
 	check(t, err)
 	req := tikvrpc.NewRequest(tikvrpc.CmdMvccGetByKey, &kvrpcpb.MvccGetByKeyRequest{Key: []byte(key)})
@@ -27,18 +27,21 @@ func versionsOf(t *testing.T, store *tikv.KVStore, key string) int {
 	return len(resp.Resp.(*kvrpcpb.MvccGetByKeyResponse).GetInfo().GetWrites())
 }
 
+// client-go's collector resolves the locks of a dead client, and sets a safe point. The stores must
+// then delete the old versions, keep the newest version of each key, and refuse an older snapshot.
 func TestGarbageCollection(t *testing.T) {
 	cluster := startCluster(t)
 	store := transactional(t, cluster.SchedulerAddr())
 	for i := range 5 {
 		commitPairs(t, store, "gc/a", fmt.Sprint(i), "gc/b", fmt.Sprint(i))
 	}
-	_, err := store.SplitRegions(t.Context(), keysOf("gc/b", "gc/lock/1000"), false, nil)
+	_, err := store.SplitRegions(t.Context(), keysOf("gc/b", "gc/lock/1000"), noScatter, nil)
 	check(t, err)
 	old := begin(t, store)
 	commitPairs(t, store, "gc/a", "new")
-	// A dead client has left more locks than the collector takes at once. Its transaction is
-	// committed.
+
+	// A dead client has left more locks than the collector takes at once. It has committed its
+	// primary, dead/1, so the collector must commit the other keys.
 	dead := begin(t, store)
 	check(t, dead.Set([]byte("dead/1"), []byte("new")))
 	for i := range 3000 {
@@ -48,7 +51,8 @@ func TestGarbageCollection(t *testing.T) {
 	for i := range 3000 {
 		locked = append(locked, fmt.Sprintf("gc/lock/%04d", i))
 	}
-	die(t, store, dead, false, "dead/1", append(slices.Clone(locked), "dead/1"), true)
+	prewritten := append(slices.Clone(locked), "dead/1")
+	die(t, store, dead, false /* async */, "dead/1", prewritten, true /* committed */)
 
 	safePoint, err := store.CurrentTimestamp("global")
 	check(t, err)
@@ -59,12 +63,14 @@ func TestGarbageCollection(t *testing.T) {
 	eventually(t, recovery, "old versions are deleted", func() bool {
 		return versionsOf(t, store, "gc/a") == 1 && versionsOf(t, store, "gc/b") == 1
 	})
-	assert.Equal(t, "4", get(t, begin(t, store), "gc/b"))
+	assert.Equal(t, "4", get(t, begin(t, store), "gc/b")) // the last of its five values
 	_, err = old.Get(t.Context(), []byte("gc/a"))
 	assert.ErrorContains(t, err, "GC life time is shorter than transaction duration")
 }
 
-// die runs the last steps of a client before it crashes. Its locks expire soon.
+// die runs a part of txn's commit, like a client that then crashes. It prewrites the keys in
+// prewritten, for an async commit if async is set. If committed is set, it also commits the
+// primary. The locks expire after 50 ms.
 func die(
 	t *testing.T,
 	store *tikv.KVStore,
@@ -79,7 +85,7 @@ func die(
 	committer := probe.GetCommitter()
 	if committer.IsNil() {
 		var err error
-		committer, err = probe.NewCommitter(0)
+		committer, err = probe.NewCommitter(0 /* session id */)
 		check(t, err)
 	} else { // it has pessimistic locks
 		committer.CloseTTLManager()
@@ -93,7 +99,7 @@ func die(
 	if len(prewritten) > 0 {
 		check(t, committer.PrewriteMutations(t.Context(), committer.MutationsOfKeys(keysOf(prewritten...))))
 	}
-	committer.CloseTTLManager()
+	committer.CloseTTLManager() // stops the heartbeats that would keep the locks alive
 	if committed {
 		ts, err := store.CurrentTimestamp("global")
 		check(t, err)

@@ -22,7 +22,8 @@ import (
 // because its leader lost leadership.
 const undetermined = "undetermined: "
 
-// counter is a key to which several writers write. Each counts up.
+// counter is a key to which several writers write. Each writer counts up by itself, and writes the
+// value "WRITER NUMBER", such as "2 17".
 type counter struct {
 	key     []byte
 	writers [writersPerKey]progress
@@ -49,8 +50,7 @@ const (
 	writersPerKey = 3
 	loadReaders   = 8
 	readPause     = time.Millisecond // leaves processor time to the writers
-	// requestLimit is shorter than the client's own retries, which take 20 s for each kind of
-	// error.
+	// requestLimit bounds one request, including the client's own retries.
 	requestLimit = 2 * recovery
 )
 
@@ -102,7 +102,8 @@ func (l *load) report(t *testing.T) {
 	l.wrong = nil
 }
 
-// write counts up. The only error that the client may return is an undetermined outcome.
+// write is the loop of one writer: it writes the numbers 1, 2, ... until the load stops. The only
+// error that the client may return is an undetermined outcome.
 func (l *load) write(c *counter, writer int) {
 	p := &c.writers[writer]
 	for n := int64(1); !l.stop.Load(); n++ {
@@ -131,9 +132,9 @@ func (l *load) read(random *rand.Rand) {
 
 // check reads a key. The value must not be older than the last acknowledged write of the same
 // writer. It may be older than acknowledged writes of other writers: the client repeats a write
-// that got no response, and the second copy can overwrite theirs.
+// that got no response, and the second copy can overwrite another writer's newer value.
 func (l *load) check(c *counter) {
-	var least [writersPerKey]int64
+	var least [writersPerKey]int64 // each writer's last acknowledged number before the read
 	for writer := range c.writers {
 		least[writer] = c.writers[writer].acknowledged.Load()
 	}
@@ -156,7 +157,8 @@ func (l *load) check(c *counter) {
 		l.fail("%s is %q: %v", c.key, value, err)
 		return
 	}
-	if most := c.writers[writer].begun.Load(); n < least[writer] || n > most {
+	most := c.writers[writer].begun.Load() // the writer has sent no higher number
+	if n < least[writer] || n > most {
 		l.fail("%s is %q; of this writer %d was acknowledged before the read, and %d sent by its end",
 			c.key, value, least[writer], most)
 	}
@@ -187,6 +189,7 @@ func (l *load) awaitProgress(t *testing.T, limit time.Duration) time.Duration {
 	return time.Since(begun)
 }
 
+// written returns the sum of the writers' last acknowledged numbers.
 func (l *load) written() (n int64) {
 	for _, c := range l.counters {
 		for i := range c.writers {

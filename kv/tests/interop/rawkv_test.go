@@ -72,12 +72,12 @@ func runOperations(t *testing.T, scheduler string) {
 // families are the column families that a store has.
 var families = []string{"default", "lock", "write"}
 
-// empty removes every key of every column family. All keys of these tests are less than the end of
-// this range.
+// empty removes every key of every column family.
 func empty(t *testing.T, c *rawkv.Client) {
 	t.Helper()
 	for _, family := range families {
-		err := c.DeleteRange(t.Context(), nil, bytes.Repeat([]byte{0xff}, 16), rawkv.SetColumnFamily(family))
+		end := bytes.Repeat([]byte{0xff}, 16) // above all keys of these tests
+		err := c.DeleteRange(t.Context(), nil, end, rawkv.SetColumnFamily(family))
 		check(t, err)
 	}
 }
@@ -112,8 +112,8 @@ func deleteRemoves(t *testing.T, c *rawkv.Client) {
 	wantKeys(t, c, "a", "d")
 }
 
-// batches has more keys and bytes than the client puts into one request: 512 keys of a read, 16 KiB
-// of a write.
+// batches uses more keys and bytes than fit into one request, so the client must divide them. Its
+// limits are 512 keys for a read, and 16 KiB for a write.
 func batches(t *testing.T, c *rawkv.Client) {
 	const count = 2000
 	var keys, values [][]byte
@@ -123,6 +123,7 @@ func batches(t *testing.T, c *rawkv.Client) {
 	}
 	check(t, c.BatchPut(t.Context(), keys, values))
 
+	// Ask for all keys, then for a missing key, and then for one of the keys a second time.
 	asked := slices.Clone(keys)
 	asked = append(asked, []byte("batch-missing"), keys[7])
 	got, err := c.BatchGet(t.Context(), asked)
@@ -139,6 +140,8 @@ func batches(t *testing.T, c *rawkv.Client) {
 	wantKeys(t, c, string(keys[count-1]))
 }
 
+// ttlIsReportedAndKept writes keys with and without a time to live, in seconds; 0 means none. A put
+// without a time to live removes the time to live of the key "reborn".
 func ttlIsReportedAndKept(t *testing.T, c *rawkv.Client) {
 	check(t, c.PutWithTTL(t.Context(), []byte("mortal"), []byte("v"), 1000))
 	check(t, c.Put(t.Context(), []byte("immortal"), []byte("v")))
@@ -156,7 +159,8 @@ func ttlIsReportedAndKept(t *testing.T, c *rawkv.Client) {
 			continue
 		}
 		require.LessOrEqual(t, *ttl, want, "time to live of %q", key)
-		assert.GreaterOrEqual(t, *ttl+30, want, "time to live of %q", key)
+		const maxElapsed = 30 // seconds since the put
+		assert.GreaterOrEqual(t, *ttl+maxElapsed, want, "time to live of %q", key)
 		value, err := c.Get(t.Context(), []byte(key))
 		check(t, err)
 		wantValue := "v"
@@ -170,6 +174,7 @@ func ttlIsReportedAndKept(t *testing.T, c *rawkv.Client) {
 	assert.Nil(t, ttl, "time to live of a missing key")
 }
 
+// expiredKeyIsGone lets the keys a and b expire after a second, while c stays.
 func expiredKeyIsGone(t *testing.T, c *rawkv.Client) {
 	check(t, c.PutWithTTL(t.Context(), []byte("a"), []byte("v"), 1))
 	check(t, c.BatchPutWithTTL(t.Context(), keysOf("b", "c"), keysOf("v", "v"), []uint64{1, 1000}))
@@ -216,7 +221,7 @@ func scan(t *testing.T, c *rawkv.Client) {
 	for _, test := range []struct {
 		start, end string
 		limit      int
-		want       string
+		want       string // the keys, one letter each
 	}{
 		{"", "", 100, "abcde"},
 		{"", "", 3, "abc"},
@@ -229,7 +234,7 @@ func scan(t *testing.T, c *rawkv.Client) {
 		{"d", "b", 100, ""},
 		{"x", "", 100, ""},
 		{"", "", 0, ""},
-		{"", "", 10240, "abcde"},
+		{"", "", 10240, "abcde"}, // the client's highest limit
 	} {
 		keys, values, err := c.Scan(t.Context(), []byte(test.start), []byte(test.end), test.limit)
 		check(t, err)
@@ -253,7 +258,7 @@ func reverseScan(t *testing.T, c *rawkv.Client) {
 	for _, test := range []struct {
 		start, end string
 		limit      int
-		want       string
+		want       string // the keys, one letter each
 	}{
 		{"z", "", 100, "edcba"},
 		{"z", "", 2, "ed"},
@@ -311,6 +316,8 @@ func columnFamilies(t *testing.T, c *rawkv.Client) {
 	assert.Equal(t, "write", string(value), "get from write after a delete from lock")
 }
 
+// compareAndSwap runs a sequence of swaps on one key. nil stands for a missing key, which differs
+// from a key with an empty value.
 func compareAndSwap(t *testing.T, c *rawkv.Client) {
 	key := []byte("k")
 	_, _, err := c.CompareAndSwap(t.Context(), key, nil, []byte("1"))
@@ -339,6 +346,8 @@ func compareAndSwap(t *testing.T, c *rawkv.Client) {
 	value, err := c.Get(t.Context(), key)
 	check(t, err)
 	assert.Equal(t, "3", string(value))
+
+	// In another column family the key is still missing.
 	in := rawkv.SetColumnFamily("write")
 	previous, swapped, err := c.CompareAndSwap(t.Context(), key, nil, []byte("1"), in)
 	check(t, err)
@@ -432,7 +441,8 @@ func tooLargeAResult(t *testing.T, c *rawkv.Client) {
 	assert.Len(t, keys, count, "scan of the keys alone")
 }
 
-// badInput must not make the client retry, which would take twenty seconds.
+// badInput checks that invalid requests fail at once, with an error of one line, and change
+// nothing. If a store made the client retry, the error would take twenty seconds.
 func badInput(t *testing.T, c *rawkv.Client) {
 	put(t, c, "a")
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -542,7 +552,8 @@ func check(t *testing.T, err error) {
 	require.NoError(t, err)
 }
 
-// eventually waits for something that depends on the server's clock, which a test can't set.
+// eventually polls done until it reports true, and fails the test after limit. It is for changes
+// that the servers make in their own time, because a test can't set their clocks.
 func eventually(t *testing.T, limit time.Duration, what string, done func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(limit)

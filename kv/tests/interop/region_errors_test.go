@@ -21,18 +21,22 @@ import (
 	pd "github.com/tikv/pd/client"
 )
 
-// outdatedPD wraps the client's own client of PD. It changes the first response about a region, and
-// the responses about stores.
+// outdatedPD wraps the PD client that client-go uses, to fill client-go's cache with wrong data.
+// The function region changes the first response about a region. The function store may change each
+// response about a store.
 type outdatedPD struct {
 	pd.Client
 	region  func(*pd.Region)    // nil: no change
 	store   func(*metapb.Store) // nil: no change
-	regions atomic.Int64        // answers about regions
+	regions atomic.Int64        // counts the responses about regions
 }
 
 func (l *outdatedPD) GetRegion(ctx context.Context, key []byte, options ...pd.GetRegionOption) (*pd.Region, error) {
 	region, err := l.Client.GetRegion(ctx, key, options...)
-	if err == nil && l.region != nil && l.regions.Add(1) == 1 {
+	if err != nil || l.region == nil {
+		return region, err
+	}
+	if answers := l.regions.Add(1); answers == 1 {
 		l.region(region)
 	}
 	return region, err
@@ -46,11 +50,12 @@ func (l *outdatedPD) GetStore(ctx context.Context, id uint64) (*metapb.Store, er
 	return store, err
 }
 
-// sender sends single requests with the parts of the raw client.
+// sender sends single requests, with the region cache and the RPC client that the raw client uses
+// too. Unlike the raw client, it shows which region errors a request has met.
 type sender struct {
 	cache *tikv.RegionCache
 	rpc   tikv.Client
-	errs  map[string]int // region errors, by the client's names
+	errs  map[string]int // counts the region errors, by client-go's name for each kind
 }
 
 func newSender(t *testing.T, scheduler string, l *outdatedPD) *sender {
@@ -80,10 +85,10 @@ func (s *sender) send(ctx context.Context, key []byte, request *tikvrpc.Request)
 		if err != nil {
 			return nil, err
 		}
-		one := tikv.NewRegionRequestSender(s.cache, s.rpc, oracle.NoopReadTSValidator{})
-		one.Stats = tikv.NewRegionRequestRuntimeStats()
-		response, _, err := one.SendReq(b, request, at.Region, prompt)
-		for name, n := range one.Stats.ErrStats {
+		regionSender := tikv.NewRegionRequestSender(s.cache, s.rpc, oracle.NoopReadTSValidator{})
+		regionSender.Stats = tikv.NewRegionRequestRuntimeStats()
+		response, _, err := regionSender.SendReq(b, request, at.Region, prompt)
+		for name, n := range regionSender.Stats.ErrStats {
 			s.errs[name] += n
 		}
 		if err != nil {
@@ -114,6 +119,8 @@ func (s *sender) put(ctx context.Context, key, value []byte) error {
 	return nil
 }
 
+// Each case gives the client one wrong fact. The first put must meet the expected region error, and
+// succeed all the same. Ten further puts must meet no error, which shows that the cache is correct.
 func TestRegionErrorsUpdateTheCache(t *testing.T) {
 	cluster := startCluster(t)
 	leader := leaderOf(t, cluster)
@@ -122,7 +129,7 @@ func TestRegionErrorsUpdateTheCache(t *testing.T) {
 		i := slices.IndexFunc(r.Meta.Peers, func(p *metapb.Peer) bool { return p.StoreId == id })
 		return r.Meta.Peers[i]
 	}
-	var moved atomic.Bool // the first answer gives the leader's store the follower's address
+	var moved atomic.Bool // set once the leader's store was reported with the follower's address
 	for name, test := range map[string]struct {
 		region func(*pd.Region)
 		store  func(*metapb.Store)
@@ -172,7 +179,8 @@ func TestRegionErrorsUpdateTheCache(t *testing.T) {
 	}
 }
 
-// The raw client never sends batches of this size.
+// A batch of 10 MiB is too large for a raft entry. The test builds the request itself, because the
+// raw client never sends batches of this size.
 func TestTooLargeBatchIsRefusedWithoutRetries(t *testing.T) {
 	for _, test := range []struct {
 		name      string
@@ -201,7 +209,7 @@ func TestTooLargeBatchIsRefusedWithoutRetries(t *testing.T) {
 			require.Error(t, err)
 			require.NoError(t, ctx.Err())
 			assert.ErrorContains(t, err, "raft_entry_too_large")
-			assert.ErrorContains(t, err, "entry_size:104")
+			assert.ErrorContains(t, err, "entry_size:104") // the first digits of 10 MiB in bytes
 			assert.Equal(t, 1, s.errs["raft_entry_too_large"])
 			check(t, s.put(ctx, []byte("after"), []byte("v")))
 		})

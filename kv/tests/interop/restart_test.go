@@ -16,8 +16,8 @@ import (
 	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
-// recovery is the limit for the client's first success after the restart. It backs off for up to 20
-// s.
+// recovery is how long the tests wait for a client or a cluster to recover from a fault, such as a
+// restart. The client backs off for up to 20 seconds.
 const recovery = 30 * time.Second
 
 func TestClientSurvivesRestart(t *testing.T) {
@@ -38,10 +38,12 @@ func TestClientSurvivesRestart(t *testing.T) {
 	}
 }
 
+// restart ends a standalone store with end while a client writes, and restarts the store. The same
+// client must then find all acknowledged writes and a key's time to live. The cluster keeps its id.
 func restart(t *testing.T, engine string, end func(*launcher.Cluster)) {
 	server := start(t, engine)
 	client := connect(t, server.SchedulerAddr())
-	cluster := client.ClusterID()
+	clusterID := client.ClusterID()
 
 	put(t, client, "before")
 	check(t, client.PutWithTTL(t.Context(), []byte("mortal"), []byte("v"), 1000))
@@ -65,7 +67,7 @@ func restart(t *testing.T, engine string, end func(*launcher.Cluster)) {
 	assert.NotZero(t, *ttl)
 	assert.LessOrEqual(t, *ttl, uint64(1000))
 	put(t, client, "after")
-	assert.Equal(t, cluster, connect(t, server.SchedulerAddr()).ClusterID())
+	assert.Equal(t, clusterID, connect(t, server.SchedulerAddr()).ClusterID())
 }
 
 // writeUntil writes numbered keys, ends the server meanwhile, and returns the number of
@@ -76,7 +78,7 @@ func writeUntil(t *testing.T, client *rawkv.Client, end func()) int {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	acknowledged := 0
-	warm := make(chan struct{})
+	warm := make(chan struct{}) // is closed when enough writes are acknowledged
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)

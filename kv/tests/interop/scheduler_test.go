@@ -36,7 +36,8 @@ func TestPDClient(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				drawn[g] = append(drawn[g], physical<<18|logical)
+				const logicalBits = 18 // the low bits of a timestamp
+				drawn[g] = append(drawn[g], physical<<logicalBits|logical)
 			}
 			return nil
 		})
@@ -66,7 +67,7 @@ func TestPDClient(t *testing.T) {
 			check(t, err)
 			assert.Equal(t, region.Meta.GetId(), again.Meta.GetId())
 		}
-		regions, err := pd.ScanRegions(t.Context(), nil, nil, 10)
+		regions, err := pd.ScanRegions(t.Context(), nil, nil, 10 /* limit */)
 		check(t, err)
 		require.Len(t, regions, 1)
 		assert.NotZero(t, regions[0].Leader.GetId())

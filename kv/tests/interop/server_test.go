@@ -33,8 +33,9 @@ func TestMain(m *testing.M) {
 	os.Exit(run(m))
 }
 
+// run builds kv in a temporary directory, runs the tests, and returns the exit status.
 func run(m *testing.M) int {
-	// The client logs each connection. Option -v shows them.
+	// The client logs each connection. Discard its log, unless the tests run with -v.
 	if !testing.Verbose() {
 		log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{Level: zap.NewAtomicLevel()})
 	}

@@ -1,4 +1,5 @@
-// What a transactional client can do with one snapshot, and what others can't do to it.
+// The snapshots and locks of transactions: isolation from raw clients and from later commits, large
+// reads over several regions, assertions, and the renewal of locks.
 
 package interop_test
 
@@ -25,7 +26,7 @@ func TestRawAndTransactionalClientsDoNotSeeEachOther(t *testing.T) {
 	commitPairs(t, store, "key1", "txn", "key2", "txn")
 	check(t, raw.Put(t.Context(), []byte("key1"), []byte("raw")))
 	check(t, raw.Put(t.Context(), []byte("key3"), []byte("raw")))
-	_, err := store.SplitRegions(t.Context(), keysOf("key2"), false, nil)
+	_, err := store.SplitRegions(t.Context(), keysOf("key2"), noScatter, nil)
 	check(t, err)
 
 	found, _, err := raw.Scan(t.Context(), nil, nil, 100)
@@ -38,7 +39,7 @@ func TestRawAndTransactionalClientsDoNotSeeEachOther(t *testing.T) {
 	assert.Equal(t, "txn", get(t, begin(t, store), "key2"))
 
 	check(t, raw.Put(t.Context(), []byte("key1"), []byte("raw")))
-	_, err = store.DeleteRange(t.Context(), []byte("a"), []byte("z"), 1)
+	_, err = store.DeleteRange(t.Context(), []byte("a"), []byte("z"), 1 /* concurrency */)
 	check(t, err)
 	assert.Equal(t, "none", get(t, begin(t, store), "key1"))
 	value, err := raw.Get(t.Context(), []byte("key1"))
@@ -61,13 +62,14 @@ func TestLargeTransaction(t *testing.T) {
 	defer splits.Wait()
 	splits.Go(func() {
 		for i := 5000; i < count; i += 5000 {
-			_, err := store.SplitRegions(t.Context(), [][]byte{key(i)}, false, nil)
+			_, err := store.SplitRegions(t.Context(), [][]byte{key(i)}, noScatter, nil)
 			assert.NoError(t, err)
 		}
 	})
 	check(t, txn.Commit(t.Context()))
 
 	after := begin(t, store)
+	// "0" is the character after "/", so the range has all keys that begin with "large/".
 	forward, err := after.Iter([]byte("large/"), []byte("large0"))
 	check(t, err)
 	for i := range count {
@@ -86,6 +88,8 @@ func TestLargeTransaction(t *testing.T) {
 	assert.False(t, backward.Valid())
 }
 
+// A transaction asserts that an existing key is missing, or that a missing key exists. Its commit
+// must fail, and the error must name the key.
 func TestAssertions(t *testing.T) {
 	store := transactional(t, start(t, "pebble").SchedulerAddr())
 	commitPairs(t, store, "there", "1")
@@ -107,6 +111,8 @@ func TestAssertions(t *testing.T) {
 	}
 }
 
+// One BatchGet reads 3,000 keys in three regions. Every third key has no value. The read must not
+// see a commit that comes after its snapshot.
 func TestBatchGetOverRegions(t *testing.T) {
 	store := transactional(t, startCluster(t).SchedulerAddr())
 	txn := begin(t, store)
@@ -118,7 +124,7 @@ func TestBatchGetOverRegions(t *testing.T) {
 		}
 	}
 	check(t, txn.Commit(t.Context()))
-	_, err := store.SplitRegions(t.Context(), keysOf("batch/1000", "batch/2000"), false, nil)
+	_, err := store.SplitRegions(t.Context(), keysOf("batch/1000", "batch/2000"), noScatter, nil)
 	check(t, err)
 	snapshot := begin(t, store)
 	commitPairs(t, store, "batch/0001", "newer", "batch/2999", "newer")

@@ -17,6 +17,8 @@ import (
 	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
+// The client has cached one region, which another client then splits into four. Every kind of
+// request must still work across the new boundaries.
 func TestRawClientWorksAcrossASplit(t *testing.T) {
 	cluster := startCluster(t)
 	client := connect(t, cluster.SchedulerAddr())
@@ -55,7 +57,7 @@ func TestRawClientWorksAcrossASplit(t *testing.T) {
 	check(t, client.DeleteRange(t.Context(), keys[200], keys[800]))
 	scanned, _, err = client.Scan(t.Context(), nil, nil, count)
 	check(t, err)
-	assert.Len(t, scanned, 400)
+	assert.Len(t, scanned, 400) // 200 keys are left on each side of the deleted range
 }
 
 // Raw clients and transactions go on while regions split, move to a fourth store, lose that store,
@@ -64,9 +66,10 @@ func TestClientsContinueWhileRegionsChange(t *testing.T) {
 	cluster := startCluster(t)
 	fourth, err := cluster.AddStore(t.Context())
 	check(t, err)
-	raw := startLoad(t, connect(t, cluster.SchedulerAddr())) // in the last region
+	raw := startLoad(t, connect(t, cluster.SchedulerAddr())) // its keys end up in the last region
 	store := transactional(t, cluster.SchedulerAddr())
 	transfers := openBank(t, store)
+	// progress waits until both kinds of clients have made progress.
 	progress := func() {
 		t.Helper()
 		raw.awaitProgress(t, recovery)
@@ -74,17 +77,19 @@ func TestClientsContinueWhileRegionsChange(t *testing.T) {
 	}
 	regionsNow := func() []*pd.Region {
 		t.Helper()
-		regions, err := store.GetPDClient().ScanRegions(t.Context(), nil, nil, 10)
+		regions, err := store.GetPDClient().ScanRegions(t.Context(), nil, nil, 10 /* limit */)
 		check(t, err)
 		return regions
 	}
 
-	created, err := store.SplitRegions(t.Context(), keysOf("account/1", "account/3", "b"), false, nil)
+	created, err := store.SplitRegions(t.Context(), keysOf("account/1", "account/3", "b"), noScatter, nil)
 	check(t, err)
 	require.Len(t, created, 3)
 	progress()
 	regions := regionsNow()
 	require.Len(t, regions, 4)
+
+	// Make the fourth store the leader of all regions, and then kill it.
 	for _, r := range regions {
 		lead(t, cluster, store, r.Meta.GetId(), fourth)
 		progress()
@@ -92,10 +97,16 @@ func TestClientsContinueWhileRegionsChange(t *testing.T) {
 	check(t, cluster.Kill(fourth))
 	progress()
 	check(t, cluster.Restart(t.Context(), fourth))
+
+	// Merge the other regions into the first region, from left to right.
 	for _, r := range regions[1:] {
 		eventually(t, 3*recovery, "the region merges", func() bool {
-			return try(t, cluster, "merge", r.Meta.GetId(), regions[0].Meta.GetId()) ||
-				bytes.Equal(regionsNow()[0].Meta.GetEndKey(), r.Meta.GetEndKey()) // a merge can succeed after an error
+			merged := try(t, cluster, "merge", r.Meta.GetId(), regions[0].Meta.GetId())
+			if merged {
+				return true
+			}
+			// A merge can succeed although its command has returned an error.
+			return bytes.Equal(regionsNow()[0].Meta.GetEndKey(), r.Meta.GetEndKey())
 		})
 		progress()
 	}
@@ -110,7 +121,8 @@ func lead(t *testing.T, cluster *launcher.Cluster, store *tikv.KVStore, region, 
 	eventually(t, 3*recovery, fmt.Sprintf("store %d leads region %d", to, region), func() bool {
 		r, err := store.GetPDClient().GetRegionByID(t.Context(), region)
 		check(t, err)
-		if !slices.ContainsFunc(r.Meta.Peers, func(p *metapb.Peer) bool { return p.GetStoreId() == to }) {
+		hasReplica := slices.ContainsFunc(r.Meta.Peers, func(p *metapb.Peer) bool { return p.GetStoreId() == to })
+		if !hasReplica {
 			try(t, cluster, "move", region, r.Meta.Peers[0].GetStoreId(), to)
 			return false
 		}
@@ -118,8 +130,8 @@ func lead(t *testing.T, cluster *launcher.Cluster, store *tikv.KVStore, region, 
 	})
 }
 
-// try runs a command of our shell. It can fail, because the scheduler moves replicas and leaders,
-// too.
+// try runs a command of "kv shell", and reports whether it has succeeded. A command can fail,
+// because the scheduler moves replicas and leaders by itself, too.
 func try(t *testing.T, cluster *launcher.Cluster, command ...any) bool {
 	t.Helper()
 	err := cluster.Shell(t.Context(), command...)
@@ -132,13 +144,13 @@ func try(t *testing.T, cluster *launcher.Cluster, command ...any) bool {
 func TestSplitRegionsAreScattered(t *testing.T) {
 	cluster := startCluster(t)
 	store := transactional(t, cluster.SchedulerAddr())
-	table := int64(7)
-	created, err := store.SplitRegions(t.Context(), keysOf("a", "b", "c", "d", "e"), true, &table)
+	table := int64(7) // any id of a table
+	created, err := store.SplitRegions(t.Context(), keysOf("a", "b", "c", "d", "e"), true /* scatter */, &table)
 	check(t, err)
 	require.Len(t, created, 5)
 	leaders := map[uint64]int{}
 	for _, id := range created {
-		check(t, store.WaitScatterRegionFinish(t.Context(), id, 0))
+		check(t, store.WaitScatterRegionFinish(t.Context(), id, 0 /* the default backoff */))
 		region, err := store.GetPDClient().GetRegionByID(t.Context(), id)
 		check(t, err)
 		leaders[region.Leader.StoreId]++

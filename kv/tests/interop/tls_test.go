@@ -57,6 +57,7 @@ func TestClusterWithTLS(t *testing.T) {
 	t.Run("stores_reach_the_deadlock_detector", func(t *testing.T) { testDeadlockOverTwoStores(t, cluster) })
 
 	t.Run("shell_writes_splits_and_transfers", func(t *testing.T) {
+		// "transfer 1 2" makes store 2 the leader of region 1.
 		for _, command := range [][]any{{"put", "k", "v"}, {"split", "m"}, {"transfer", 1, 2}, {"transfer", 1, 3}} {
 			check(t, cluster.Shell(t.Context(), command...))
 		}
@@ -77,12 +78,14 @@ func TestClusterWithTLS(t *testing.T) {
 	})
 
 	t.Run("every_port_refuses_plain_requests", func(t *testing.T) {
+		// A request of HTTP/1, and the preface of HTTP/2.
 		for _, request := range []string{"GET /metrics HTTP/1.0\r\n\r\n", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"} {
 			for _, address := range cluster.Listeners() {
 				conn := dial(t, address)
 				_, err := io.WriteString(conn, request)
 				check(t, err)
 				response, _ := io.ReadAll(conn) // the server may reset the connection
+				// The server sends nothing, or Go's note that it is an HTTPS server.
 				assert.Regexp(t, `^$|to an HTTPS server`, string(response), address)
 			}
 		}

@@ -17,14 +17,14 @@ import (
 	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
-// transactionFaults are faults in a cluster of three stores. Each returns a function that ends the
-// fault, or nil.
+// transactionFaults are faults in a cluster of three stores. key is the middle key of the running
+// transaction. Each function returns a function that ends the fault, or nil if the fault is over.
 var transactionFaults = []struct {
 	name string
 	make func(t *testing.T, c *launcher.Cluster, store *tikv.KVStore, key string) (end func())
 }{
 	{"the region splits", func(t *testing.T, _ *launcher.Cluster, store *tikv.KVStore, key string) func() {
-		created, err := store.SplitRegions(t.Context(), keysOf(key), false, nil)
+		created, err := store.SplitRegions(t.Context(), keysOf(key), noScatter, nil)
 		require.NoError(t, err)
 		require.Len(t, created, 1)
 		return nil
@@ -44,6 +44,9 @@ var transactionFaults = []struct {
 	}},
 }
 
+// Each fault happens twice: between the pessimistic locks of a transaction and its prewrite, and
+// between the prewrite of an optimistic transaction and its commit. The transaction must commit all
+// three keys.
 func TestTransactionsSurviveFaults(t *testing.T) {
 	cluster := startCluster(t)
 	store := transactional(t, cluster.SchedulerAddr())
@@ -61,12 +64,14 @@ func TestTransactionsSurviveFaults(t *testing.T) {
 				for _, key := range written {
 					check(t, txn.Set(key, []byte("new")))
 				}
+
 				var end func()
 				if before == "prewrite" {
 					end = fault.make(t, cluster, store, prefix+"m")
 					check(t, txn.Commit(t.Context()))
 				} else {
-					committer, err := transaction.TxnProbe{KVTxn: txn}.NewCommitter(0)
+					// Run the two phases by hand, to put the fault between them.
+					committer, err := transaction.TxnProbe{KVTxn: txn}.NewCommitter(0 /* session id */)
 					check(t, err)
 					check(t, committer.PrewriteAllMutations(t.Context()))
 					end = fault.make(t, cluster, store, prefix+"m")
@@ -76,6 +81,7 @@ func TestTransactionsSurviveFaults(t *testing.T) {
 					check(t, committer.CommitMutations(t.Context()))
 					committer.CloseTTLManager()
 				}
+
 				reader := begin(t, store)
 				for _, key := range written {
 					assert.Equal(t, "new", get(t, reader, string(key)))

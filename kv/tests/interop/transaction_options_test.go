@@ -27,9 +27,10 @@ import (
 func TestTransactionOptions(t *testing.T) {
 	cluster := startCluster(t)
 	store := transactional(t, cluster.SchedulerAddr())
-	t.Run("lost quorum", func(t *testing.T) { testCommitWithoutQuorum(t, cluster, store) }) // while there is one region
+	// This test runs before the splits, while there is only one region and so one leader.
+	t.Run("lost quorum", func(t *testing.T) { testCommitWithoutQuorum(t, cluster, store) })
 	_, err := store.SplitRegions(t.Context(),
-		keysOf("scan/c", "scan/e", "delete/c", "destroy/c", "large/2"), false, nil)
+		keysOf("scan/c", "scan/e", "delete/c", "destroy/c", "large/2"), noScatter, nil)
 	check(t, err)
 	for name, test := range map[string]func(*testing.T, *tikv.KVStore){
 		"wait times":     testLockWaitTimes,
@@ -83,6 +84,8 @@ func beginPessimistic(t *testing.T, store *tikv.KVStore, wait int64) (*transacti
 	return txn, kv.NewLockCtx(txn.StartTS(), wait, time.Now())
 }
 
+// A transaction meets another transaction's lock. It must fail at once if it asks for no wait, and
+// with a timeout if it waits for 100 ms. client-go calls fair locking "aggressive locking".
 func testLockWaitTimes(t *testing.T, store *tikv.KVStore) {
 	holder, lock := beginPessimistic(t, store, kv.LockNoWait)
 	check(t, holder.LockKeys(t.Context(), lock, []byte("wait")))
@@ -101,6 +104,8 @@ func testLockWaitTimes(t *testing.T, store *tikv.KVStore) {
 	check(t, holder.Rollback())
 }
 
+// With LockOnlyIfExists, a request for a missing key takes no lock, so another transaction can lock
+// that key without waiting.
 func testLockOnlyIfExists(t *testing.T, store *tikv.KVStore) {
 	commitPairs(t, store, "exists/yes", "1")
 	txn, lock := beginPessimistic(t, store, kv.LockNoWait)
@@ -118,6 +123,9 @@ func testLockOnlyIfExists(t *testing.T, store *tikv.KVStore) {
 	check(t, other.Commit(t.Context()))
 }
 
+// A fair lock succeeds although the key has a version that is newer than the transaction, and
+// reports that version's timestamp. The transaction locks the key again at a later timestamp, and
+// commits.
 func testFairLocking(t *testing.T, store *tikv.KVStore) {
 	txn, lock := beginPessimistic(t, store, kv.LockAlwaysWait)
 	commitPairs(t, store, "fair", "1")
@@ -133,6 +141,8 @@ func testFairLocking(t *testing.T, store *tikv.KVStore) {
 	assert.Equal(t, "2", get(t, begin(t, store), "fair"))
 }
 
+// The second insert of a key fails: at the commit of an optimistic transaction, and at the lock of
+// a pessimistic transaction.
 func testInsert(t *testing.T, store *tikv.KVStore) {
 	insert := func(txn *transaction.KVTxn) *transaction.KVTxn {
 		check(t, txn.GetMemBuffer().SetWithFlags([]byte("insert"), []byte("1"), kv.SetPresumeKeyNotExists))
@@ -155,7 +165,7 @@ func testAssertion(t *testing.T, store *tikv.KVStore) {
 // reverse order.
 func keysBackwards(t *testing.T, snapshot *txnsnapshot.KVSnapshot, name string) (keys []string) {
 	snapshot.SetKeyOnly(true)
-	it, err := snapshot.IterReverse([]byte(name+"0"), []byte(name+"/"))
+	it, err := snapshot.IterReverse([]byte(name+"0"), []byte(name+"/")) // "0" follows "/"
 	for ; err == nil && it.Valid(); err = it.Next() {
 		keys = append(keys, strings.TrimPrefix(string(it.Key()), name+"/"))
 	}
@@ -163,6 +173,9 @@ func keysBackwards(t *testing.T, snapshot *txnsnapshot.KVSnapshot, name string) 
 	return keys
 }
 
+// The scan takes two keys at a time, and crosses the region boundaries at scan/e and scan/c. It
+// meets the locks of a dead client, which expire after 100 ms, and must not see that client's
+// writes.
 func testReverseScan(t *testing.T, store *tikv.KVStore) {
 	commitPairs(t, store, "scan/a", "1", "scan/b", "1", "scan/c", "1", "scan/c\x00", "1", "scan/d", "1", "scan/e", "1")
 	prewriteOnly(t, store, 100, "scan/b", "scan/f")
@@ -171,6 +184,7 @@ func testReverseScan(t *testing.T, store *tikv.KVStore) {
 	assert.Equal(t, []string{"e", "d", "c\x00", "c", "b", "a"}, keysBackwards(t, snapshot, "scan"))
 }
 
+// A running transaction has locked the key. Every kind of read must return the committed value.
 func testKindsOfReads(t *testing.T, store *tikv.KVStore) {
 	commitPairs(t, store, "read/b", "old")
 	prewriteOnly(t, store, uint64(time.Hour.Milliseconds()), "read/a", "read/b")
@@ -194,7 +208,7 @@ func testDeleteRanges(t *testing.T, store *tikv.KVStore) {
 			commitPairs(t, store, name+key, "1")
 		}
 	}
-	_, err := store.DeleteRange(t.Context(), []byte("delete/b"), []byte("delete/d"), 2)
+	_, err := store.DeleteRange(t.Context(), []byte("delete/b"), []byte("delete/d"), 2 /* concurrency */)
 	check(t, err)
 	assert.Equal(t, []string{"d", "a"}, keysBackwards(t, begin(t, store).GetSnapshot(), "delete"))
 	eventually(t, recovery, "the range is destroyed", func() bool { // the call fails while a leader changes

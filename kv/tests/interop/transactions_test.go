@@ -71,6 +71,8 @@ func get(t *testing.T, txn *transaction.KVTxn, key string) string {
 	return string(value)
 }
 
+// testCommit commits some hundred keys in each mode, and checks that the client has really used
+// that mode. A later transaction must see the keys, and an earlier transaction must not.
 func testCommit(t *testing.T, store *tikv.KVStore) {
 	before := begin(t, store)
 	for name, keys := range map[string]int{
@@ -90,7 +92,7 @@ func testCommit(t *testing.T, store *tikv.KVStore) {
 		assert.Equal(t, name == "one phase", committer.GetOnePCCommitTS() > 0, name)
 
 		after := begin(t, store)
-		it, err := after.Iter([]byte(name+"/"), []byte(name+"0"))
+		it, err := after.Iter([]byte(name+"/"), []byte(name+"0")) // "0" follows "/"
 		require.NoError(t, err)
 		n := 0
 		for ; it.Valid(); n++ {
@@ -102,7 +104,7 @@ func testCommit(t *testing.T, store *tikv.KVStore) {
 		assert.Equal(t, "none", get(t, before, name+"/007"))
 		found, err := after.BatchGet(t.Context(), keysOf(name+"/001", name+"/999"))
 		require.NoError(t, err)
-		assert.Len(t, found, 1)
+		assert.Len(t, found, 1) // key 999 doesn't exist
 	}
 }
 
@@ -126,13 +128,15 @@ func prewriteOnly(t *testing.T, store *tikv.KVStore, ttl uint64, primary, second
 	txn := transaction.TxnProbe{KVTxn: begin(t, store)}
 	require.NoError(t, txn.Set([]byte(primary), []byte("new")))
 	require.NoError(t, txn.Set([]byte(secondary), []byte("new")))
-	committer, err := txn.NewCommitter(0)
+	committer, err := txn.NewCommitter(0 /* session id */)
 	require.NoError(t, err)
 	committer.SetPrimaryKey([]byte(primary))
 	committer.SetLockTTL(ttl)
 	require.NoError(t, committer.PrewriteAllMutations(t.Context()))
 }
 
+// A client dies after its prewrite, and its locks expire after 100 ms. First a reader, and then a
+// writer, must get past such locks.
 func testDeadClient(t *testing.T, store *tikv.KVStore) {
 	commitPairs(t, store, "dead/a", "old", "dead/b", "old")
 	prewriteOnly(t, store, 100, "dead/a", "dead/b")
@@ -198,6 +202,8 @@ func incrementUnderLock(t *testing.T, store *tikv.KVStore) {
 	assert.NoError(t, txn.Commit(t.Context()))
 }
 
+// Two transactions each lock one key, and then ask for each other's key. At least one of them must
+// get a deadlock error.
 func testDeadlock(t *testing.T, store *tikv.KVStore) {
 	one, two := begin(t, store), begin(t, store)
 	for _, txn := range []*transaction.KVTxn{one, two} {
@@ -228,14 +234,15 @@ func TestDeadlockOverTwoStores(t *testing.T) { testDeadlockOverTwoStores(t, star
 // cycle.
 func testDeadlockOverTwoStores(t *testing.T, cluster *launcher.Cluster) {
 	store := transactional(t, cluster.SchedulerAddr())
-	created, err := store.SplitRegions(t.Context(), keysOf("deadlock/b"), false, nil)
+	created, err := store.SplitRegions(t.Context(), keysOf("deadlock/b"), noScatter, nil)
 	check(t, err)
 	require.Len(t, created, 1)
 	right, err := store.GetPDClient().GetRegion(t.Context(), []byte("deadlock/b"))
 	check(t, err)
 	require.NotEqual(t, created[0], right.Meta.GetId())
-	lead(t, cluster, store, created[0], 1)
-	lead(t, cluster, store, right.Meta.GetId(), 2)
+	const leftLeader, rightLeader = 1, 2 // ids of stores
+	lead(t, cluster, store, created[0], leftLeader)
+	lead(t, cluster, store, right.Meta.GetId(), rightLeader)
 	testDeadlock(t, store)
 }
 
@@ -245,13 +252,13 @@ func testTransfers(t *testing.T, store *tikv.KVStore) {
 	b.close()
 }
 
-// The accounts are in three regions. A transaction may have an unknown outcome when a store dies,
-// but all see the same outcome.
+// The accounts are in three regions. When a store dies, a client may not learn the outcome of its
+// transfer. Still, every reader must see all of the transfer or none of it.
 func TestTransfersWhileLeadersAreKilled(t *testing.T) {
 	cluster := startCluster(t)
 	store := transactional(t, cluster.SchedulerAddr())
 	b := openBank(t, store)
-	created, err := store.SplitRegions(t.Context(), keysOf("account/1", "account/3"), false, nil)
+	created, err := store.SplitRegions(t.Context(), keysOf("account/1", "account/3"), noScatter, nil)
 	require.NoError(t, err)
 	require.Len(t, created, 2)
 	for range 3 {
@@ -264,6 +271,7 @@ func TestTransfersWhileLeadersAreKilled(t *testing.T) {
 	b.close()
 }
 
+// A bank has this number of accounts, and this total of money in them.
 const accounts, money = 5, 500
 
 // bank runs clients that transfer money between accounts, and one that reads all accounts. The
@@ -276,6 +284,8 @@ type bank struct {
 	clients   sync.WaitGroup
 }
 
+// openBank fills the accounts, and starts the clients. Each account has one client, which transfers
+// from that account to each other account in turn.
 func openBank(t *testing.T, store *tikv.KVStore) *bank {
 	b := &bank{t: t, store: store}
 	for i := range accounts {
@@ -313,20 +323,26 @@ func (b *bank) transfer(from, to int) {
 	if err != nil {
 		return
 	}
+	// The clients use different modes to commit.
 	txn.SetEnableAsyncCommit(from%2 == 0)
 	txn.SetEnable1PC(from%3 == 0)
-	have, err := b.balance(txn, from)
-	other, otherErr := b.balance(txn, to)
-	if err != nil || otherErr != nil || have == 0 {
+	fromBalance, fromErr := b.balance(txn, from)
+	toBalance, toErr := b.balance(txn, to)
+	if fromErr != nil || toErr != nil {
 		return
 	}
-	assert.NoError(b.t, txn.Set(fmt.Append(nil, "account/", from), fmt.Append(nil, have-1)))
-	assert.NoError(b.t, txn.Set(fmt.Append(nil, "account/", to), fmt.Append(nil, other+1)))
-	if txn.Commit(b.t.Context()) == nil {
+	if fromBalance == 0 {
+		return
+	}
+	assert.NoError(b.t, txn.Set(fmt.Append(nil, "account/", from), fmt.Append(nil, fromBalance-1)))
+	assert.NoError(b.t, txn.Set(fmt.Append(nil, "account/", to), fmt.Append(nil, toBalance+1)))
+	if err := txn.Commit(b.t.Context()); err == nil {
 		b.transfers.Add(1)
 	}
 }
 
+// audit reads all accounts in one transaction, and checks their total. After an error it checks
+// nothing.
 func (b *bank) audit() {
 	txn, err := b.store.Begin()
 	if err != nil {

@@ -1,5 +1,6 @@
-// Garbage collection under TiDB, and what an idle TiDB logs. TiDB's collector needs minutes, most
-// of them asleep. The name of this file sorts first, so that the other tests run during that time.
+// Garbage collection under TiDB, and what an idle TiDB logs. TiDB's collector needs minutes, and
+// sleeps for most of that time. The name of this file sorts first, so its test starts first, and
+// the other tests run while it waits.
 
 package tidb
 
@@ -17,20 +18,25 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// tableBytes returns the size of the engines' files with pairs, on all stores.
+// tableBytes returns the total size of the engines' data files (.sst and .blob) on all stores.
 func (c *cluster) tableBytes() (bytes int64) {
 	_ = filepath.WalkDir(c.dir, func(path string, d fs.DirEntry, err error) error {
 		ext := filepath.Ext(path)
-		if err == nil && strings.HasPrefix(path, filepath.Join(c.dir, "store")) && (ext == ".sst" || ext == ".blob") {
+		inStore := strings.HasPrefix(path, filepath.Join(c.dir, "store"))
+		isDataFile := inStore && (ext == ".sst" || ext == ".blob")
+		if err == nil && isDataFile {
 			if info, err := d.Info(); err == nil {
 				bytes += info.Size()
 			}
 		}
-		return nil // files come and go
+		return nil // ignore errors: the engines remove files during the walk
 	})
 	return bytes
 }
 
+// By themselves, the stores would collect versions after three seconds. With a TiDB they must
+// follow TiDB's collector instead: an old transaction keeps its snapshot, and the space of a
+// dropped table is freed. Meanwhile, TiDB must not log any warning again and again.
 func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 	const storeLifeTime = 3 * time.Second
 	c := startCluster(t, "-- --gc-life-time "+storeLifeTime.String())
@@ -61,7 +67,7 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 		"UPDATE mysql.gc_delete_range SET ts = 1",
 		"DELETE FROM mysql.tidb WHERE variable_name = 'tikv_gc_leader_lease'",
 		"REPLACE INTO mysql.tidb VALUES ('tikv_gc_run_interval', '10s', '')")
-	started := len(c.warnings(t))
+	earlierWarnings := len(c.warnings(t))
 
 	t.Parallel() // the other tests run meanwhile
 	await(t, "TiDB has deleted the table", func() bool {
@@ -72,8 +78,10 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 	assert.Equal(t, 1, queryOne[int](t, old, "SELECT n FROM kept"),
 		"a transaction that is older than the stores' life time")
 
+	// Group the new warnings by the line of TiDB's code that has logged them, such as
+	// "domain.go:12".
 	bySource := map[string][]string{}
-	for _, line := range c.warnings(t)[started:] {
+	for _, line := range c.warnings(t)[earlierWarnings:] {
 		source := regexp.MustCompile(`\w+\.go:\d+`).FindString(line)
 		bySource[source] = append(bySource[source], line)
 	}

@@ -1,6 +1,10 @@
-// TiDB on our stores must give the answers of a TiDB that pushes nothing down. That reference runs
-// on TiDB's own storage, unistore, which then only scans. And our blacklist must cost no access
-// path.
+// TiDB pushes parts of a query down to the stores, which evaluate them. These tests check that TiDB
+// on our stores gives the same answers as the reference: a TiDB that pushes nothing down. The
+// reference runs on unistore, TiDB's built-in storage, which then only scans.
+//
+// Our blacklist ("kv blacklist") tells TiDB which expressions our stores don't evaluate. Another
+// test checks that the blacklist never changes a query's access paths, that is, which tables and
+// indexes the query reads, and how.
 
 package tidb
 
@@ -36,10 +40,17 @@ var (
 		"OURS,REFERENCE: compare two running TiDB servers instead of starting them")
 )
 
-// A pair is something on our stores, and the same on unistore.
+// A pair has one value for each side of a comparison: TiDB on our stores, and the reference.
 type pair[T any] [2]T
 
-// evaluatedInStores has what TiDB may push down although it has our blacklist.
+// The indexes of a pair.
+const (
+	ourSide = iota
+	referenceSide
+)
+
+// evaluatedInStores lists the functions that our blacklist still lets TiDB push down. The reference
+// has them on its blacklist, too.
 var evaluatedInStores = strings.Fields(`lt le gt ge eq ne nulleq in like isnull not istrue isfalse istrue_with_null
 	and or xor plus minus mul div intdiv mod unaryminus cast count sum avg min max firstrow bit`)
 
@@ -55,7 +66,9 @@ func startPair(t testing.TB) (addrs pair[string]) {
 		execute(t, db, "SET GLOBAL tidb_enable_auto_analyze = OFF")
 		loadBlacklist(t, db)
 	}
-	reference := open(t, addrs[1], "test")
+
+	// Turn off every kind of pushdown in the reference.
+	reference := open(t, addrs[referenceSide], "test")
 	for _, name := range evaluatedInStores {
 		execute(t, reference, "INSERT INTO mysql.expr_pushdown_blacklist VALUES ('"+name+"', 'tikv', 'reference')")
 	}
@@ -71,7 +84,8 @@ const reloadBlacklist = "ADMIN RELOAD expr_pushdown_blacklist"
 func loadBlacklist(t testing.TB, db connection) {
 	statements, err := exec.Command(filepath.Join(root, "bin", "kv"), "blacklist").Output()
 	require.NoError(t, err)
-	execute(t, db, strings.Split(strings.TrimSpace(string(statements)), "\n")...)
+	lines := strings.Split(strings.TrimSpace(string(statements)), "\n")
+	execute(t, db, lines...)
 }
 
 // clearBlacklist lets TiDB plan as it does for TiKV.
@@ -94,7 +108,8 @@ type answer struct {
 	message  string
 }
 
-// ask runs a statement. Only an error that doesn't come from TiDB is returned.
+// ask runs a statement. An error from TiDB becomes part of the answer. Only other errors, such as a
+// lost connection, are returned.
 func ask(ctx context.Context, conn *sql.Conn, statement string) (a answer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
@@ -106,8 +121,9 @@ func ask(ctx context.Context, conn *sql.Conn, statement string) (a answer, err e
 	return a, err
 }
 
-// rowsOf returns each row as a line. Floats that are aggregates have ten digits, because their last
-// ones depend on the order.
+// rowsOf returns each row as a line of quoted values, such as `"1" "abc" NULL`. A SUM or an AVG
+// with a float result is rounded to ten digits, because its last digits depend on the order in
+// which the values are added.
 func rowsOf(ctx context.Context, conn *sql.Conn, statement string) (lines []string, err error) {
 	rows, err := conn.QueryContext(ctx, statement)
 	if err != nil {
@@ -128,8 +144,9 @@ func rowsOf(ctx context.Context, conn *sql.Conn, statement string) (lines []stri
 			if v.Valid {
 				fields[i] = strconv.Quote(v.String)
 			}
-			f, err := strconv.ParseFloat(v.String, 64)
-			if err == nil && types[i].DatabaseTypeName() == "DOUBLE" && summed.MatchString(types[i].Name()) {
+			f, parseErr := strconv.ParseFloat(v.String, 64)
+			isFloat := parseErr == nil && types[i].DatabaseTypeName() == "DOUBLE"
+			if isFloat && summed.MatchString(types[i].Name()) {
 				fields[i] = fmt.Sprintf("%.10g", f)
 			}
 		}
@@ -138,6 +155,7 @@ func rowsOf(ctx context.Context, conn *sql.Conn, statement string) (lines []stri
 	return lines, errors.Join(err, rows.Err())
 }
 
+// summed matches the name of a result column such as "SUM(f64)" or "AVG(f32)".
 var summed = regexp.MustCompile(`(?i)^(sum|avg)\(`)
 
 // onBoth runs f for both servers at once.
@@ -149,6 +167,8 @@ func onBoth(t testing.TB, f func(side int) error) {
 	require.NoError(t, g.Wait())
 }
 
+// run runs the query with its settings, and returns the answer with its warnings. An UPDATE runs in
+// a transaction that is rolled back. Its answer has the ids of the rows that it has changed.
 func (q query) run(ctx context.Context, conn *sql.Conn) (a answer, err error) {
 	if _, err := conn.ExecContext(ctx, q.settings); err != nil {
 		return a, err
@@ -166,20 +186,27 @@ func (q query) run(ctx context.Context, conn *sql.Conn) (a answer, err error) {
 	if a.Code != 0 {
 		return a, nil // an error of TiDB is the whole answer
 	}
+
 	warnings, err := rowsOf(ctx, conn, "SHOW WARNINGS")
+	ignoresDivisionByZero := q.writes && !strings.Contains(q.settings, "DIVISION_BY_ZERO")
 	for _, w := range warnings {
-		switch code := strings.Fields(w)[1]; {
-		case code == `"1105"`, code == `"1815"`: // these are about plans and hints
-		case code == `"1365"` && q.writes && !strings.Contains(q.settings, "DIVISION_BY_ZERO"):
-			// TiDB ignores this division by zero, but its protocol can only tell a store to warn.
+		code := strings.Fields(w)[1] // a row has the level, the code and the message
+		switch {
+		case code == `"1105"`, code == `"1815"`:
+			// Skip warnings about plans and hints.
+		case code == `"1365"` && ignoresDivisionByZero:
+			// Skip this division by zero. TiDB itself ignores it, but its protocol can only tell a
+			// store to warn.
 		default:
 			a.Warnings = append(a.Warnings, code)
 		}
 	}
 	slices.Sort(a.Warnings)
 	a.Warnings = slices.Compact(a.Warnings)
+
 	if q.writes && err == nil {
-		a.Rows, err = rowsOf(ctx, conn, "SELECT id FROM "+strings.Fields(q.text)[1]+" WHERE large = 'changed'")
+		table := strings.Fields(q.text)[1] // the word after UPDATE
+		a.Rows, err = rowsOf(ctx, conn, "SELECT id FROM "+table+" WHERE large = 'changed'")
 	}
 	if !q.ordered {
 		slices.Sort(a.Rows)
@@ -189,7 +216,7 @@ func (q query) run(ctx context.Context, conn *sql.Conn) (a answer, err error) {
 
 // differences describes how two answers differ, in a few lines; it is empty if they don't.
 func differences(answers pair[answer]) string {
-	ours, reference := answers[0], answers[1]
+	ours, reference := answers[ourSide], answers[referenceSide]
 	if ours.Code != reference.Code || !slices.Equal(ours.Warnings, reference.Warnings) {
 		return fmt.Sprintf("ours: error %d %q, warnings %v\nreference: error %d %q, warnings %v",
 			ours.Code, ours.message, ours.Warnings, reference.Code, reference.message, reference.Warnings)
@@ -205,12 +232,16 @@ func differences(answers pair[answer]) string {
 	return ""
 }
 
-// pushedStep finds an executor other than a scan in a line of EXPLAIN, if a store runs it.
+// pushedStep finds an executor other than a scan in a line of EXPLAIN, if a store runs it. In a
+// line, the third column names the task, and cop[tikv] means a store:
+//
+//	"└─Selection_6" "10.00" "cop[tikv]" "" "eq(test.t.a, 1)"
 var pushedStep = regexp.MustCompile(
 	`^"[^"]*?(Selection|Projection|HashAgg|StreamAgg|TopN|Limit)[^"]*" "[^"]*" "cop\[tikv\]"`)
 
-// pushedWork finds what the reference must leave to TiDB. No setting keeps a plain LIMIT out of the
-// store, or a bare column as in WHERE c.
+// pushedWork matches a line of EXPLAIN with work that the reference must not push down. No setting
+// keeps a plain LIMIT out of the store, or a bare column as in WHERE c. So the pattern omits Limit,
+// and demands a "(" or ":" in the fifth column, which has the executor's expressions.
 var pushedWork = regexp.MustCompile(
 	`^"[^"]*?(Projection|Agg|TopN|Selection)[^"]*" "[^"]*" "cop\[tikv\]" "[^"]*" "[^"]*[(:]`)
 
@@ -227,7 +258,7 @@ func createTables(t *testing.T, addrs ...string) string {
 	for _, addr := range addrs {
 		conn := connect(t, open(t, addr, ""))
 		if _, err := conn.ExecContext(t.Context(), "USE "+database); err == nil {
-			continue
+			continue // the database exists
 		}
 		g.Go(func() error {
 			for _, s := range statements {
@@ -245,8 +276,8 @@ func createTables(t *testing.T, addrs ...string) string {
 // tally counts what the queries have reached.
 type tally struct {
 	sync.Mutex
-	ran, different, withRows, warned, failed, pushed int
-	steps                                            map[string]int // that a store ran, by kind
+	ran, different, withRows, warned, failed, pushed int            // numbers of queries
+	steps                                            map[string]int // the executors that a store ran, by kind
 }
 
 // compare runs query n on both servers, and counts it.
@@ -259,16 +290,19 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], n int) error {
 			return err
 		}
 		defer conn.Close()
-		if answers[side], err = q.run(t.Context(), conn); err == nil {
+		answers[side], err = q.run(t.Context(), conn)
+		if err == nil {
 			plans[side], err = ask(t.Context(), conn, "EXPLAIN "+q.text)
 		}
 		if err != nil {
 			return fmt.Errorf("query %d: %w", n, err)
 		}
 	}
-	if i := slices.IndexFunc(plans[1].Rows, pushedWork.MatchString); i >= 0 {
-		t.Errorf("query %d: the reference pushes work down: %s", n, plans[1].Rows[i])
+	referencePlan := plans[referenceSide].Rows
+	if i := slices.IndexFunc(referencePlan, pushedWork.MatchString); i >= 0 {
+		t.Errorf("query %d: the reference pushes work down: %s", n, referencePlan[i])
 	}
+
 	c.Lock()
 	defer c.Unlock()
 	if d := differences(answers); d != "" {
@@ -276,7 +310,7 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], n int) error {
 		t.Errorf("%s;\n%s;\n%s\nreplay: go test -C kv/tests/tidb -run GeneratedQueries -seed %d -query %d",
 			q.settings, q.text, d, *querySeed, n)
 	}
-	c.count(answers[0], plans[0])
+	c.count(answers[ourSide], plans[ourSide])
 	if c.ran%500 == 0 {
 		t.Logf("%d queries so far", c.ran)
 	}
@@ -324,20 +358,26 @@ func forEachQuery(t *testing.T, f func(n int) error) {
 func TestGeneratedQueriesAnswerAsWithoutPushdown(t *testing.T) {
 	addrs := startPair(t)
 	database := createTables(t, addrs[:]...)
-	dbs := pair[*sql.DB]{open(t, addrs[0], database), open(t, addrs[1], database)}
+	dbs := pair[*sql.DB]{open(t, addrs[ourSide], database), open(t, addrs[referenceSide], database)}
 	c := &tally{steps: map[string]int{}}
 	forEachQuery(t, func(n int) error { return c.compare(t, dbs, n) })
 	t.Logf("%d queries, %d differences; %d with rows, %d with warnings, %d with errors. "+
 		"The stores ran more than a scan for %d%%: %v",
 		c.ran, c.different, c.withRows, c.warned, c.failed, 100*c.pushed/c.ran, c.steps)
-	if c.ran >= 500 { // the queries must reach what they are about
+
+	// With enough queries, most must return rows and be pushed down, or the test shows little. All
+	// six kinds of executors in pushedStep must occur.
+	if c.ran >= 500 {
 		assert.Greater(t, c.withRows, c.ran/2, "queries with rows")
 		assert.Greater(t, c.pushed, c.ran/2, "queries that were pushed down")
 		assert.Len(t, c.steps, 6, "kinds of executor")
 	}
 }
 
-// accessPath finds how a line of EXPLAIN reads a table, and which table and index.
+// accessPath finds how a line of EXPLAIN reads a table, and which table and index it reads. In this
+// line it captures IndexRangeScan and the fourth column:
+//
+//	"└─IndexRangeScan_5" "10.00" "cop[tikv]" "table:t, index:x0(i32, money)" ...
 var accessPath = regexp.MustCompile(`^"[^"]*?(\w+(?:Scan|Get))_\d+[^"]*" "[^"]*" "[^"]*" "([^"]*)"`)
 
 // accessPaths returns how a query reads its tables, or the error of the planner.
@@ -363,21 +403,25 @@ func (q query) accessPaths(ctx context.Context, db *sql.DB) (paths []string, _ e
 	return paths, err
 }
 
-// The same server plans each query twice, so both plans come from the same statistics.
+// TiDB plans each query without our blacklist and with it, and must choose the same access paths.
+// The same server makes both plans, so both come from the same statistics.
 func TestBlacklistCostsNoAccessPath(t *testing.T) {
 	addr, _, given := strings.Cut(*runningPair, ",")
 	if !given {
 		addr = shared(t).servers[0]
 	}
-	db := open(t, addr, createTables(t, addr))
+	database := createTables(t, addr)
+	db := open(t, addr, database)
 	defer loadBlacklist(t, db)
-	var without sync.Map
+
+	var without sync.Map // the access paths without the blacklist, by the number of the query
 	clearBlacklist(t, db)
 	forEachQuery(t, func(n int) error {
 		paths, err := generate(*querySeed, n).accessPaths(t.Context(), db)
 		without.Store(n, paths)
 		return err
 	})
+
 	loadBlacklist(t, db)
 	var ran, ranges, merges atomic.Int64
 	forEachQuery(t, func(n int) error {
@@ -389,6 +433,7 @@ func TestBlacklistCostsNoAccessPath(t *testing.T) {
 		ran.Add(1)
 		if text := strings.Join(got, " "); strings.Contains(text, "Range") {
 			ranges.Add(1)
+			// x0 and x2 are the indexes that begin with i32 and vc: see generator.eitherIndex.
 			if strings.Contains(text, "index:x0") && strings.Contains(text, "index:x2") {
 				merges.Add(1)
 			}
@@ -401,8 +446,8 @@ func TestBlacklistCostsNoAccessPath(t *testing.T) {
 	}
 }
 
-// The tables are so small that ANALYZE sees all rows. So the statistics must be the same, in both
-// of their versions.
+// The tables are so small that ANALYZE sees all rows. So our stores and unistore must give the same
+// statistics, with tidb_analyze_version 1 and 2.
 func TestAnalyzeCountsAsOnUnistore(t *testing.T) {
 	var answers pair[[]string]
 	for side, addr := range startPair(t) {
@@ -420,8 +465,9 @@ func TestAnalyzeCountsAsOnUnistore(t *testing.T) {
 					FROM mysql.stats_meta JOIN information_schema.tables ON tidb_table_id = table_id
 					WHERE table_schema = 'test' AND table_name = 'analyzed'`)
 			})
-			for version, options := range []string{"", " ALL COLUMNS"} {
-				execute(t, conn, fmt.Sprint("SET tidb_analyze_version = ", version+1), "ANALYZE TABLE analyzed"+options)
+			for i, options := range []string{"", " ALL COLUMNS"} {
+				version := i + 1
+				execute(t, conn, fmt.Sprint("SET tidb_analyze_version = ", version), "ANALYZE TABLE analyzed"+options)
 				rows, err := rowsOf(t.Context(), conn,
 					`SELECT stats_ver, is_index, hist_id, distinct_count, null_count, count
 					FROM mysql.stats_histograms JOIN mysql.stats_meta USING (table_id) JOIN information_schema.tables ON tidb_table_id = table_id
@@ -432,5 +478,5 @@ func TestAnalyzeCountsAsOnUnistore(t *testing.T) {
 			}
 		}
 	}
-	assert.Equal(t, answers[1], answers[0])
+	assert.Equal(t, answers[referenceSide], answers[ourSide])
 }

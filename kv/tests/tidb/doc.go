@@ -3,11 +3,11 @@
 //
 //	make tidb              all tests
 //	make tidb SHORT=1      smaller ones, without Lightning and BR
-//	make bench NAME=sql         measurements, beside TiDB on unistore, its own storage in one process
+//	make bench NAME=sql    measurements, compared with TiDB on unistore, its built-in storage
 //
-// Each cluster of a test is a "make sql" that reads from a pipe, so the tests kill stores as a
-// person does. With TIDB=path they use that server, and the programs tidb-lightning and br beside
-// it.
+// A test starts a cluster with "make sql", and types into its prompt through a pipe. So the tests
+// kill stores with the same commands as a person. With TIDB=path they use that TiDB server, and the
+// programs tidb-lightning and br in the same directory.
 //
 // The tests import none of TiDB's packages and none of ours, except for the launcher of processes,
 // through a symbolic link. Don't raise the version of a requirement without need: everyone has to

@@ -22,7 +22,7 @@ const initialBalance = 100
 // bank moves money between accounts, and keeps a ledger.
 type bank struct {
 	accounts                int
-	confirmed, undetermined atomic.Int64 // transfers, by the result of their commit
+	confirmed, undetermined atomic.Int64 // count the transfers whose COMMIT has succeeded, or has failed
 }
 
 // insertRows inserts n rows, a thousand at a time.
@@ -36,7 +36,9 @@ func insertRows(t testing.TB, db *sql.DB, table string, n int, row func(i int) s
 	}
 }
 
-// transfer also gives an account a new card, so that unique indexes change too.
+// transfer moves a random amount between two random accounts, and records that in the ledger. It
+// also gives the sender a new card number, so that a unique index changes, too. Card numbers stay
+// unique, because an account's card always equals its id modulo b.accounts.
 func (b *bank) transfer(ctx context.Context, db *sql.DB, rng *rand.Rand) {
 	conn, err := db.Conn(ctx)
 	if err != nil {
@@ -66,6 +68,9 @@ func (b *bank) transfer(ctx context.Context, db *sql.DB, rng *rand.Rand) {
 	}
 }
 
+// Four workers transfer money through two TiDB servers. Meanwhile the test adds indexes one by one,
+// and kills and restarts a store while each index is being filled. In the end the indexes must
+// match the table, the balances must match the ledger, and no confirmed transfer may be lost.
 func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 	c := startCluster(t, "--servers 2 --stores 4 -- --region-max-size 256KiB")
 	servers := []*sql.DB{open(t, c.servers[0], "test"), open(t, c.servers[1], "test")}
@@ -74,8 +79,10 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 	execute(t, db,
 		"CREATE TABLE accounts (id INT PRIMARY KEY, balance INT, card BIGINT, phone INT, note VARCHAR(200))",
 		"CREATE TABLE ledger (account INT, amount INT)")
-	insertRows(t, db, "accounts", b.accounts, func(i int) string { // the first and the last account have the same phone
-		return fmt.Sprintf("%d, %d, %[1]d, %[3]d, REPEAT(MD5(%[1]d), 5)", i, initialBalance, i%(b.accounts-1))
+	insertRows(t, db, "accounts", b.accounts, func(i int) string {
+		// The first and the last account both have the phone 0, so a unique index on it must fail.
+		phone := i % (b.accounts - 1)
+		return fmt.Sprintf("%d, %d, %[1]d, %[3]d, REPEAT(MD5(%[1]d), 5)", i, initialBalance, phone)
 	})
 
 	var workers sync.WaitGroup
@@ -98,7 +105,7 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 		Stores []struct{ Store struct{ ID int } }
 	}
 	c.ask(t, "/stores", &stores)
-	changes := []struct{ index, err string }{ // one for each store
+	changes := []struct{ index, err string }{ // the i-th store is killed during the i-th change
 		{index: "INDEX by_balance (balance)"},
 		{index: "UNIQUE INDEX by_phone (phone)", err: "Duplicate entry '0'"},
 		{index: "UNIQUE INDEX by_card (card)"},
@@ -108,6 +115,7 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 		start := time.Now()
 		before := b.confirmed.Load()
 		store := stores.Stores[i].Store.ID
+
 		// The new regions are scattered, so replicas move while the index is built.
 		execute(t, db, fmt.Sprintf("SPLIT TABLE accounts BY (%d), (%d)", b.accounts/3+100*i, b.accounts*2/3+100*i))
 		done := make(chan error, 1)
@@ -119,18 +127,25 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 			require.Empty(t, done, "ADD %s has ended before the crash", change.index)
 			return queryOne[bool](t, db, "SELECT COUNT(*) > 0 FROM mysql.tidb_background_subtask")
 		})
+
 		c.command(t, "kill %d", store)
-		killed := b.confirmed.Load()
-		await(t, "transfers go on without the store", func() bool { return b.confirmed.Load() > killed+20 })
-		c.command(t, "restart %d", store) // an import sends its pairs to all replicas, so it waits for this
-		// TiDB repeats a failed import after up to 30 seconds, with the epoch from before that
-		// pause. Transfers split such small regions more often, so they must rest at some time.
+		atKill := b.confirmed.Load()
+		await(t, "transfers go on without the store", func() bool { return b.confirmed.Load() > atKill+20 })
+		// TiDB fills the index by an import, which sends its pairs to all replicas. So the import
+		// can't end before the store is back.
+		c.command(t, "restart %d", store)
+
+		// TiDB repeats a failed import after a pause of up to 30 seconds, with the region's epoch
+		// from before the pause. The transfers make these small regions split more often than that,
+		// so every attempt could fail. The workers therefore rest after 1,000 transfers.
 		await(t, "ADD "+change.index+" ends", func() bool {
-			resting.Store(b.confirmed.Load() > killed+1000)
+			resting.Store(b.confirmed.Load() > atKill+1000)
 			return len(done) > 0
 		})
 		resting.Store(false)
-		if err := <-done; change.err == "" {
+
+		err := <-done
+		if change.err == "" {
 			require.NoError(t, err, change.index)
 		} else {
 			require.ErrorContains(t, err, change.err)
@@ -148,9 +163,11 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 	assert.Zero(t, queryOne[int](t, db,
 		`SELECT COUNT(*) FROM accounts LEFT JOIN (SELECT account, SUM(amount) moved FROM ledger GROUP BY account) l
 		ON account = id WHERE balance != ? + IFNULL(moved, 0)`, initialBalance), "accounts that differ from the ledger")
-	transfers := queryOne[int64](t, db, "SELECT COUNT(*) DIV 2 FROM ledger")
+	transfers := queryOne[int64](t, db, "SELECT COUNT(*) DIV 2 FROM ledger") // each has two rows
 	assert.GreaterOrEqual(t, transfers, b.confirmed.Load())
 	assert.LessOrEqual(t, transfers, b.confirmed.Load()+b.undetermined.Load())
+
+	// A move of a replica begins with a learner, which the scheduler's records of operators show.
 	var operators any
 	c.ask(t, "/operators/records", &operators)
 	assert.Contains(t, fmt.Sprint(operators), "learner", "no replica has moved")

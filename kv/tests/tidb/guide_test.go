@@ -15,24 +15,28 @@ import (
 )
 
 var (
+	// consoleBlock captures the content of a Markdown code block of the kind "console".
 	consoleBlock = regexp.MustCompile("(?s)```console\n(.*?)```")
-	promptText   = regexp.MustCompile(`(?m)^mysql( \d)?> `)
+	// promptText matches "mysql> ", or a numbered prompt such as "mysql 2> ".
+	promptText = regexp.MustCompile(`(?m)^mysql( \d)?> `)
+	// continuation matches the start of a further line of a long statement.
 	continuation = regexp.MustCompile(`\n    -> `)
 )
 
-// followPage types what the console blocks of a page show after "mysql> ", and compares the output.
-// There, "..." stands for any text. A query with the comment "-- wait" is repeated until it shows
-// that output.
+// followPage types what the console blocks of a page in doc/ show after "mysql> ", and compares the
+// output with the page. In the page's output, "..." stands for any text. A query with the comment
+// "-- wait" is repeated until its output matches.
 func followPage(t *testing.T, c *cluster, page string) {
 	text, err := os.ReadFile(filepath.Join(root, "doc", page))
 	require.NoError(t, err)
-	defer c.enter(t, `\session 1`)
+	defer c.enter(t, `\session 1`) // the page may switch to another session
 	typed := 0
 	for _, block := range consoleBlock.FindAllStringSubmatch(string(text), -1) {
 		session := continuation.ReplaceAllString(block[1], " ")
 		for _, step := range promptText.Split(session, -1)[1:] {
 			input, shown, _ := strings.Cut(step, "\n")
-			want := regexp.MustCompile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(shown), `\.\.\.`, ".*") + "$")
+			pattern := strings.ReplaceAll(regexp.QuoteMeta(shown), `\.\.\.`, ".*")
+			want := regexp.MustCompile("(?s)^" + pattern + "$")
 			got := c.enter(t, input)
 			if strings.Contains(input, "-- wait") {
 				start := time.Now()
@@ -40,8 +44,8 @@ func followPage(t *testing.T, c *cluster, page string) {
 					time.Sleep(100 * time.Millisecond)
 					got = c.enter(t, input)
 				}
-				// As a person would: TiDB shows a new state of the schema just before it has loaded
-				// it.
+				// TiDB shows a new state of the schema just before it has loaded that state. So
+				// pause before the next statement, as a person would.
 				time.Sleep(2 * time.Second)
 			}
 			require.True(t, want.MatchString(got), "%s: %s\nthe page shows:\n%sthe prompt shows:\n%s",
@@ -54,12 +58,15 @@ func followPage(t *testing.T, c *cluster, page string) {
 
 func TestGuideRunsSQL(t *testing.T) { followPage(t, shared(t), "sql.md") }
 
+// The prompt prints the warnings of a statement, at most ten. It must send no query of its own that
+// would change the result of a later SHOW WARNINGS or ROW_COUNT().
 func TestPromptShowsWarningsAndOtherwiseAsksNothing(t *testing.T) {
 	c := shared(t)
 	c.enter(t, "CREATE TABLE warned (n TINYINT);")
 	defer c.enter(t, "DROP TABLE warned;")
 	assert.Contains(t, c.enter(t, "SELECT 1 / 0;"), "1 row\nWarning 1365: Division by 0\n")
 	assert.Equal(t, 1, strings.Count(c.enter(t, "SHOW WARNINGS;"), "Division by 0"))
+	// Each of the 300 rows causes a warning, because the value 300 doesn't fit a TINYINT.
 	many := c.enter(t, "INSERT IGNORE INTO warned VALUES (300)"+strings.Repeat(", (300)", 299)+";")
 	assert.Regexp(t, `^OK, 300 rows\n(Warning 1264: .*\n){10}and 290 more`, many)
 	assert.Contains(t, c.enter(t, "DELETE FROM warned; SELECT ROW_COUNT();"), "| 300 ")

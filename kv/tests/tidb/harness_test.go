@@ -29,8 +29,8 @@ import (
 )
 
 const (
-	root = "../../.."
-	// waitLimit ends a wait that would never end. A busy machine must not fail a test.
+	root = "../../.." // the root of the repository
+	// waitLimit bounds every wait. It is long, so that a busy machine doesn't fail a test.
 	waitLimit = 10 * time.Minute
 )
 
@@ -57,9 +57,10 @@ func startCluster(t testing.TB, flags string) *cluster {
 	c := launch(t, flags)
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("the last warnings of the first TiDB:\n%s", strings.Join(lastOf(20, c.warnings(t)), "\n"))
+			warnings := lastOf(20, c.warnings(t))
+			t.Logf("the last warnings of the first TiDB:\n%s", strings.Join(warnings, "\n"))
 		}
-		_ = c.stop() // it fails if a statement has failed
+		_ = c.stop() // the exit status is not 0 if any statement at the prompt has failed
 	})
 	return c
 }
@@ -71,12 +72,14 @@ type cluster struct {
 	dir       string   // has the logs, and the data of each store
 
 	cmd    *exec.Cmd
-	mu     sync.Mutex // guards the prompt
-	input  io.WriteCloser
-	output *os.File
-	lines  *bufio.Reader
+	mu     sync.Mutex     // guards the prompt
+	input  io.WriteCloser // the standard input of cmd
+	output *os.File       // the standard output and standard error of cmd
+	lines  *bufio.Reader  // reads output
 }
 
+// runMake returns a command that runs make in the root of the repository. The command doesn't
+// inherit the flags of a make that runs these tests.
 func runMake(args ...string) *exec.Cmd {
 	cmd := exec.Command("make", args...)
 	cmd.Dir = root
@@ -100,6 +103,8 @@ func program(t testing.TB, name string) string {
 	return filepath.Join(root, path)
 }
 
+// launch starts "make sql" with flags for "kv sql", and reads the cluster's addresses from its
+// greeting. The empty --prefer-addr lets the scheduler take any free port.
 func launch(t testing.TB, flags string) *cluster {
 	c := &cluster{cmd: runMake("sql", "FLAGS=--prefer-addr= "+flags)}
 	output, writer, err := os.Pipe()
@@ -112,6 +117,9 @@ func launch(t testing.TB, flags string) *cluster {
 	require.NoError(t, err)
 	require.NoError(t, c.cmd.Start())
 	writer.Close()
+
+	// The greeting has "scheduler at HOST:PORT", "Logs: DIR", and "mysql -h HOST -P PORT" for each
+	// TiDB.
 	greeting := c.enter(t, "")
 	c.scheduler = regexp.MustCompile(`scheduler at ([\d.]+:\d+)`).FindStringSubmatch(greeting)[1]
 	c.dir = regexp.MustCompile(`Logs: +(.*)`).FindStringSubmatch(greeting)[1]
@@ -135,6 +143,7 @@ func (c *cluster) enter(t testing.TB, lines string) string {
 	t.Helper()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// The command \echo prints this marker after the output of the lines.
 	const end = "end of the output\n"
 	_, _ = io.WriteString(c.input, lines+"\n\\echo "+end) // if the prompt has ended, its output says why
 	require.NoError(t, c.output.SetReadDeadline(time.Now().Add(waitLimit)))
@@ -166,11 +175,12 @@ func (c *cluster) ask(t testing.TB, path string, answer any) {
 	require.NoError(t, json.NewDecoder(res.Body).Decode(answer))
 }
 
-// warnings returns the warnings and errors in the log of the first TiDB, except those about
+// warnings returns the warnings and errors in the log of the first TiDB. It omits lines about
 // slowness, which a busy machine causes.
 func (c *cluster) warnings(t testing.TB) []string {
 	log, err := os.ReadFile(filepath.Join(c.dir, "tidb1", "tidb.log"))
 	assert.NoError(t, err)
+	// A line begins with "[TIME] [WARN] " or "[TIME] [ERROR] ". Long lines are cut off.
 	all := regexp.MustCompile(`(?m)^\[[^]]*\] \[(WARN|ERROR)\] .{0,400}`).FindAllString(string(log), -1)
 	return slices.DeleteFunc(all, func(line string) bool { return strings.Contains(line, "slow") })
 }
@@ -244,6 +254,7 @@ func await(t testing.TB, what string, holds func() bool) {
 	for !holds() {
 		waited := time.Since(start)
 		require.Less(t, waited, waitLimit, "waited in vain until %s", what)
+		// The pause grows with the time waited, from 50 ms to a second.
 		time.Sleep(min(time.Second, 50*time.Millisecond+waited/20))
 	}
 }

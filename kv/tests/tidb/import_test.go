@@ -1,4 +1,5 @@
-// Lightning, IMPORT INTO and BR.
+// TiDB's tools for bulk data on our stores: the importer Lightning, the statement IMPORT INTO, and
+// BR, which backs up and restores.
 
 package tidb
 
@@ -27,8 +28,8 @@ const itemsTable = `CREATE TABLE lineitem (
 	l_shipdate DATE, l_comment VARCHAR(44),
 	KEY (l_partkey))`
 
-// writeItems writes a file with the rows from first on, under the name that Lightning expects, and
-// returns its path.
+// writeItems writes a CSV file with random rows of itemsTable, and returns its path. The ids begin
+// at first. The file has the name that Lightning expects: DATABASE.TABLE.csv.
 func writeItems(t testing.TB, database string, first, rows int) string {
 	file, err := os.Create(filepath.Join(t.TempDir(), database+".lineitem.csv"))
 	require.NoError(t, err)
@@ -36,6 +37,7 @@ func writeItems(t testing.TB, database string, first, rows int) string {
 	w := bufio.NewWriter(file)
 	rng := rand.New(rand.NewPCG(uint64(first), 0))
 	for id := first; id < first+rows; id++ {
+		// The dates run from January 1992 to December 1998, as in TPC-H.
 		shipped := time.Date(1992, 1, 2+rng.IntN(2526), 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
 		fmt.Fprintf(w, "%d,%d,%d,%.2f,0.%02d,0.%02d,%c,%c,%s,%x\n",
 			id, rng.IntN(200_000), 1+rng.IntN(50), 900+1e5*rng.Float64(),
@@ -82,18 +84,23 @@ func (c *cluster) startLightning(t testing.TB, file, settings string) <-chan err
 	return startTool(t, "tidb-lightning", "--config="+config)
 }
 
+// skipTools skips a test that needs Lightning or BR, if the run is short.
 func skipTools(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds two more of TiDB's programs")
 	}
 }
 
+// Lightning imports a table. BR backs it up, and restores it after it was dropped. A store is
+// killed during the import, and again during the restore. The restored rows must equal the imported
+// rows.
 func TestLightningImportsAndBRRestoresThroughACrash(t *testing.T) {
 	skipTools(t)
 	c := startCluster(t, "-- --region-max-size 24MiB")
 	execute(t, open(t, c.servers[0], "test"), "CREATE DATABASE shop", "USE shop", itemsTable)
 	db := open(t, c.servers[0], "shop")
-	// crashDuring kills the leader of the table as soon as it has rows.
+	// crashDuring kills a store that leads a region of the table, as soon as the table has rows. It
+	// restarts the store, and waits for the tool whose result arrives on done.
 	crashDuring := func(name string, done <-chan error) {
 		start := time.Now()
 		await(t, name+" has written rows", func() bool {
@@ -116,29 +123,36 @@ func TestLightningImportsAndBRRestoresThroughACrash(t *testing.T) {
 	const digest = "SELECT BIT_XOR(CRC32(CONCAT_WS(',', l_id, l_partkey, l_extendedprice, l_shipdate, " +
 		"l_comment))) FROM lineitem"
 
-	crashDuring("Lightning", c.startLightning(t, writeItems(t, "shop", 0, *importedRows), ""))
+	file := writeItems(t, "shop", 0, *importedRows)
+	crashDuring("Lightning", c.startLightning(t, file, ""))
 	imported := queryOne[uint64](t, db, digest)
 
 	br := []string{"db", "--db=shop", "--pd=" + c.scheduler, "--storage=local://" + t.TempDir(), "--checksum=true"}
 	start := time.Now()
-	require.NoError(t, <-startTool(t, "br", append([]string{"backup"}, br...)...))
+	backup := startTool(t, "br", append([]string{"backup"}, br...)...)
+	require.NoError(t, <-backup)
 	t.Logf("BR's backup: %v", time.Since(start).Round(time.Second))
 	execute(t, db, "DROP TABLE lineitem")
-	crashDuring("BR's restore", startTool(t, "br", append([]string{"restore"}, br...)...))
+	restore := startTool(t, "br", append([]string{"restore"}, br...)...)
+	crashDuring("BR's restore", restore)
 	assert.Equal(t, imported, queryOne[uint64](t, db, digest))
 	execute(t, db, "ADMIN CHECK TABLE lineitem")
 }
 
-// The two files have no duplicates within them, so only the stores can find the one between them.
+// Two imports have the ids 0 to 999, and 999 to 1998. Neither file has a duplicate within itself,
+// so only the stores can find that row 999 exists already.
 func TestLightningFindsARowThatExists(t *testing.T) {
 	skipTools(t)
 	c := shared(t)
 	execute(t, open(t, c.servers[0], "test"), "CREATE DATABASE twice", "USE twice", itemsTable)
 	const settings = "parallel-import = true\n[conflict]\nstrategy = \"error\""
-	require.NoError(t, <-c.startLightning(t, writeItems(t, "twice", 0, 1000), settings))
-	require.ErrorContains(t, <-c.startLightning(t, writeItems(t, "twice", 999, 1000), settings), "primary key is '999'")
+	first := writeItems(t, "twice", 0, 1000)
+	require.NoError(t, <-c.startLightning(t, first, settings))
+	second := writeItems(t, "twice", 999, 1000)
+	require.ErrorContains(t, <-c.startLightning(t, second, settings), "primary key is '999'")
 }
 
+// The stores refuse a backup with --ratelimit. BR must report their error, and not retry for ever.
 func TestBRStopsWhenTheStoresRefuseItsBackup(t *testing.T) {
 	skipTools(t)
 	c := shared(t)

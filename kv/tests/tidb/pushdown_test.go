@@ -17,7 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// itemQueries have the most rows that a region may return for each.
+// itemQueries are queries on the table lineitem (see itemsTable). groups is the number of rows in a
+// query's result. If the stores compute the aggregates, each region returns at most that many rows.
 var itemQueries = []struct {
 	name, text string
 	groups     int
@@ -84,18 +85,24 @@ func (c *cluster) metric(t testing.TB, name string) (sum float64) {
 	return sum
 }
 
-// firstInStore finds the rows that the stores returned in EXPLAIN ANALYZE, and the executor that
-// they came from.
+// firstInStore finds the first line of EXPLAIN ANALYZE whose executor runs in the stores. That
+// executor's rows go to TiDB. In this line it captures HashAgg and the 24 rows:
+//
+//	"└─HashAgg_6" "1.00" "24" "cop[tikv]" ...
 var firstInStore = regexp.MustCompile(`(?m)^"[^"]*?([A-Za-z]+)_\d+" "[^"]*" "(\d+)" "cop\[tikv\]"`)
 
+// For each query, the stores must compute the aggregates and return only a few rows, and the result
+// must be the same as without pushdown. Then the test checks that Q1 needs little memory in the
+// stores.
 func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 	c := shared(t)
 	rows := size(10_000, *importedRows)
 	db := loadItems(t, c.servers[0], rows)
 	defer execute(t, db, "DROP DATABASE tpch")
 	conn := connect(t, db)
-	// measure returns the result, and the bytes that the stores sent for it. TiDB's background
-	// queries add some, and megabytes after the schema changes of other tests.
+	// measure returns the result of a query, and the bytes that the stores have sent meanwhile. The
+	// bytes include TiDB's background queries, which can add megabytes after the schema changes of
+	// other tests.
 	measure := func(query string) (result []string, bytes float64) {
 		before := c.metric(t, "tikv_coprocessor_response_bytes")
 		result, err := rowsOf(t.Context(), conn, query)
@@ -109,8 +116,9 @@ func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 		require.NoError(t, err)
 		top := firstInStore.FindStringSubmatch(strings.Join(plan, "\n"))
 		require.NotNil(t, top, plan)
+		executor := top[1]
 		returned, _ := strconv.Atoi(top[2])
-		assert.Contains(t, top[1], "Agg", "the last executor of %s in the stores", q.name)
+		assert.Contains(t, executor, "Agg", "the last executor of %s in the stores", q.name)
 		assert.LessOrEqual(t, returned, q.groups*len(regions), "the rows that %d regions return for %s",
 			len(regions), q.name)
 
@@ -124,14 +132,15 @@ func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 		})
 	}
 
-	// The goal of Go's collector is twice the memory that was in use at its last run.
+	// Watch the memory of the stores while Q1 runs. The metric is the heap goal of Go's collector,
+	// which is twice the memory that was in use at the collector's last run.
 	const goal = "go_memstats_next_gc_bytes"
 	const allowed = 3 * 2 * 8 << 20 // 8 MiB of live memory on each of three stores
 	before := c.metric(t, goal)
 	most := 0.0
 	done := make(chan error, 1)
 	go func() {
-		_, err := rowsOf(t.Context(), conn, itemQueries[2].text)
+		_, err := rowsOf(t.Context(), conn, itemQueries[2].text) // Q1
 		done <- err
 	}()
 	for len(done) == 0 {
@@ -143,7 +152,8 @@ func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 	assert.Less(t, most, before+allowed)
 }
 
-// These once took minutes, or changed the cluster.
+// A condition IN with 10,000 values must work, and a result of 70 MiB must not split the table's
+// region. Such queries once took minutes, or changed the cluster.
 func TestLongListsAndLargeResults(t *testing.T) {
 	conn := connect(t, open(t, shared(t).servers[0], "test"))
 	const rows = 70
@@ -158,6 +168,7 @@ func TestLongListsAndLargeResults(t *testing.T) {
 			execute(t, conn, fmt.Sprintf("INSERT INTO wide VALUES (%d, %[1]d, 'k%[1]d', 'x')", i))
 		}
 	}
+	// The lists have the even numbers, so they match every second row.
 	for column, list := range map[string][]string{"a": numbers, "s": texts} {
 		query := fmt.Sprintf("SELECT COUNT(*) FROM wide WHERE %s IN (%s)", column, strings.Join(list, ", "))
 		assert.Equal(t, rows/2, queryOne[int](t, conn, query), column)
@@ -175,13 +186,15 @@ func TestLongListsAndLargeResults(t *testing.T) {
 	assert.Len(t, after, len(before), "the regions of the table")
 }
 
-// Without pushdown TiDB counts the row with NULL, unlike MySQL. So the generated queries have none.
+// COUNT(DISTINCT id, a) must skip the row in which a is NULL, as MySQL does. Without pushdown TiDB
+// counts that row, so the generated queries, which are compared with such a TiDB, avoid this case.
 func TestCountOfAKeyAndAColumnLeavesOutNull(t *testing.T) {
 	db := open(t, shared(t).servers[0], "test")
 	execute(t, db, "CREATE TABLE counted (id INT PRIMARY KEY, a INT)",
 		"INSERT INTO counted VALUES (1, 5), (2, 5), (3, NULL)")
 	defer execute(t, db, "DROP TABLE counted")
 	assert.Equal(t, 2, queryOne[int](t, db, "SELECT COUNT(DISTINCT id, a) FROM counted"))
+	// A hexadecimal literal is summed as a number, once for each of the three rows.
 	assert.Equal(t, 3*0x41, queryOne[int](t, db, "SELECT SUM(0x41) FROM counted"))
 }
 
@@ -190,6 +203,7 @@ func TestVersionNamesTheRelease(t *testing.T) {
 		queryOne[string](t, open(t, shared(t).servers[0], ""), "SELECT VERSION()"))
 }
 
+// BenchmarkPushdown measures Q6 and Q1 with and without pushdown, on our stores and on unistore.
 func BenchmarkPushdown(b *testing.B) {
 	addrs := pair[string]{shared(b).servers[0], startUnistore(b)}
 	for side, store := range []string{"tinykv", "unistore"} {

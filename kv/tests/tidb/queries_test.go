@@ -1,5 +1,7 @@
-// Generated tables and queries for the differential test. Each query follows from the seed and its
+// Generated tables and queries for differential_test.go. Each query follows from the seed and its
 // number alone.
+//
+// The generator draws its choices with pick. A choice that is listed several times is more likely.
 
 package tidb
 
@@ -11,7 +13,7 @@ import (
 	"strings"
 )
 
-// A family is the types that SQL compares with each other without surprises.
+// A family is a group of types that SQL compares with each other without surprises.
 type family int
 
 const (
@@ -24,30 +26,34 @@ const (
 type column struct {
 	name, sqlType string
 	family        family
-	values        []string // in rows, and as constants
+	values        []string // SQL literals, for the rows and for the constants in queries
 }
 
 var (
+	// words are the values of text columns. The first 8 are ASCII, for the column in latin1. The
+	// columns in gbk also get words[19:23], which add Chinese characters and longer words.
 	words = []string{
 		"''", "' '", "'a'", "'a '", "'A'", "'ab'", "'aB  '", "'b'", "'é'", "'E'", "'ß'", "'a%'", "'a_b'", `'a\t'`,
 		"'0'", "'12'", "'-1.5x'", "' 2e1'", "'.5'", "'中文'", "'abcdefgh'", "'abcdefghi'", "'ss'", "'😀'", "'😁'",
 	}
+	// patterns are for LIKE.
 	patterns = []string{
 		"'a%'", "'%b'", "'_'", "'%'", "'a_'", "'%a%b%'", `'a\%'`, `'a\_b'`, "'__'", "'a'", "'A%'", "'%é%'", "'中_'",
 		"'😀%'", "'S_'", "'a|%' ESCAPE '|'", "''",
 	}
-	// Some of these are strings and numbers at once.
+	// literals are arguments of aggregates. Some of them are strings and numbers at once.
 	literals = []string{"0x41", "b'1000001'", "x''", "0x0000000000000000102", "_binary '12'", "'12'",
 		"CONCAT(0x31)", "CAST(12 AS BINARY)", "TRUE", "NULL", "1.5", "2e0", "DATE '2024-02-29'", "TIME '12:30:00'"}
-	// The clocks of Berlin and New York change around some of these.
+	// moments are the values of DATETIME and TIMESTAMP columns. Some are near a day on which Berlin
+	// or New York switches to or from daylight saving time.
 	moments = []string{
 		"'2024-03-31 00:30:00'", "'2024-03-31 01:30:00'", "'2024-03-31 03:30:00'", "'2024-10-27 00:45:00'",
 		"'2024-10-27 01:15:00'", "'2024-11-03 06:30:00.500'", "'1999-12-31 23:59:59.999'", "'2024-02-29 00:00:00'",
 		"'1970-01-02 00:00:01'", "'0000-00-00 00:00:00'",
 	}
 
-	// Floats that are summed are multiples of a power of two, so that their sums don't depend on
-	// the order.
+	// columns are in every table. Floats that are summed are multiples of a power of two, so that
+	// their sums don't depend on the order. The column wild has other floats, and is never summed.
 	columns = []column{
 		{"i8", "TINYINT", number, strings.Fields("-128 -1 0 1 2 3 127")},
 		{"u16", "SMALLINT UNSIGNED", number, strings.Fields("0 1 2 200 255 256 65535")},
@@ -103,14 +109,22 @@ var (
 		{"later_ts", "TIMESTAMP NULL DEFAULT '2024-03-31 01:30:00'", date, moments},
 		{"later_en", "ENUM('x', 'y') DEFAULT 'y'", other, []string{"'x'", "'y'"}},
 	}
+	// indexes lists the columns of the indexes x0, x1 and so on, which every table has.
 	indexes = []string{
 		"i32, money", "u64, f32, tm", "vc, ts", "ch, vb, d", "general_ci, v9", "tx(2), bits", "en, yr, unicode_ci",
 		"fine, st, f64", "twice",
 	}
 )
 
-// A sqlTable has all columns and indexes. id and k are never NULL, and id is unique.
-type sqlTable struct{ name, id, k, keys, options string }
+// A sqlTable describes a table. Every table has all columns and indexes above, and the columns id
+// and k. These two are never NULL, and id is unique. The tables differ in how they store their
+// rows.
+type sqlTable struct {
+	name    string
+	id, k   string // the SQL types of these two columns
+	keys    string // the primary key and further indexes
+	options string // the text after the list of columns, such as the partitions
+}
 
 const tableRows = 160
 
@@ -144,22 +158,26 @@ func (table sqlTable) setup(r *rand.Rand) []string {
 	for i, index := range indexes {
 		definition += fmt.Sprintf(", KEY x%d (%s)", i, index)
 	}
-	var rows, later []string
+
+	var rows []string
 	for i := range tableRows {
-		id := fmt.Sprint(i - tableRows/2)
-		if table.name == "unsigned_key" {
+		id := fmt.Sprint(i - tableRows/2) // half of the ids are negative
+		if table.name == "unsigned_key" { // negative ids wrap around to the highest numbers
 			id = fmt.Sprint(uint64(i - tableRows/2))
 		}
-		row := []string{id, pick(r, words...), "NULL"}
+		row := []string{id, pick(r, words...), "NULL"} // id, k and large
 		if i == 7 {
-			row[2] = "REPEAT('x', 70000)" // needs the large form of a row
+			// One row is above 64 KiB, so TiDB stores it in the large form of its row format.
+			row[2] = "REPEAT('x', 70000)"
 		}
 		for _, c := range columns {
 			value := func() string { return pick(r, c.values...) }
 			row = append(row, pick(r, value(), value(), value(), pick(r, value(), "NULL"))) // one in eight is NULL
 		}
-		rows = append(rows, "("+strings.Join(row, ", ")+", DEFAULT)")
+		rows = append(rows, "("+strings.Join(row, ", ")+", DEFAULT)") // DEFAULT is for the column twice
 	}
+
+	var later []string
 	for _, c := range laterColumns {
 		later = append(later, "ADD COLUMN "+c.name+" "+c.sqlType)
 	}
@@ -170,7 +188,8 @@ func (table sqlTable) setup(r *rand.Rand) []string {
 	statements := []string{
 		fmt.Sprintf("SET sql_mode = '', time_zone = '+00:00', tidb_row_format_version = %d", format),
 		fmt.Sprintf("CREATE TABLE %s (%s) %s", table.name, definition, table.options),
-		"LOCK STATS " + table.name, // or plans would change when TiDB has counted the rows
+		// Without this lock, plans would change once TiDB has counted the rows.
+		"LOCK STATS " + table.name,
 		fmt.Sprintf("INSERT INTO %s VALUES %s", table.name, strings.Join(rows, ", ")),
 		fmt.Sprintf("ALTER TABLE %s %s", table.name, strings.Join(later, ", ")),
 		fmt.Sprintf("UPDATE %s SET later = 2, later_en = NULL WHERE i8 = 1", table.name),
@@ -192,18 +211,20 @@ func (table sqlTable) setup(r *rand.Rand) []string {
 type query struct {
 	settings, text string
 	ordered        bool // the order of its rows is defined
-	writes         bool
+	writes         bool // it is an UPDATE
 }
 
+// A generator draws the parts of one query.
 type generator struct {
 	*rand.Rand
-	columns []column
+	columns []column // the columns that the query may use
 	// tame forbids expressions that can fail or warn. A query needs that if it may stop before it
-	// has seen all rows.
+	// has seen all rows, because its errors and warnings would then depend on the plan.
 	tame bool
 }
 
-// mergeHint asks for a plan that TiDB finds only if the store evaluates comparisons.
+// mergeHint matches the hint /*+ USE_INDEX_MERGE(table) */. The hint asks for a plan that TiDB
+// finds only if the store evaluates comparisons, so the reference can't follow it.
 var mergeHint = regexp.MustCompile(`/\*\+ USE_INDEX_MERGE.*?\*/`)
 
 // forReference returns the query for a TiDB that pushes nothing down.
@@ -216,20 +237,30 @@ func (q query) forReference() query {
 // generate returns query number n.
 func generate(seed uint64, n int) query {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, uint64(n)+1)), columns: slices.Concat(columns, laterColumns)}
-	g.columns = append(g.columns, column{"id", "", number, strings.Fields("-80 -20 -1 0 5 30 33 79")},
-		column{"k", "", text, words},
-		column{"twice", "", number, strings.Fields("0 2 200")})
+	g.columns = append(g.columns,
+		column{name: "id", family: number, values: strings.Fields("-80 -20 -1 0 5 30 33 79")},
+		column{name: "k", family: text, values: words},
+		column{name: "twice", family: number, values: strings.Fields("0 2 200")})
+
+	// Choose the table. Half of the queries must use a certain index. "USE INDEX ()" forbids all
+	// indexes.
 	table := pick(g.Rand, tables...)
 	from := table.name + pick(g.Rand, "", " USE INDEX ()", " USE INDEX ()")
 	if i := g.IntN(2 * len(indexes)); i < len(indexes) {
 		from = fmt.Sprintf("%s USE INDEX (x%d)", table.name, i)
-		if g.IntN(3) > 0 { // the index may have all that the query needs
+		// Mostly use only id, k and the index's columns, so that the index may cover the query.
+		if g.IntN(3) > 0 {
 			g.columns = slices.DeleteFunc(g.columns, func(c column) bool {
-				return c.name != "id" && c.name != "k" && !slices.Contains(strings.Split(indexes[i], ", "), c.name)
+				if c.name == "id" || c.name == "k" {
+					return false
+				}
+				return !slices.Contains(strings.Split(indexes[i], ", "), c.name)
 			})
 		}
 	}
 	q := g.statement(from, table.name)
+
+	// Choose the settings of the session.
 	zone := pick(g.Rand, "UTC", "+05:30", "-08:00", "Europe/Berlin", "America/New_York")
 	mode := pick(g.Rand,
 		"", "STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO", "ERROR_FOR_DIVISION_BY_ZERO", "NO_UNSIGNED_SUBTRACTION")
@@ -244,17 +275,19 @@ func generate(seed uint64, n int) query {
 	return q
 }
 
+// statement draws a statement, without its settings. table is the name of its table, and from is
+// that name with an optional index hint.
 func (g *generator) statement(from, table string) query {
 	switch kind := g.IntN(22); {
-	case kind < 6:
+	case kind < 6: // a filter
 		return query{text: fmt.Sprintf("SELECT %s FROM %s WHERE %s", g.list(g.anyColumn), from, g.condition(2))}
-	case kind < 9:
+	case kind < 9: // a projection of expressions
 		expression := func() string {
 			draw := pick(g.Rand, g.arithmetic, g.condition)
 			return draw(2)
 		}
 		return query{text: fmt.Sprintf("SELECT %s FROM %s%s", g.list(expression), from, g.where())}
-	case kind < 14:
+	case kind < 14: // aggregates, mostly with GROUP BY
 		hint := pick(g.Rand, "", "HASH_AGG(), ", "STREAM_AGG(), ")
 		selected := g.list(g.aggregate)
 		groupBy := ""
@@ -266,30 +299,35 @@ func (g *generator) statement(from, table string) query {
 		return query{
 			text: fmt.Sprintf("SELECT /*+ %sAGG_TO_COP() */ %s FROM %s%s%s", hint, selected, from, g.where(), groupBy),
 		}
-	case kind < 17:
+	case kind < 17: // ORDER BY with LIMIT; the unique id comes last, so the order is defined
 		g.tame = true
 		direction := pick(g.Rand, "", " DESC")
 		order := pick(g.Rand, "", g.sortable()+direction+", ",
 			g.sortable()+pick(g.Rand, "", " DESC")+", "+g.sortable()+", ")
+		selected := g.list(g.anyColumn)
+		where := g.where()
+		offset := pick(g.Rand, 0, 0, 3)
+		limit := pick(g.Rand, 1, 5, 40, 500)
 		return query{
 			ordered: true,
 			text: fmt.Sprintf("SELECT /*+ LIMIT_TO_COP() */ id, %s FROM %s%s ORDER BY %sid%s LIMIT %d, %d",
-				g.list(g.anyColumn), from, g.where(), order, direction, pick(g.Rand, 0, 0, 3),
-				pick(g.Rand, 1, 5, 40, 500)),
+				selected, from, where, order, direction, offset, limit),
 		}
-	case kind < 18:
+	case kind < 18: // an UPDATE
 		return query{writes: true, text: fmt.Sprintf("UPDATE %s SET large = 'changed' WHERE %s", from, g.condition(1))}
-	case kind < 20:
+	case kind < 20: // an OR that two indexes can serve together
 		g.tame = true
 		return query{text: g.eitherIndex(table)}
 	}
+
+	// The remaining kinds are an index join, a window function, and a subquery with LIMIT.
 	g.tame = true
 	return query{text: pick(g.Rand,
 		fmt.Sprintf("SELECT /*+ INL_JOIN(b) */ a.id, b.id, b.vc FROM (SELECT id, "+
 			"i32 FROM %s WHERE %s) a JOIN %s b ON a.i32 = b.i32 AND b.money > a.id",
 			from, g.condition(1), table),
-		// Without an index: when TiDB looks rows up, it applies the limit of each partition to all
-		// of them together.
+		// This query uses no index. The limit n <= 2 holds for each partition of the window. When
+		// TiDB looks rows up through an index, it applies the limit to all partitions together.
 		fmt.Sprintf("SELECT id FROM (SELECT id, ROW_NUMBER() OVER (PARTITION BY k ORDER BY id) n FROM %s USE "+
 			"INDEX ()%s) numbered WHERE n <= 2",
 			table, g.where()),
@@ -302,11 +340,17 @@ func (g *generator) statement(from, table string) query {
 func (g *generator) eitherIndex(table string) string {
 	hint := pick(g.Rand, "", fmt.Sprintf("/*+ USE_INDEX_MERGE(%s) */", table))
 	further := func() string { return pick(g.Rand, "", "", " AND "+g.condition(1), " AND LENGTH(ch) < 3") }
-	return fmt.Sprintf("SELECT %s id, %s FROM %s WHERE (%s = %s%s OR %s)%s", hint, g.anyColumn(), table,
-		pick(g.Rand, "vc", "vc", "ch", "general_ci"), pick(g.Rand, words...), further(),
-		pick(g.Rand, "i32 = 2", "i32 IN (0, 1)", "u64 = 3", "ch LIKE 'ab%'", "general_ci IN ('a', 'e')"), further())
+	selected := g.anyColumn()
+	leftColumn := pick(g.Rand, "vc", "vc", "ch", "general_ci")
+	leftValue := pick(g.Rand, words...)
+	leftFurther := further()
+	right := pick(g.Rand, "i32 = 2", "i32 IN (0, 1)", "u64 = 3", "ch LIKE 'ab%'", "general_ci IN ('a', 'e')")
+	outerFurther := further()
+	return fmt.Sprintf("SELECT %s id, %s FROM %s WHERE (%s = %s%s OR %s)%s",
+		hint, selected, table, leftColumn, leftValue, leftFurther, right, outerFurther)
 }
 
+// list returns one to three items, separated by commas.
 func (g *generator) list(item func() string) string {
 	items := make([]string, 1+g.IntN(3))
 	for i := range items {
@@ -317,7 +361,8 @@ func (g *generator) list(item func() string) string {
 
 func (g *generator) where() string { return pick(g.Rand, "", " WHERE "+g.condition(1)) }
 
-// column returns a column of one of the families, or any column without them.
+// column returns a column that belongs to one of the families. Without arguments it returns any
+// column.
 func (g *generator) column(families ...family) column {
 	for {
 		if c := pick(g.Rand, g.columns...); families == nil || slices.Contains(families, c.family) {
@@ -328,8 +373,8 @@ func (g *generator) column(families ...family) column {
 
 func (g *generator) anyColumn() string { return g.column().name }
 
-// sortable returns a column for ORDER BY. TiDB reads an index on a TIMESTAMP in the order of UTC,
-// but sorts by the session's clock.
+// sortable returns a column for ORDER BY, but never ts. TiDB reads an index on a TIMESTAMP in the
+// order of UTC, but sorts by the session's time zone, so the order would depend on the plan.
 func (g *generator) sortable() string {
 	for {
 		if c := g.column(); c.name != "ts" {
@@ -338,8 +383,9 @@ func (g *generator) sortable() string {
 	}
 }
 
-// canonical returns the same for all values of a column that are equal in its collation. SQL
-// doesn't say which one a group shows.
+// canonical wraps the SQL expression value, which has the type of column c. The result is the same
+// for all values that are equal in the column's collation, such as 'a' and 'A'. SQL doesn't say
+// which of these values a group shows.
 func canonical(c column, value string) string {
 	if c.family == text {
 		return "WEIGHT_STRING(" + value + ")"
@@ -347,6 +393,7 @@ func canonical(c column, value string) string {
 	return value
 }
 
+// aggregate returns a call of an aggregate function. The columns wild and vec are never summed.
 func (g *generator) aggregate() string {
 	c := g.column()
 	switch f := pick(g.Rand, "COUNT", "SUM", "AVG", "MIN", "MAX", "BIT_XOR"); {
@@ -365,6 +412,8 @@ func (g *generator) aggregate() string {
 	}
 }
 
+// arithmetic returns a numeric expression whose operators are nested at most depth levels deep. The
+// random number n selects the form.
 func (g *generator) arithmetic(depth int) string {
 	c := g.column(number)
 	switch n := g.IntN(12); {
@@ -384,6 +433,9 @@ func (g *generator) arithmetic(depth int) string {
 		g.arithmetic(g.IntN(depth)) + ")"
 }
 
+// condition returns a boolean expression in which AND, OR, NOT and the like are nested at most
+// depth levels deep. The random number n selects the form. If no case applies, the condition
+// compares a column with a constant.
 func (g *generator) condition(depth int) string {
 	c := g.column()
 	constant := func() string { return pick(g.Rand, c.values...) }
@@ -405,7 +457,8 @@ func (g *generator) condition(depth int) string {
 	case n == 8 || (n == 9 && c.family == text):
 		name := g.column(text).name
 		pattern := pick(g.Rand, patterns...)
-		if name == "v9" { // in a copy of such an expression, TiDB takes _ for a byte
+		// When TiDB copies a LIKE on this column's collation, the copy takes _ for one byte.
+		if name == "v9" {
 			pattern = strings.ReplaceAll(pattern, "_", "%")
 		}
 		return "(" + name + not + " LIKE " + pattern + ")"

@@ -1,5 +1,6 @@
-// TiDB's own SQL tests, from its module, on our stores and on the reference. The results that TiDB
-// has recorded show plans without our blacklist, so we compare the two servers with each other.
+// TiDB's own SQL tests, from its Go module, run on our stores and on the reference: a TiDB that
+// pushes nothing down (see differential_test.go). We compare the two servers with each other. The
+// results that TiDB has recorded are of no use, because they show plans without our blacklist.
 
 package tidb
 
@@ -30,8 +31,8 @@ const (
 		"types/time util/ranger"
 )
 
-// incomparable matches statements whose rows are about plans, the server or the moment. Only their
-// errors are compared.
+// incomparable matches statements whose rows depend on the plan, the server or the time, such as
+// "EXPLAIN ...", "SELECT * FROM mysql.user" or "SELECT NOW()". Only their errors are compared.
 var incomparable = regexp.MustCompile(
 	`(?is)^(explain|desc|show|trace|admin (show|checksum)|split|plan replayer)\b|\b(information_schema|mysql)\.|` +
 		`\b(now|rand|uuid|sysdate|curtime|unix_timestamp|utc_time(stamp)?|connection_id|tidb_\w+)\s*\(|` +
@@ -54,13 +55,18 @@ func TestTiDBsOwnSQLTestsAnswerAsWithoutPushdown(t *testing.T) {
 		files, _ := filepath.Glob(filepath.Join(dir, pattern+".test"))
 		require.NotEmpty(t, files, "no file %s.test in %s", pattern, dir)
 		for _, file := range files {
-			name := strings.TrimSuffix(file[len(dir)+1:], ".test")
+			name := strings.TrimSuffix(file[len(dir)+1:], ".test") // such as "executor/window"
 			t.Run(name, func(t *testing.T) { runSQLFile(t, addrs, name, file) })
 		}
 	}
 }
 
-// sessionCommand is a line of mysqltest that opens, selects or closes a connection.
+// sessionCommand matches a line of mysqltest that opens, selects or closes a connection. It
+// captures the command and its arguments:
+//
+//	connect (NAME, HOST, USER, PASSWORD, DATABASE);
+//	connection NAME;
+//	disconnect NAME;
 var sessionCommand = regexp.MustCompile(`^(?:--\s*)?(connect|connection|disconnect)[ (]+([^;)]*)`)
 
 // runSQLFile runs a file in the format of mysqltest, in a database with the name that the file
@@ -70,6 +76,7 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 	require.NoError(t, err)
 	database := strings.ReplaceAll(name, "/", "__")
 	sessions := map[string]pair[*sql.Conn]{}
+	// login opens a session with this name on both servers.
 	login := func(session, user, password, database string) (conns pair[*sql.Conn]) {
 		for side, addr := range addrs {
 			db, err := sql.Open("mysql", fmt.Sprintf(
@@ -87,26 +94,30 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 	}
 	conns := login("default", "root", "", database)
 
-	var statement string
+	var statement string // the lines so far of a statement, which ends with ";"
 	var ran, compared, failed int
 	for i, line := range strings.Split(string(script), "\n") {
 		line = strings.TrimSpace(line)
 		if m := sessionCommand.FindStringSubmatch(line); m != nil && statement == "" {
 			args := strings.Split(strings.ReplaceAll(m[2], " ", ""), ",")
 			args = append(args, "", "", "", "") // a missing argument is empty
+			session := args[0]
 			switch m[1] {
 			case "connect":
-				conns = login(args[0], args[2], args[3], args[4])
+				user, password := args[2], args[3]
+				sessionDatabase := args[4]
+				conns = login(session, user, password, sessionDatabase)
 			case "connection":
-				conns = sessions[args[0]]
-			default:
-				sessions[args[0]][0].Close()
-				sessions[args[0]][1].Close()
+				conns = sessions[session]
+			default: // disconnect
+				sessions[session][ourSide].Close()
+				sessions[session][referenceSide].Close()
 				conns = sessions["default"]
 			}
 			continue
 		}
-		if line == "" || strings.HasPrefix(line, "--") || strings.HasPrefix(line, "#") {
+		isNotSQL := strings.HasPrefix(line, "--") || strings.HasPrefix(line, "#")
+		if line == "" || isNotSQL {
 			continue
 		}
 		statement += line + "\n"
@@ -117,6 +128,8 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 			statement = ""
 			continue
 		}
+
+		// The statement is complete. Run it on both servers, and compare the answers.
 		var answers pair[answer]
 		comparable := !incomparable.MatchString(statement)
 		onBoth(t, func(side int) (err error) {
@@ -132,10 +145,10 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 				i+1, statement, d, name)
 		}
 		ran++
-		if len(answers[0].Rows) > 0 {
+		if len(answers[ourSide].Rows) > 0 {
 			compared++
 		}
-		if answers[0].Code != 0 {
+		if answers[ourSide].Code != 0 {
 			failed++
 		}
 		statement = ""

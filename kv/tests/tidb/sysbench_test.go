@@ -1,3 +1,6 @@
+// A benchmark with sysbench: TiDB on three of our stores, and TiDB on unistore, its built-in
+// storage.
+
 package tidb
 
 import (
@@ -14,6 +17,7 @@ import (
 
 var sysbenchSeconds = flag.Int("sysbench-seconds", 15, "how long each workload of sysbench runs")
 
+// sysbenchRate captures the rate in sysbench's line "transactions: 1500 (99.87 per sec.)".
 var sysbenchRate = regexp.MustCompile(`transactions: .*\((\S+) per sec`)
 
 // BenchmarkSysbench prints the table of doc/sql.md. Only one TiDB runs at a time, because an idle
@@ -22,7 +26,7 @@ func BenchmarkSysbench(b *testing.B) {
 	_, err := exec.LookPath("sysbench")
 	require.NoError(b, err, "install sysbench")
 	workloads := []string{"oltp_point_select", "oltp_read_write"}
-	rates := map[string][]float64{} // transactions per second, for each workload
+	rates := map[string][]float64{} // by storage: the transactions per second of each workload
 	measure := func(b *testing.B, storage, addr string) {
 		host, port, _ := net.SplitHostPort(addr)
 		flags := []string{
@@ -43,16 +47,19 @@ func BenchmarkSysbench(b *testing.B) {
 		sysbench("oltp_read_write", "prepare")
 		execute(b, open(b, addr, "test"), "ANALYZE TABLE sbtest1")
 		for _, workload := range workloads {
-			match := sysbenchRate.FindSubmatch(sysbench(workload, "run"))
+			report := sysbench(workload, "run")
+			match := sysbenchRate.FindSubmatch(report)
 			rate, err := strconv.ParseFloat(string(match[1]), 64)
 			require.NoError(b, err)
 			rates[storage] = append(rates[storage], rate)
 		}
 	}
-	if !b.Run("stores", func(b *testing.B) { measure(b, "stores", startCluster(b, "").servers[0]) }) {
+	passed := b.Run("stores", func(b *testing.B) { measure(b, "stores", startCluster(b, "").servers[0]) })
+	if !passed {
 		return
 	}
-	if !b.Run("unistore", func(b *testing.B) { measure(b, "unistore", startUnistore(b)) }) {
+	passed = b.Run("unistore", func(b *testing.B) { measure(b, "unistore", startUnistore(b)) })
+	if !passed {
 		return
 	}
 

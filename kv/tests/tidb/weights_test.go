@@ -1,4 +1,6 @@
-// The stores' tables of collations, beside what TiDB says about each character.
+// A collation orders text by the weights of its characters. The stores read these weights from the
+// files in kv/coprocessor/table/weights. This test asks TiDB for the weight of every character, and
+// compares the files with the answers. With -update it writes the files.
 
 package tidb
 
@@ -25,14 +27,15 @@ var updateWeights = flag.Bool("update", false, "write the files of weights inste
 // unweighable is the first character beyond TiDB's table for Unicode 9.0. TiDB fails on it.
 const unweighable = 0x2cea1
 
-// weigh returns the weight of each character in a collation, or nil for a number that is no
-// character.
+// weigh returns the weights of a collation, indexed by code point. The weight is nil for a code
+// point that is no character. db must have the table numbers, with the rows 0 to 1023.
 func weigh(t *testing.T, db *sql.DB, collation string) [][]byte {
 	charset, _, _ := strings.Cut(collation, "_")
 	weightOf := func(text string) string {
 		return fmt.Sprintf("WEIGHT_STRING(CONVERT(%s USING %s) COLLATE %s)", text, charset, collation)
 	}
-	// A further character keeps a space from being trimmed.
+	// A trailing space would be trimmed and have no weight. So each character is weighed with an
+	// "a" after it, and the weight of the "a" is then cut off.
 	end := queryOne[[]byte](t, db, "SELECT "+weightOf("'a'"))
 	weights := make([][]byte, unicode.MaxRune+1)
 	const batch = 1 << 10
@@ -43,8 +46,9 @@ func weigh(t *testing.T, db *sql.DB, collation string) [][]byte {
 				text = append(text, r)
 			}
 		}
-		// Each number picks a character of the text. Cutting bytes is faster than cutting
-		// characters.
+		// One query weighs the whole batch: row n of the table numbers picks the n-th character.
+		// Cutting bytes is faster than cutting characters, so each character is padded with "a" to
+		// 5 bytes. That is the 4 bytes of the longest character, and at least one "a".
 		var padded []byte
 		for _, r := range text {
 			padded = append(padded, (string(r) + "aaaa")[:5]...)
@@ -64,7 +68,10 @@ func weigh(t *testing.T, db *sql.DB, collation string) [][]byte {
 	return weights
 }
 
-// runsOf returns weights in the format of kv/coprocessor/table/collation.go.
+// runsOf returns weights in the format of kv/coprocessor/table/collation.go. Each line is a run of
+// consecutive characters: the first code point, a step, and the first character's weight. With step
+// 0, all characters of the run have that weight. With step 1, each further character adds 1 to the
+// weight's last byte.
 func runsOf(weights [][]byte) []byte {
 	var text []byte
 	for first := 0; first < len(weights); {
@@ -105,6 +112,7 @@ func TestWeightsOfCollationsAreTiDBs(t *testing.T) {
 	}
 	db := open(t, startUnistore(t), "test")
 	execute(t, db, "CREATE TABLE numbers (n INT PRIMARY KEY)", "INSERT INTO numbers VALUES (0)")
+	// Double the table ten times, to the numbers 0 to 1023.
 	for bit := range 10 {
 		execute(t, db, fmt.Sprintf("INSERT INTO numbers SELECT n + %d FROM numbers", 1<<bit))
 	}

@@ -16,8 +16,9 @@ import (
 // ErrInconsistent means that the replicas of a region have different data.
 var ErrInconsistent = errors.New("the replicas differ")
 
-// Check makes all replicas of a region compute a checksum, and returns it if they agree. Errors:
-// ErrInconsistent, with the checksum of each store; others if a replica has no result in time.
+// Check makes all replicas of a region compute a checksum, and returns the checksum if they agree.
+// If they differ, the error is ErrInconsistent, with the checksum of each store. It is also an
+// error if a replica has no result before ctx ends.
 func (r Regions) Check(ctx context.Context, regionID uint64) (agreed statusapi.Checksum, err error) {
 	_, before, err := r.replicas(ctx, regionID)
 	if err != nil {
@@ -27,9 +28,12 @@ func (r Regions) Check(ctx context.Context, regionID uint64) (agreed statusapi.C
 	for _, replica := range before {
 		applied = max(applied, replica.Applied)
 	}
+
 	if err := retry(ctx, func() error { return r.startCheck(ctx, regionID) }); err != nil {
 		return agreed, err
 	}
+
+	// Poll the replicas until all have the new checksum.
 	err = retry(ctx, func() error {
 		stores, replicas, err := r.replicas(ctx, regionID)
 		if err != nil {
@@ -54,15 +58,17 @@ func (r Regions) startCheck(ctx context.Context, regionID uint64) error {
 	if err != nil {
 		return err
 	}
-	err = Command(ctx, r.TLS, leader.Store.StatusAddress, "/check", url.Values{"region": {fmt.Sprint(regionID)}})
-	if errors.Is(err, errNotFound) {
+	args := url.Values{"region": {fmt.Sprint(regionID)}}
+	err = Command(ctx, r.TLS, leader.Store.StatusAddress, "/check", args)
+	if errors.Is(err, errNotFound) { // the store doesn't serve this path
 		return errors.New("a standalone store has no replicas to compare")
 	}
 	return err
 }
 
 // compare returns the checksum if all replicas have the same checksum at the same index, and that
-// index is greater than after.
+// index is greater than after. replicas[i] is the replica on stores[i]. The error is ErrRetry if a
+// replica has no checksum at such an index yet.
 func compare(stores []uint64, replicas []statusapi.RegionStatus, after uint64) (statusapi.Checksum, error) {
 	first := replicas[0].Checksum
 	equal := true

@@ -4,15 +4,16 @@
 //	shell, page ──► Regions ──► POST /pd/api/v1/operators ──► scheduler ──► orders ──► leader of the region
 //	                   └──────► GET /status, POST /check ───► stores
 //
-// The scheduler plans every change (scheduler/balance). Regions only asks for one, and waits until
-// the scheduler sees its result.
+// An operator is a change of a region, such as the move of a replica. The scheduler plans every
+// operator (scheduler/balance). The type Regions only asks for an operator, and waits until the
+// scheduler sees the result.
 //
 // Recovery removes failed stores after the loss of a majority (recovery.go). It is the only change
 // that bypasses the operators.
 //
 // # Invariants
 //
-//  1. A request that is refused has no effect. One that may succeed later is repeated.
+//  1. A request that is refused has no effect. A request that may succeed later is repeated.
 //  2. Every call returns when its context ends.
 //
 // # Example

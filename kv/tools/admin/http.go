@@ -23,23 +23,26 @@ const callLimit = 10 * time.Second
 // present.
 var ErrRetry = errors.New("try again")
 
+// errNotFound means that the response has the status 404.
 var errNotFound = errors.New("not found")
 
-// Command posts a request such as "/check" to an address. Errors: ErrRetry; otherwise the text says
-// what is wrong.
+// Command posts a request such as "/check" to an address. The error wraps ErrRetry if the request
+// may succeed later. Any other error has the server's explanation.
 func Command(ctx context.Context, tls *security.TLS, addr, path string, args url.Values) error {
 	return call(ctx, tls, http.MethodPost, addr+path+"?"+args.Encode(), nil, ignoreBody)
 }
 
 func ignoreBody(io.Reader) error { return nil }
 
-// call sends a request, and passes the body of a successful response to read.
+// call sends a request to target, which is HOST:PORT and a path. It passes the body of a successful
+// response to read.
 func call(
 	ctx context.Context, tls *security.TLS, method, target string, body io.Reader, read func(io.Reader) error,
 ) error {
 	return callVia(ctx, tls.Transport(), method, tls.Scheme()+"://"+target, body, read)
 }
 
+// callVia is call with a given transport and a whole URL.
 func callVia(
 	ctx context.Context, transport http.RoundTripper, method, url string, body io.Reader, read func(io.Reader) error,
 ) error {
@@ -57,9 +60,12 @@ func callVia(
 	if resp.StatusCode == http.StatusOK {
 		return read(resp.Body)
 	}
+
+	// The body explains the error. A store sends plain text. A scheduler sends a JSON string, which
+	// then replaces text.
 	line, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
 	text := strings.TrimSpace(string(line))
-	_ = json.Unmarshal(line, &text) // a scheduler sends a JSON string, a store plain text
+	_ = json.Unmarshal(line, &text)
 	switch resp.StatusCode {
 	case http.StatusServiceUnavailable:
 		return fmt.Errorf("%w: %s", ErrRetry, text)

@@ -1,10 +1,15 @@
-// The removal of failed stores that had the majority of some regions: the steps of package
-// recovery, for all stores.
+// The removal of failed stores that had the majority of some regions' replicas. This file leads all
+// surviving stores through the steps of package recovery:
 //
-//	ask ──► tombstones ──► stop all ──► plan ──► ask again if it loses more ──► resume each ──► wait for the leaders
+//  1. Show a preview of the plan, and ask the user to confirm it.
+//  2. Make the failed stores tombstones in the scheduler.
+//  3. Stop all other stores, and make the final plan from their replicas.
+//  4. Ask the user again if the final plan loses more data than the preview.
+//  5. Send the plan to each store, which rebuilds its regions and resumes.
+//  6. Wait until all regions have leaders.
 //
-// Each run makes a new plan, from what the stores have now. Some of them may have carried out the
-// plan of an earlier run.
+// Each run makes a new plan from what the stores have now, because some stores may have carried out
+// the plan of an earlier run.
 
 package admin
 
@@ -27,10 +32,12 @@ import (
 	scheduler "tinykv/scheduler/client"
 )
 
-// recoveryStepLimit bounds one step of one store. The longest ones apply the end of all its logs.
+// recoveryStepLimit bounds one step of one store. In the longest steps, the store applies the
+// remaining entries of all its raft logs.
 const recoveryStepLimit = 10 * time.Minute
 
-// silentAfter is two heartbeats of a store.
+// silentAfter is how long a store must send no heartbeat to count as silent. It is two intervals
+// between heartbeats.
 const silentAfter = 20 * time.Second
 
 var errNoStore = errors.New("no store is left: start a new cluster, and use kv restore")
@@ -69,6 +76,7 @@ func (r Recovery) RemoveFailedStores(ctx context.Context, failed []uint64) error
 	return nil
 }
 
+// run carries out the steps from 2 on. confirmed is the plan that the user has confirmed.
 func (r Recovery) run(ctx context.Context, failed []uint64, confirmed recovery.Plan) error {
 	for _, id := range failed {
 		fmt.Fprintf(r.Out, "removing store %d, once it has been silent for 20 s\n", id)
@@ -79,14 +87,17 @@ func (r Recovery) run(ctx context.Context, failed []uint64, confirmed recovery.P
 			return err
 		}
 	}
-	stop, err := r.Scheduler.AllocID(ctx) // identifies this run to the stores that it stops
+
+	// A stopped store reports this id in RecoveryState.Stop. A later run has a higher id.
+	runID, err := r.Scheduler.AllocID(ctx)
 	if err != nil {
 		return err
 	}
-	states, err := r.stopAll(ctx, stop)
+	states, err := r.stopAll(ctx, runID)
 	if err != nil {
 		return err
 	}
+
 	fmt.Fprintln(r.Out, "The stores have stopped. This is the final plan.")
 	plan, err := r.plan(ctx, states)
 	if err != nil {
@@ -98,18 +109,22 @@ func (r Recovery) run(ctx context.Context, failed []uint64, confirmed recovery.P
 			return err
 		}
 	}
+
 	if err := r.allocateIDs(ctx, &plan); err != nil {
 		return err
 	}
 	for _, id := range slices.Sorted(maps.Keys(states)) {
 		fmt.Fprintf(r.Out, "rebuilding the regions of store %d\n", id)
-		if _, err := r.drive(ctx, id, "resume", statusapi.RecoveryState{Stop: stop, Plan: &plan}, 0); err != nil {
+		const running = 0 // the Stop of a store that has resumed
+		request := statusapi.RecoveryState{Stop: runID, Plan: &plan}
+		if _, err := r.drive(ctx, id, "resume", request, running); err != nil {
 			return err
 		}
 	}
 	return r.awaitLeaders(ctx, failed)
 }
 
+// allocateIDs gets a new id from the scheduler for each rebuilt region and each spare of the plan.
 func (r Recovery) allocateIDs(ctx context.Context, plan *recovery.Plan) (err error) {
 	for i := range plan.Rebuild {
 		if plan.Rebuild[i].ID, err = r.Scheduler.AllocID(ctx); err != nil {
@@ -124,9 +139,9 @@ func (r Recovery) allocateIDs(ctx context.Context, plan *recovery.Plan) (err err
 	return nil
 }
 
-// stopAll stops all stores that are not tombstones, and returns their states. It lists the stores
-// again after each one: as long as any store runs, replicas may move to one that has joined since
-// the survey.
+// stopAll stops all stores that are not tombstones, and returns their states. stop is the id of
+// this run. stopAll lists the stores again after it has stopped each store. A new store may have
+// joined since the survey, and as long as any store runs, replicas may move to the new store.
 func (r Recovery) stopAll(ctx context.Context, stop uint64) (map[uint64]statusapi.RecoveryState, error) {
 	states := map[uint64]statusapi.RecoveryState{}
 	for {
@@ -137,7 +152,8 @@ func (r Recovery) stopAll(ctx context.Context, stop uint64) (map[uint64]statusap
 		if len(stores) == 0 {
 			return nil, errNoStore
 		}
-		at := slices.IndexFunc(stores, func(s scheduler.StoreInfo) bool { return states[s.Store.ID].Stop == 0 })
+		stillRuns := func(s scheduler.StoreInfo) bool { return states[s.Store.ID].Stop == 0 }
+		at := slices.IndexFunc(stores, stillRuns)
 		if at < 0 {
 			return states, nil
 		}
@@ -149,15 +165,15 @@ func (r Recovery) stopAll(ctx context.Context, stop uint64) (map[uint64]statusap
 	}
 }
 
-// survey returns the states of all stores except the failed ones. It is an error if one of them
-// doesn't answer, or a failed one does.
+// survey returns the states of the surviving stores: all stores that are neither in failed nor
+// tombstones. It is an error if a surviving store doesn't answer, or if a failed store answers.
 func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]statusapi.RecoveryState, error) {
 	stores, err := r.Scheduler.AllStores(ctx)
 	if err != nil {
 		return nil, err
 	}
 	states := map[uint64]statusapi.RecoveryState{}
-	listed := map[uint64]bool{}
+	listed := map[uint64]bool{} // the stores that the scheduler knows
 	for _, s := range stores {
 		id := s.Store.ID
 		listed[id] = true
@@ -203,7 +219,9 @@ func (r Recovery) checkFailed(ctx context.Context, id uint64) error {
 func (r Recovery) survivorState(ctx context.Context, store scheduler.Store) (statusapi.RecoveryState, error) {
 	id := store.ID
 	state, err := r.state(ctx, id)
-	if err != nil { // an interrupted run may have made it restart, or it has just failed
+	if err != nil {
+		// The store may be restarting after an interrupted run, so keep asking for a while. If it
+		// has just failed instead, its last heartbeat is too old for sendsHeartbeats by then.
 		limit, cancel := context.WithTimeout(ctx, silentAfter)
 		defer cancel()
 		err = retry(limit, func() (err error) {
@@ -296,8 +314,9 @@ func (r Recovery) show(plan recovery.Plan) {
 	}
 }
 
-// drive sends a request to a store until the Stop in its state is want, and returns that state. The
-// store may restart meanwhile.
+// drive posts req to /recovery/stop or /recovery/resume of a store, as path says. It repeats that
+// until the store reports a RecoveryState whose Stop is want, and returns that state. want is the
+// id of the run for "stop", and 0 for "resume". The store may restart meanwhile.
 func (r Recovery) drive(
 	ctx context.Context, id uint64, path string, req statusapi.RecoveryState, want uint64,
 ) (state statusapi.RecoveryState, err error) {
@@ -336,14 +355,17 @@ func (r Recovery) awaitLeaders(ctx context.Context, failed []uint64) error {
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrRetry, err)
 		}
+		// Walk through the regions in the order of their keys. All keys before next have a leader.
 		var next []byte
 		for _, info := range regions {
 			leader := info.Leader.StoreID
-			if leader == 0 || slices.Contains(failed, leader) || !bytes.Equal(info.Region.Range.Start, next) {
+			hasLeader := leader != 0 && !slices.Contains(failed, leader)
+			followsWithoutGap := bytes.Equal(info.Region.Range.Start, next)
+			if !hasLeader || !followsWithoutGap {
 				break
 			}
 			next = info.Region.Range.End
-			if len(next) == 0 {
+			if len(next) == 0 { // the end of the key space
 				fmt.Fprintln(r.Out,
 					"Done: all regions have a leader. The scheduler now adds their replicas: give it enough stores.")
 				return nil
@@ -360,6 +382,8 @@ func retryStep(ctx context.Context, try func(context.Context) error) error {
 	return retry(ctx, func() error { return try(ctx) })
 }
 
+// state asks a store for its state. If another store answers at that address, the error is
+// ErrRetry.
 func (r Recovery) state(ctx context.Context, id uint64) (state statusapi.RecoveryState, err error) {
 	err = r.callStore(ctx, id, http.MethodGet, "/recovery", nil, func(body io.Reader) error {
 		if err := json.NewDecoder(body).Decode(&state); err != nil {
@@ -373,7 +397,8 @@ func (r Recovery) state(ctx context.Context, id uint64) (state statusapi.Recover
 	return state, err
 }
 
-// callStore looks the store up for each request: after a restart it may have another port.
+// callStore sends a request to the status address of a store. It looks the address up each time,
+// because a store may have another port after a restart.
 func (r Recovery) callStore(
 	ctx context.Context, id uint64, method, path string, body []byte, read func(io.Reader) error,
 ) error {

@@ -17,7 +17,7 @@ import (
 )
 
 // Compare returns a line for each element of ours that isn't in theirs, in the order of the file.
-// If there is none, programs with their definitions can read and write all our messages.
+// If it returns no line, a program that was built with theirs can read and write all our messages.
 func Compare(ours, theirs protoreflect.FileDescriptor) []string {
 	c := &comparison{}
 	c.same(ours, "package", ours.Package(), theirs.Package())
@@ -28,6 +28,8 @@ func Compare(ours, theirs protoreflect.FileDescriptor) []string {
 	return c.differences
 }
 
+// comparison collects differences. In its methods, ours is an element of our .proto files, and
+// theirs or original is TiKV's element.
 type comparison struct {
 	differences []string
 }
@@ -60,6 +62,7 @@ func (c *comparison) messages(ours, theirs protoreflect.MessageDescriptors) {
 }
 
 func (c *comparison) message(ours, theirs protoreflect.MessageDescriptor) {
+	// Each of our fields must match the original field with the same number.
 	for i := range ours.Fields().Len() {
 		field := ours.Fields().Get(i)
 		original := theirs.Fields().ByNumber(field.Number())
@@ -69,6 +72,8 @@ func (c *comparison) message(ours, theirs protoreflect.MessageDescriptor) {
 		}
 		c.field(field, original)
 	}
+
+	// If we leave an original field out, its number must be reserved.
 	for i := range theirs.Fields().Len() {
 		original := theirs.Fields().Get(i)
 		number := original.Number()
@@ -77,14 +82,18 @@ func (c *comparison) message(ours, theirs protoreflect.MessageDescriptor) {
 				number, original.Name())
 		}
 	}
+
+	// We may reserve only numbers that the original uses or reserves.
 	for i := range ours.ReservedRanges().Len() {
-		reserved := ours.ReservedRanges().Get(i)
+		reserved := ours.ReservedRanges().Get(i) // the start, inclusive, and the end, exclusive
 		for number := reserved[0]; number < reserved[1]; number++ {
 			if theirs.Fields().ByNumber(number) == nil && !theirs.ReservedRanges().Has(number) {
 				c.report(ours, "number %d is reserved, but the original doesn't use it", number)
 			}
 		}
 	}
+
+	// Compare the nested types.
 	c.enums(ours.Enums(), theirs.Enums())
 	c.messages(ours.Messages(), theirs.Messages())
 }

@@ -33,7 +33,8 @@ import (
 // protoDir is where our sources are, as seen from this package.
 const protoDir = "../../../../proto"
 
-// newer are what kvproto got after the version that this module's client needs.
+// newer lists the differences that are expected. kvproto got these fields and values after the
+// version that this module's client requires.
 var newer = []string{
 	"kvrpcpb.GetRequest.need_commit_ts: the original has no field number 4",
 	"kvrpcpb.BatchGetRequest.need_commit_ts: the original has no field number 4",
@@ -95,8 +96,8 @@ func TestGuardReportsEachKindOfMistake(t *testing.T) {
 	for _, test := range []struct {
 		name     string
 		file     string
-		old, new string
-		want     string
+		old, new string // the mistake replaces the text old in the file by new
+		want     string // the difference that Compare must report
 	}{
 		{
 			"field_with_another_number", "metapb.proto",
@@ -208,7 +209,7 @@ func ourFiles(t *testing.T) []string {
 	return names
 }
 
-// compile parses and links our files. If edit isn't nil, it changes their text before.
+// compile parses and links our files. If edit isn't nil, it changes their text first.
 func compile(t *testing.T, names []string, edit func(file, source string) string) []protoreflect.FileDescriptor {
 	t.Helper()
 	resolver := &protocompile.SourceResolver{Accessor: func(name string) (io.ReadCloser, error) {

@@ -1,5 +1,5 @@
-// The checks that go-ycsb itself lacks. There, threads continue after an error, reads and updates
-// of a missing row succeed, and the result of a scan is ignored. Here
+// The checks that go-ycsb itself lacks. In go-ycsb, threads continue after an error, reads and
+// updates of a missing row succeed, and the result of a scan is ignored. With these checks,
 //
 //   - any error of any operation makes the whole run fail, except a write conflict: that
 //     transaction is counted and repeated;
@@ -53,7 +53,8 @@ func (c *checkedDB) Read(ctx context.Context, table, key string, fields []string
 func (c *checkedDB) find(ctx context.Context, table, key string, fields []string) (map[string][]byte, error) {
 	known := c.model.has(key)
 	row, err := c.DB.Read(ctx, table, key, fields)
-	if err == nil && known && len(row) != int(prop.FieldCountDefault) {
+	complete := len(row) == int(prop.FieldCountDefault)
+	if err == nil && known && !complete {
 		err = fmt.Errorf("the row was inserted with %d fields and has %d", prop.FieldCountDefault, len(row))
 	}
 	return row, err
@@ -62,7 +63,8 @@ func (c *checkedDB) find(ctx context.Context, table, key string, fields []string
 // retryConflicts runs a write until it ends without a write conflict, or until ctx ends.
 func (c *checkedDB) retryConflicts(ctx context.Context, write func() error) error {
 	for {
-		if err := write(); !tikverr.IsErrWriteConflict(err) || ctx.Err() != nil {
+		err := write()
+		if !tikverr.IsErrWriteConflict(err) || ctx.Err() != nil {
 			return err
 		}
 		c.conflicts.Add(1)
@@ -110,7 +112,9 @@ func (c *checkedDB) Scan(
 
 // checkScan checks the keys and the number of rows. The values of a row begin with its key.
 func (c *checkedDB) checkScan(start string, count int, rows []map[string][]byte) error {
-	if atLeast := min(count, c.model.loadedFrom(start)); len(rows) < atLeast || len(rows) > count {
+	// The rows of the load must be there. Rows that the workload has inserted since may be there.
+	atLeast := min(count, c.model.loadedFrom(start))
+	if len(rows) < atLeast || len(rows) > count {
 		return fmt.Errorf("got %d rows, want %d to %d", len(rows), atLeast, count)
 	}
 	previous := ""
@@ -152,8 +156,10 @@ func (c *checkedDB) check(m mix, operations int) error {
 		return fmt.Errorf("%d of %d operations failed, among them:\n%w", n, operations, errors.Join(c.errors...))
 	}
 	done := c.reads.Load() + c.inserts.Load() + c.scans.Load()
+	// A read-modify-write is one operation, but reaches the database as a read and an update. The
+	// workload with such operations has no other updates, so there the updates are not counted.
 	if m.modify == 0 {
-		done += c.updates.Load() // an update that follows a read in the same operation counts with the read
+		done += c.updates.Load()
 	}
 	if done != int64(operations) {
 		return fmt.Errorf("want %d operations, but the database got %d", operations, done)
@@ -164,9 +170,9 @@ func (c *checkedDB) check(m mix, operations int) error {
 // A model holds the rows that must exist.
 type model struct {
 	mu     sync.RWMutex
-	rows   map[string]bool // acknowledged
+	rows   map[string]bool // the keys of all acknowledged inserts
 	sum    uint64          // the XOR of their checksums; updates write the same values again
-	loaded []string        // the rows of the load, sorted by sort, and constant after it
+	loaded []string        // the sorted keys of the initial load; the method sort sets it once
 }
 
 func newModel() *model { return &model{rows: map[string]bool{}} }
@@ -183,7 +189,8 @@ func (m *model) add(key string, fields map[string][]byte) {
 
 var ecma = crc64.MakeTable(crc64.ECMA)
 
-// checksumOf returns the checksum of a row. The client stores the fields in any order.
+// checksumOf returns the checksum of a row. It is the XOR of a checksum for each field, because the
+// client stores the fields in any order.
 func checksumOf(key string, fields map[string][]byte) (sum uint64) {
 	for name, value := range fields {
 		sum ^= crc64.Update(crc64.Checksum([]byte(key+" "+name+" "), ecma), ecma, value)
@@ -203,7 +210,8 @@ func (m *model) len() int {
 	return len(m.rows)
 }
 
-// sort must be called once, at the end of the load.
+// sort records the present rows as the rows of the load. It must be called once, at the end of the
+// load.
 func (m *model) sort() {
 	m.loaded = slices.Sorted(maps.Keys(m.rows))
 }

@@ -54,7 +54,7 @@ func (m *memory) Scan(_ context.Context, _, start string, count int, _ []string)
 			rows = append(rows, m.rows[key])
 		}
 	}
-	if m.lateScans {
+	if m.lateScans { // skip the first row, but keep the number of rows
 		rows = append(rows[1:], rows[len(rows)-1])
 	}
 	if m.shortScans {
@@ -88,15 +88,16 @@ func loaded(t *testing.T) (*checkedDB, *memory) {
 	return c, inner
 }
 
-// oneOfEach does one operation of each kind, 24 in all with the 20 of the load.
+// oneOfEach does a read, an update and two scans. It ignores their errors, because c records them.
 func oneOfEach(t *testing.T, c *checkedDB) {
 	t.Helper()
 	c.Read(t.Context(), "t", "user15", nil)
 	c.Update(t.Context(), "t", "user15", map[string][]byte{"field2": []byte("user15:new")})
 	c.Scan(t.Context(), "t", "user15", 5, nil)
-	c.Scan(t.Context(), "t", "user27", 5, nil) // near the end: three rows are right
+	c.Scan(t.Context(), "t", "user27", 5, nil) // only three rows are left from here on
 }
 
+// operationsDone counts the 20 inserts of loaded and the 4 operations of oneOfEach.
 const operationsDone = 24
 
 func TestCorrectDatabasePasses(t *testing.T) {

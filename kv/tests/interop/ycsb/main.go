@@ -35,12 +35,12 @@ type settings struct {
 	scheduler  string // address of a running placement driver; empty starts a server
 	engine     string // the engine of a single store
 	api        string // raw, txn, or raw,txn
-	stores     int    // to start; 1: a single store without replicas
+	stores     int    // the number of stores to start; 1: a single store without replicas
 	programs   string // directory of the servers' executables; empty: build them
 	records    int    // rows to load
 	operations int    // in each workload
 	threads    int    // concurrent clients
-	workloads  string // letters
+	workloads  string // one letter for each workload, such as "abcdef"
 	splitMiB   int    // size of the parts into which a large region splits; 0: the default of a store
 }
 
@@ -59,7 +59,7 @@ func main() {
 		"size of the parts into which the regions of a cluster split, in MiB; then their sizes are checked")
 	flag.Parse()
 
-	log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{Level: zap.NewAtomicLevel()}) // the client's own log
+	log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{Level: zap.NewAtomicLevel()}) // discards the client's log
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	if err := run(ctx, s, os.Stdout); err != nil {
@@ -99,8 +99,8 @@ func run(ctx context.Context, s settings, out io.Writer) error {
 	if err := cluster.Shutdown(ctx); err != nil {
 		return err
 	}
-	cpu, memory := usage(cluster)
-	fmt.Fprintf(out, "servers: %.1f s of CPU, at most %d MiB of memory each\n", cpu.Seconds(), memory>>10)
+	cpu, memoryKiB := usage(cluster)
+	fmt.Fprintf(out, "servers: %.1f s of CPU, at most %d MiB of memory each\n", cpu.Seconds(), memoryKiB>>10)
 	return nil
 }
 
@@ -137,10 +137,11 @@ func usage(cluster *launcher.Cluster) (cpu time.Duration, maxMemoryKiB int64) {
 	return cpu, maxMemoryKiB
 }
 
-// maxRegionMiB is the size above which a region splits. The default of a store has the same
-// proportion.
+// maxRegionMiB is the size above which a region splits: 1.5 times the size of the parts, as in the
+// defaults of a store.
 func (s settings) maxRegionMiB() int { return s.splitMiB * 3 / 2 }
 
+// check returns an error for flags that are invalid, or that don't fit together.
 func (s settings) check() error {
 	if s.threads < 1 || s.records < s.threads || s.operations < 10*s.threads {
 		return fmt.Errorf("need at least as many records as threads and ten times as many operations; got %d, %d, %d",
@@ -155,7 +156,8 @@ func (s settings) check() error {
 	if s.stores < 1 || s.stores%2 == 0 {
 		return fmt.Errorf("need an odd number of stores; got %d", s.stores)
 	}
-	if s.splitMiB > 0 && s.stores == 1 && s.scheduler == "" {
+	startsSingleStore := s.stores == 1 && s.scheduler == ""
+	if s.splitMiB > 0 && startsSingleStore {
 		return errors.New("a single store has one region, which doesn't split: use -stores 3")
 	}
 	for _, letter := range s.workloads {

@@ -1,4 +1,4 @@
-// The benchmark as a test of correctness. More operations:
+// These tests run the benchmark as a test of correctness. To run more operations:
 //
 //	go test ./ycsb -operations 100000
 
@@ -78,7 +78,7 @@ func TestRawAndTransactionalWorkloadsShareACluster(t *testing.T) {
 
 func runWorkloads(t *testing.T, s settings) {
 	t.Helper()
-	log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{Level: zap.NewAtomicLevel()}) // the client's own log
+	log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{Level: zap.NewAtomicLevel()}) // discards the client's log
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	require.NoError(t, run(ctx, s, os.Stdout))

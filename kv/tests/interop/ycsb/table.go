@@ -57,7 +57,7 @@ func (t *table) empty(ctx context.Context) error {
 	if t.raw != nil {
 		return t.raw.DeleteRange(ctx, []byte(tablePrefix), []byte(tableEnd))
 	}
-	_, err := t.txn.DeleteRange(ctx, []byte(tablePrefix), []byte(tableEnd), 1)
+	_, err := t.txn.DeleteRange(ctx, []byte(tablePrefix), []byte(tableEnd), 1 /* concurrency */)
 	return err
 }
 
@@ -87,7 +87,7 @@ const scanRows = 2000
 
 // verify checks that the table has exactly the rows of the model.
 func (t *table) verify(ctx context.Context) error {
-	m := t.model
+	want := t.model
 	codec := util.NewRowCodec(properties.NewProperties())
 	found := 0
 	sum := uint64(0)
@@ -99,7 +99,7 @@ func (t *table) verify(ctx context.Context) error {
 		}
 		for i, key := range keys {
 			row := strings.TrimPrefix(string(key), tablePrefix)
-			if !m.has(row) {
+			if !want.has(row) {
 				return fmt.Errorf("the table has row %s, which was never inserted", row)
 			}
 			fields, err := codec.Decode(values[i], nil)
@@ -112,13 +112,13 @@ func (t *table) verify(ctx context.Context) error {
 		if len(keys) < scanRows {
 			break
 		}
-		start = append(keys[len(keys)-1], 0)
+		start = append(keys[len(keys)-1], 0) // the next possible key
 	}
-	if found != m.len() {
-		return fmt.Errorf("the table has %d rows, but %d inserts were acknowledged", found, m.len())
+	if found != want.len() {
+		return fmt.Errorf("the table has %d rows, but %d inserts were acknowledged", found, want.len())
 	}
-	if sum != m.sum {
-		return fmt.Errorf("the table has the checksum %016x, but the input %016x", sum, m.sum)
+	if sum != want.sum {
+		return fmt.Errorf("the table has the checksum %016x, but the input %016x", sum, want.sum)
 	}
 	return nil
 }
@@ -138,17 +138,19 @@ func (t *table) awaitSplits(ctx context.Context, s settings, out io.Writer) erro
 		return fmt.Errorf("connect a client to %s: %w", s.scheduler, err)
 	}
 	defer pd.Close()
+
+	// Measuring a region takes a scan, so its size is kept until a split changes its version.
 	type state struct{ region, version uint64 }
-	known := map[state]uint64{} // sizes, each of which takes a scan
+	known := map[state]uint64{} // sizes in bytes
 	limit := uint64(s.maxRegionMiB()) << 20
 	for {
-		regions, err := pd.ScanRegions(ctx, nil, nil, 1<<20)
+		regions, err := pd.ScanRegions(ctx, nil, nil, 1<<20 /* limit */)
 		if err != nil {
 			return fmt.Errorf("list the regions: %w", err)
 		}
 		var sizes []uint64
 		for _, r := range regions {
-			now := state{r.Meta.GetId(), r.Meta.GetRegionEpoch().GetVersion()}
+			now := state{region: r.Meta.GetId(), version: r.Meta.GetRegionEpoch().GetVersion()}
 			if _, ok := known[now]; !ok {
 				sum, err := t.raw.Checksum(ctx, r.Meta.GetStartKey(), r.Meta.GetEndKey())
 				if err != nil {

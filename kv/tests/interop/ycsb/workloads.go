@@ -56,7 +56,8 @@ func bench(ctx context.Context, s settings, out io.Writer) error {
 		}
 		tables = append(tables, t)
 	}
-	total := time.Now()
+
+	begun := time.Now()
 	if err := phase(ctx, s, "load", mix{name: "insert all", insert: 1}, s.records, tables, out); err != nil {
 		return err
 	}
@@ -68,27 +69,29 @@ func bench(ctx context.Context, s settings, out io.Writer) error {
 			return err
 		}
 	}
+
 	for _, letter := range s.workloads {
 		operations := s.operations
-		if letter == 'e' {
+		if letter == 'e' { // each of its scans reads many rows
 			operations /= 10
 		}
 		if err := phase(ctx, s, string(letter), workloads[letter], operations, tables, out); err != nil {
 			return err
 		}
 	}
+
 	for _, t := range tables {
 		if err := t.verify(ctx); err != nil {
 			return fmt.Errorf("%s: %w", t.api, err)
 		}
 		fmt.Fprintf(out, "all: %.1f s; the %s table has exactly the %d acknowledged rows, with the checksum %016x\n",
-			time.Since(total).Seconds(), t.api, t.model.len(), t.model.sum)
+			time.Since(begun).Seconds(), t.api, t.model.len(), t.model.sum)
 	}
 	return nil
 }
 
 // phase runs the load or one workload on all tables at the same time, and returns an error if any
-// operation failed.
+// operation failed. letter is the workload's letter, or "load".
 func phase(
 	ctx context.Context, s settings, letter string, m mix, operations int, tables []*table, out io.Writer,
 ) error {
@@ -147,8 +150,8 @@ func propertiesOf(s settings, letter string, m mix, operations int) *properties.
 	set("tikv.conncount", 4)
 	set(prop.RecordCount, s.records)
 	set(prop.ThreadCount, s.threads)
-	set(prop.DataIntegrity, true) // values are derived from the key, and each read checks them
-	set(prop.LogInterval, 24*60*60)
+	set(prop.DataIntegrity, true)   // values are derived from the key, and each read checks them
+	set(prop.LogInterval, 24*60*60) // seconds: a day, so that go-ycsb prints no progress
 	if letter == "load" {
 		set(prop.DoTransactions, false)
 		return p
@@ -162,8 +165,8 @@ func propertiesOf(s settings, letter string, m mix, operations int) *properties.
 	set(prop.RequestDistribution, m.distribution)
 	set(prop.MaxScanLength, maxScanRows)
 	if m.distribution == "zipfian" {
-		// go-ycsb's generator treats this bound as inclusive, so it would request a missing row if
-		// nothing is inserted.
+		// go-ycsb's generator treats this bound as inclusive. Without the -1 it would request a row
+		// after the last one, which is missing unless the workload inserts rows.
 		set(prop.InsertCount, s.records-1)
 	}
 	return p
