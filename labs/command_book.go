@@ -67,7 +67,8 @@ func serveBook(cmd *cobra.Command, pages book.Files, address string) error {
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "The book is at http://%s. Press ctrl-C to stop.\n", lis.Addr())
 	host, _, _ := net.SplitHostPort(address)
-	server := listener.NewHTTPServer(http.FileServer(http.Dir(dir)), nil, host)
+	files := http.FileServer(http.Dir(dir))
+	server := listener.NewHTTPServer(files, nil /* no log */, host)
 	stop := context.AfterFunc(cmd.Context(), func() { _ = server.Close() })
 	defer stop()
 	if err := server.Serve(lis); !errors.Is(err, http.ErrServerClosed) {

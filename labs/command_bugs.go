@@ -1,4 +1,5 @@
-// labs bugs: a test of the searches for bugs.
+// labs bugs: puts real bugs of the past back into the code, one at a time, and checks that the
+// tests with generated faults still find them.
 
 package main
 
@@ -54,7 +55,7 @@ them.`,
 }
 
 // searchBugs searches for each bug and prints the result. It returns errSilent if a search fails to
-// find its bug.
+// find its bug. It skips a bug whose entry says why no search can find it.
 func searchBugs(cmd *cobra.Command, root string, bugs []mutant.Bug, limit time.Duration, verbose bool) (missed error) {
 	out := cmd.OutOrStdout()
 	for _, b := range bugs {
@@ -63,18 +64,18 @@ func searchBugs(cmd *cobra.Command, root string, bugs []mutant.Bug, limit time.D
 			fmt.Fprintln(out, "no search finds it:", b.Survives)
 			continue
 		}
-		f, err := b.Search(cmd.Context(), root, limit)
+		result, err := b.Search(cmd.Context(), root, limit)
 		switch {
 		case err != nil:
 			fmt.Fprintln(out)
 			return err
-		case !f.Found:
-			fmt.Fprintf(out, "NOT FOUND in %.0f s\n", f.CPU.Seconds())
+		case !result.Found:
+			fmt.Fprintf(out, "NOT FOUND in %.0f s\n", result.CPU.Seconds())
 			missed = errSilent
 		default:
-			fmt.Fprintf(out, "found by seed %s in %.1f s\n", cmp.Or(f.Seed, "?"), f.CPU.Seconds())
+			fmt.Fprintf(out, "found by seed %s in %.1f s\n", cmp.Or(result.Seed, "?"), result.CPU.Seconds())
 			if verbose {
-				fmt.Fprintln(out, f.Message)
+				fmt.Fprintln(out, result.Message)
 			}
 		}
 	}

@@ -58,7 +58,8 @@ func runCheck(cmd *cobra.Command, _ []string) error {
 	return nil
 }
 
-// readClone reads the clone around the working directory.
+// readClone reads the clone of TinyKV that contains the working directory. It is an error if the
+// working directory is in a learner's workspace.
 func readClone() (xref.Tree, error) {
 	here, err := workspace.Find(".")
 	if err != nil {
@@ -71,6 +72,7 @@ func readClone() (xref.Tree, error) {
 	return xref.Tree{Root: here.Root, Files: files, Stages: course.Stages()}, err
 }
 
+// findProblems checks the references to the code, and runs the two quick checks of package proof.
 func findProblems(ctx context.Context, tree xref.Tree) ([]string, error) {
 	problems, err := tree.Check(ctx)
 	if err != nil {

@@ -1,4 +1,4 @@
-// labs grade: an instructor's grade of a learner's tree.
+// labs grade: an instructor grades a learner's tree with the course's own tests.
 
 package main
 
@@ -87,7 +87,7 @@ doc/grading.md says what the grader prevents, and when you need a container.`,
 // defaultTimeLimit is enough to compile and grade the whole course on a slow machine.
 const defaultTimeLimit = 30 * time.Minute
 
-// gradeJob describes a grade.
+// gradeJob says what gradeTree grades.
 type gradeJob struct {
 	course, learner string         // roots of the trees
 	table           []course.Stage // the whole course
@@ -115,6 +115,8 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
+
+	// Copy the course to root, with the learner's implementation in it.
 	root := filepath.Join(dir, "tree")
 	stages, hidden, err := addPacks(job)
 	if err != nil {
@@ -122,7 +124,7 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	}
 	isHidden := func(stage string) bool { return hidden[stage] != nil }
 	notices, err := grade.Pristine(job.course, job.learner, root, job.table, job.stages)
-	if errors.Is(err, grade.ErrSubmission) {
+	if errors.Is(err, grade.ErrSubmission) { // the learner is at fault, and gets a grade of 0
 		r = grade.Refused(stages, isHidden, err)
 		return r, cmp.Or(report.Summary(w, r), job.flags.writeReports(r))
 	}
@@ -131,12 +133,13 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	}
 
 	display := report.ProgressOptions{Live: canMoveCursor(w), Verbose: job.flags.verbose}
-	progress := report.NewProgress(w, stages, nil, display)
+	progress := report.NewProgress(w, stages, nil /* all tests */, display)
 	reference, learner, err := stageFiles(job, root)
 	if err != nil {
 		return nil, err
 	}
-	// The reference's files that complete the learner's code, and the hidden tests.
+	// changes has the files that are laid over the tree while a stage is tested: the reference's
+	// files that complete the learner's code, and the hidden tests.
 	changes := map[string]overlay.Files{}
 	for _, s := range stages {
 		fromReference := starter.Complete(learner, reference, job.table, grade.AboutStage(s.ID))
@@ -146,6 +149,7 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	if err != nil {
 		return nil, err
 	}
+
 	r, err = grade.Run(ctx, grade.Options{
 		Root: root, Stages: stages, Jobs: job.flags.jobs, Untrusted: true, Observe: progress.Observe,
 		Overlay:  func(stage string) overlay.Files { return changes[stage] },
@@ -184,7 +188,8 @@ func stageFiles(job gradeJob, root string) (reference, learner overlay.Files, er
 	return reference, learner, err
 }
 
-// addPacks returns the stages of the course and of the hidden packs, and the packs' files by stage.
+// addPacks returns job.stages, followed by the stages of the hidden packs. hidden maps the id of
+// each stage of a pack to the pack's files.
 func addPacks(job gradeJob) (stages []course.Stage, hidden map[string]overlay.Files, err error) {
 	stages = slices.Clone(job.stages)
 	hidden = map[string]overlay.Files{}

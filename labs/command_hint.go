@@ -23,6 +23,9 @@ import (
 // hintColumns is the maximum width of hints.
 const hintColumns = 76
 
+// hintWidth returns the width of hints on w. It leaves four columns of a narrow terminal free.
+func hintWidth(w io.Writer) int { return min(hintColumns, report.Columns(w)-4) }
+
 func init() {
 	tier := 0
 	command := &cobra.Command{
@@ -46,11 +49,13 @@ have seen, or the nudge.`,
 	register(command)
 }
 
-// showHint lists the questions for "1a", and shows a hint for "1a.2".
+// showHint lists the questions if word names a stage, such as "1a". It shows a hint if word names a
+// hint, such as "1a.2".
 func showHint(w io.Writer, root, word string, tier int) error {
 	id, _, hasNumber := strings.Cut(word, ".")
 	stage, ok := course.ByID(id)
 	if !ok {
+		// id is either unknown, or a prefix such as "1". Select tells the two apart.
 		if _, err := course.Select(id); err != nil {
 			return err
 		}
@@ -101,8 +106,9 @@ func listHints(w io.Writer, stage course.Stage, hints []hint.Hint, seen hint.See
 	var b strings.Builder
 	fmt.Fprintf(&b, "Hints for %s, %s\n\n", stage.ID, stage.Title)
 	for _, h := range hints {
-		const margin = 2 + 6 + 1 + len(hint.Tiers) + 2 // the columns before the question
-		question := report.Wrap(h.Question, min(hintColumns, report.Columns(w)-4)-margin)
+		// The columns before the question: 2 blanks, the id, a blank, the tiers, and 2 blanks.
+		const margin = 2 + 6 + 1 + len(hint.Tiers) + 2
+		question := report.Wrap(h.Question, hintWidth(w)-margin)
 		fmt.Fprintf(&b, "  %-6s %s  %s\n", h.ID(), seenTiers(seen[h.ID()]),
 			strings.Join(question, "\n"+strings.Repeat(" ", margin)))
 	}
@@ -112,7 +118,7 @@ func listHints(w io.Writer, stage course.Stage, hints []hint.Hint, seen hint.See
 	return err
 }
 
-// seenTiers shows how many tiers the learner has seen.
+// seenTiers shows how many tiers the learner has seen, such as "●●○" for two.
 func seenTiers(seen int) string {
 	seen = min(max(seen, 0), len(hint.Tiers))
 	return strings.Repeat("●", seen) + strings.Repeat("○", len(hint.Tiers)-seen)
@@ -139,8 +145,8 @@ func showTiers(w io.Writer, root string, h hint.Hint, seen hint.Seen, tier int) 
 		return err
 	}
 	if last < len(hint.Tiers) {
-		fmt.Fprintf(w, "Still stuck? The %s: make hint STAGE=%s TIER=%d\n", strings.ToLower(hint.Tiers[last]), h.ID(),
-			last+1)
+		nextName := strings.ToLower(hint.Tiers[last]) // tiers count from 1, so this is tier last+1
+		fmt.Fprintf(w, "Still stuck? The %s: make hint STAGE=%s TIER=%d\n", nextName, h.ID(), last+1)
 	}
 	return seen.Show(root, h.ID(), last)
 }
@@ -154,7 +160,7 @@ func renderMarkdown(w io.Writer, text string) (string, error) {
 	if os.Getenv("NO_COLOR") != "" {
 		style = glamour.WithStandardStyle("notty")
 	}
-	renderer, err := glamour.NewTermRenderer(style, glamour.WithWordWrap(min(hintColumns, report.Columns(w)-4)))
+	renderer, err := glamour.NewTermRenderer(style, glamour.WithWordWrap(hintWidth(w)))
 	if err != nil {
 		return "", fmt.Errorf("prepare the terminal: %w", err)
 	}

@@ -1,4 +1,6 @@
-// labs hunt: find a mistake from a failing run.
+// labs hunt: an exercise in debugging. The command plants a mistake, which is one of the stage's
+// mutants, in a scratch copy of the reference, and shows one failing run. The learner finds and
+// repairs the mistake.
 
 package main
 
@@ -29,8 +31,8 @@ func init() { register(huntCommand()) }
 // huntFile is the record of a hunt, in its scratch copy.
 const huntFile = ".labs/hunt.json"
 
-// huntTries limits how many mistakes a hunt plants until a seeded test fails. Only the last try
-// also runs the other tests, because their names give the mistake away.
+// huntTries is how many mistakes a hunt plants, one after the other, to find one for which a seeded
+// test fails. The names of the other tests give the mistake away, so only the last try runs them.
 const huntTries = 5
 
 // huntLines is the number of lines that a hunt prints in addition to the message of the failure.
@@ -40,7 +42,7 @@ const huntLines = 14
 type hunt struct {
 	Stage   string `json:"stage"`
 	Test    string `json:"test"`    // the test that fails
-	Mistake string `json:"mistake"` // a hash of the mutant's name
+	Mistake string `json:"mistake"` // a hash of the mutant's name, which would give the answer away
 
 	scratch *workspace.Tree
 	stage   course.Stage
@@ -111,6 +113,8 @@ func findHunt(here *workspace.Tree) (*hunt, error) {
 	return nil, nil
 }
 
+// beginHunt picks one of the stages that the learner has finished, plants a mistake in a new
+// scratch copy, and prints a run that fails. seed decides the stage and the mistake.
 func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages []course.Stage, seed uint64) error {
 	last, err := report.ReadLast(here.Root)
 	if err != nil {
@@ -125,6 +129,8 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 		return fmt.Errorf("a hunt shows the reference's solution, so finish the stage first: make project%s",
 			stages[0].ID)
 	}
+
+	// Choose a stage, and some of its mistakes to try.
 	random := rand.New(rand.NewPCG(seed, 0))
 	h := &hunt{stage: finished[random.IntN(len(finished))]}
 	reference, err := here.Reference()
@@ -142,8 +148,10 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 	if h.scratch, err = here.Scratch(h.stage); err != nil {
 		return err
 	}
-	for i, e := range mistakes {
-		files, err := mutant.Plant(reference, h.stage, e)
+
+	// Keep the first mistake for which a test fails.
+	for i, mistake := range mistakes {
+		files, err := mutant.Plant(reference, h.stage, mistake)
 		if err == nil {
 			err = files.WriteTo(h.scratch.Root)
 		}
@@ -160,7 +168,7 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 		}
 		h.Stage = h.stage.ID
 		h.Test = failed.Test
-		h.Mistake = hashOf(e)
+		h.Mistake = hashOf(mistake)
 		if err := jsonfile.Write(filepath.Join(h.scratch.Root, huntFile), h); err != nil {
 			return err
 		}
@@ -173,8 +181,9 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 	return fmt.Errorf("no test of stage %s fails for its mistakes: try another stage", h.stage.ID)
 }
 
-// huntOrder returns the tests that say least about a mistake first: runs of whole clusters, and
-// then the other seeded tests. The rest follow if all is set, or if there is no seeded test.
+// huntOrder returns the tests of a stage in the order in which a hunt runs them. The tests that
+// reveal least about a mistake come first: the seeded runs of whole clusters, and then the seeded
+// tests named TestGenerated. The other tests follow if all is set, or if there is no seeded test.
 func huntOrder(s course.Stage, all bool) []course.Test {
 	var runs, generated, rest []course.Test
 	for _, t := range s.Tests {
@@ -224,6 +233,7 @@ func (h *hunt) firstFailure(ctx context.Context, order []course.Test) (*grade.Te
 	return nil, nil
 }
 
+// printRun shows a failed test, and the commands with which the learner can go on.
 func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
 	replay := failed.Replay
 	if len(failed.TestReplays) > 0 {
@@ -233,11 +243,10 @@ func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
 	if i >= 0 {
 		replay = "make replay FILE=" + failed.Traces[i]
 	}
+	message := report.Shorten(strings.TrimSpace(failed.Message), report.ScreenLines-huntLines)
 	fmt.Fprintf(out,
 		"\n%s %s: %s\n\n%s\n\nThe mistake is in %s of a scratch copy, which has the reference's code, not yours.\n\n",
-		h.Stage, failed.Test, failed.Outcome,
-		report.Shorten(strings.TrimSpace(failed.Message), report.ScreenLines-huntLines),
-		strings.Join(h.stage.Files(), " or "))
+		h.Stage, failed.Test, failed.Outcome, message, strings.Join(h.stage.Files(), " or "))
 	fmt.Fprintf(out, "  go there first     cd %s    (the paths and commands above work there)\n", h.scratch.Root)
 	fmt.Fprintf(out, "  replay the run     %s\n", replay)
 	fmt.Fprintf(out, "  check your repair  make hunt\n")
@@ -249,7 +258,8 @@ func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
 // from one run.
 func (h *hunt) check(ctx context.Context, out io.Writer) error {
 	fmt.Fprintf(out, "Checking your repair of stage %s ...\n", h.Stage)
-	order := huntOrder(h.stage, true)
+	const allTests = true
+	order := huntOrder(h.stage, allTests)
 	if i := slices.IndexFunc(order, func(t course.Test) bool { return t.Name == h.Test }); i > 0 {
 		order[0], order[i] = order[i], order[0]
 	}
@@ -286,6 +296,7 @@ func (h *hunt) printAnswer(out io.Writer) error {
 	fmt.Fprintf(out, "The mistake: %s.\nIts consequence: %s.\n", mistakes[i].Bug, mistakes[i].Consequence)
 	for _, edit := range mistakes[i].Edits {
 		fmt.Fprintf(out, "\nThe repair in %s:\n", edit.File)
+		// The repair undoes the mutant's edit, so New goes and Old returns.
 		printLines(out, "-", edit.New)
 		printLines(out, "+", edit.Old)
 	}

@@ -1,4 +1,6 @@
-// labs mutants and labs variants: tests of the graded tests.
+// labs mutants and labs variants: tests of the graded tests. A mutant is a wrong program, and is
+// "killed" if a test fails for it. A variant is a correct program of another design, and must pass
+// all tests. The corpus is the set of mutants or variants, and an entry is one of them.
 
 package main
 
@@ -38,10 +40,11 @@ wraps the errors that it returns.
 A variant that is rejected shows a test that demands more than the contract.`))
 }
 
+// corpusCommand returns the command labs mutants or labs variants.
 func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Command {
 	var only, tests, jsonFile string
 	var jobs int
-	var every, mechanical, survivors bool
+	var allTests, mechanical, survivors bool
 	command := &cobra.Command{
 		Use: name + " [STAGE...]", Short: short, Long: long,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -61,7 +64,7 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 				only:       only,
 				tests:      tests,
 				jobs:       jobs,
-				allTests:   every,
+				allTests:   allTests,
 				mechanical: mechanical,
 				survivors:  survivors,
 				killers:    readKillers(here.Root),
@@ -87,7 +90,8 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 	command.Flags().StringVar(&only, "name", "", "run only the entry with this `name`")
 	command.Flags().StringVar(&tests, "run", "",
 		"run only the tests whose names begin with this `prefix`, such as TestGenerated")
-	command.Flags().BoolVar(&every, "all", false, "run all tests against each entry, and list those that fail for none")
+	command.Flags().BoolVar(&allTests, "all", false,
+		"run all tests against each entry, and list those that fail for none")
 	if kind == mutant.Mutants {
 		command.Flags().BoolVar(&mechanical, "mechanical", false,
 			"instead of the corpus, run small mechanical changes of each function of the stage, "+
@@ -105,19 +109,20 @@ type corpusRun struct {
 	cmd      *cobra.Command
 	root     string
 	kind     mutant.Kind
-	only     string
+	only     string // the name of the only entry to run; "": all
 	tests    string // the prefix of the tests to run
 	jobs     int
-	allTests bool
+	allTests bool // run all tests against each entry
 	killers  killers
 
-	mechanical bool
-	survivors  bool
+	mechanical bool // run generated small changes of each function instead of the corpus
+	survivors  bool // skip the mutants that were killed last time, or that no test can kill
 }
 
+// all runs the selected entries of each stage, and returns their results.
 func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 	var all []mutant.Result
-	found := false
+	found := false // some stage has an entry that c.only selects
 	for _, s := range stages {
 		entries, err := c.entries(s)
 		if err != nil {
@@ -146,9 +151,9 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 		all = append(all, results...)
 
 		ranEverything := c.allTests && c.only == "" && len(entries) > 0
-		idle := mutant.UnusedTests(s, results)
-		if ranEverything && len(idle) > 0 {
-			fmt.Fprintf(c.cmd.OutOrStdout(), "tests of %s that fail for none: %s\n", s.ID, strings.Join(idle, ", "))
+		unused := mutant.UnusedTests(s, results)
+		if ranEverything && len(unused) > 0 {
+			fmt.Fprintf(c.cmd.OutOrStdout(), "tests of %s that fail for none: %s\n", s.ID, strings.Join(unused, ", "))
 		}
 	}
 	if !found && c.only != "" {
@@ -189,7 +194,8 @@ func (c corpusRun) skips(t course.Test) bool {
 	if c.tests != "" {
 		return !strings.HasPrefix(t.Name, c.tests)
 	}
-	// A mechanical mutant needs a direct test: a failed seed says little about the mistake.
+	// A mechanical mutant must be killed by a direct test, so skip the tests that search through
+	// many runs. A failed seed tells a learner little about the mistake.
 	searches := t.Seeded || strings.HasPrefix(t.Name, "TestRandom") || t.Name == "TestSmallWorlds"
 	return c.mechanical && searches
 }
@@ -199,9 +205,9 @@ func (c corpusRun) stage(s course.Stage, entries []mutant.Entry) ([]mutant.Resul
 	out := c.cmd.ErrOrStderr()
 	var mu sync.Mutex
 	done := 0
-	last := maps.Clone(c.killers) // Run must not see what Done records
+	lastRun := maps.Clone(c.killers) // a copy, because Done changes c.killers while Run reads
 	return mutant.Run(c.cmd.Context(), mutant.Options{
-		Root: c.root, Stage: s, Entries: entries, Jobs: c.jobs, All: c.allTests, LastKill: last.of,
+		Root: c.root, Stage: s, Entries: entries, Jobs: c.jobs, All: c.allTests, LastKill: lastRun.of,
 		Done: func(r mutant.Result) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -213,7 +219,8 @@ func (c corpusRun) stage(s course.Stage, entries []mutant.Entry) ([]mutant.Resul
 	})
 }
 
-// progress prints a line of progress. On a terminal it overwrites the previous line.
+// progress prints a line of progress. On a terminal it overwrites the previous line, and the last
+// call only clears that line.
 func (c corpusRun) progress(out io.Writer, line string, last bool) {
 	switch {
 	case !canMoveCursor(out):
@@ -233,8 +240,8 @@ func writeCorpusJSON(file string, kind mutant.Kind, results []mutant.Result) err
 	return cmp.Or(mutant.JSON(out, kind, results), out.Close())
 }
 
-// killers records which test killed each mutant, so that this test runs first next time. Errors are
-// ignored.
+// killers maps "STAGE NAME" of a mutant to the test that killed it in the last run, so that this
+// test runs first next time. It is only a cache, so errors of its file are ignored.
 type killers map[string]string
 
 const killersFile = ".labs/killers.json"
@@ -250,6 +257,7 @@ func readKillers(root string) killers {
 
 func (k killers) of(e mutant.Entry) string { return k[e.Stage+" "+e.Name] }
 
+// note records the test that has failed for an entry, or forgets the entry if no test has failed.
 func (k killers) note(r mutant.Result) {
 	if r.Outcome != "" && r.Outcome != grade.NotRun {
 		k[r.Entry.Stage+" "+r.Entry.Name] = r.Test

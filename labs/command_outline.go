@@ -46,6 +46,7 @@ gets, or without one the sizes of all stages.`,
 	}
 }
 
+// addOutline adds the helpers of a stage to the workspace at root, and prints what it has added.
 func addOutline(out io.Writer, root string, reference overlay.Files, s course.Stage) error {
 	tree, err := overlay.Read(root)
 	if err != nil {
@@ -92,7 +93,7 @@ func printSizes(out io.Writer, reference overlay.Files, stages []course.Stage, w
 		for _, d := range declarations {
 			names[d.Role] = append(names[d.Role], d.Name)
 			if d.Role == starter.Given {
-				continue
+				continue // the learner doesn't write this declaration
 			}
 			lines += countCodeLines(d.Text)
 			isStub := d.Role != starter.Helper

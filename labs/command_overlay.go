@@ -30,7 +30,7 @@ The file describes your code as it is now. Run the command again after changes.
   go test -overlay "$(go run ./labs overlay 2aa)" -run TestOne ./labs/tests/2aa`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id := strings.Join(args, "")
+			id := strings.Join(args, "") // the only argument, or ""
 			if _, known := course.ByID(id); id != "" && !known {
 				return fmt.Errorf("there is no stage %q", id)
 			}
@@ -61,7 +61,7 @@ The file describes your code as it is now. Run the command again after changes.
 	return command
 }
 
-// whose says which stages of the program are the learner's.
+// whose returns a sentence that says which stages of the program have the learner's code.
 func whose(own []course.Stage) string {
 	if len(own) == 0 {
 		return "All code is the reference's: a stage is yours when all its functions are written."

@@ -41,7 +41,9 @@ the commands in the handouts work. go doc ./labs/internal/proof lists the checks
 			}
 			if len(problems) > 0 {
 				for _, p := range problems {
-					if p.Stage == "course" { // Logf has printed the problems of single stages
+					// Logf has printed the problems of single stages. Print the problems of the
+					// course as a whole.
+					if p.Stage == "course" {
 						fmt.Fprintln(out, p)
 					}
 				}

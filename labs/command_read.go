@@ -42,7 +42,8 @@ On a terminal the text opens in $PAGER, or in less.`,
 			if err != nil {
 				return fmt.Errorf("read the handout: %w", err)
 			}
-			handout := tellScenes(filepath.Join(here.Root, filepath.Dir(stage.Handout)), string(text))
+			handoutDir := filepath.Join(here.Root, filepath.Dir(stage.Handout))
+			handout := tellScenes(handoutDir, string(text))
 			if !answers {
 				if handout, err = hint.Fold(stage.ID, handout); err != nil {
 					return fmt.Errorf("%s: %w", stage.Handout, err)
@@ -59,21 +60,25 @@ On a terminal the text opens in $PAGER, or in less.`,
 	register(command)
 }
 
-// scenePicture matches the still picture of a scene: its path, and its stage.
+// scenePicture matches the Markdown image of a scene, which is a scripted run that a handout shows
+// step by step. The groups are the picture's path and its stage. The path has the form
+// scenes/STAGE-NAME.svg.
 var scenePicture = regexp.MustCompile(`!\[.*\]\((scenes/(\w+)-.*\.svg)\)`)
 
-// tellScenes replaces the pictures of a handout's scenes by their sentences.
+// tellScenes replaces each picture of a scene, which a terminal can't show, by the sentences that
+// describe the scene's steps. dir is the directory of the handout.
 func tellScenes(dir, handout string) string {
 	return scenePicture.ReplaceAllStringFunc(handout, func(link string) string {
 		m := scenePicture.FindStringSubmatch(link)
-		picture, _ := os.ReadFile(filepath.Join(dir, m[1]))
+		path, stage := m[1], m[2]
+		picture, _ := os.ReadFile(filepath.Join(dir, path))
 		figure, ok := scene.Read(picture)
 		if !ok {
 			return link
 		}
 		return fmt.Sprintf(
 			"**%s.** `make book` draws each step, and `make scenes STAGE=%s` runs them on your code.\n\n%s",
-			figure.Title, m[2], strings.Join(figure.Story(), "\n\n"))
+			figure.Title, stage, strings.Join(figure.Story(), "\n\n"))
 	})
 }
 
@@ -82,7 +87,7 @@ func page(cmd *cobra.Command, text string) error {
 	out := cmd.OutOrStdout()
 	words := strings.Fields(os.Getenv("PAGER"))
 	if len(words) == 0 {
-		words = []string{"less", "-FRX"}
+		words = []string{"less", "-FRX"} // end if the text fits, show colours, don't clear the screen
 	}
 	if path, err := exec.LookPath(words[0]); err == nil && isTerminal(out) {
 		pager := exec.CommandContext(cmd.Context(), path, words[1:]...)

@@ -33,8 +33,9 @@ func runRename(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "type-checking the code and the corpus that may use %s\n", args[0])
-	renaming, err := tree.Rename(cmd.Context(), args[0], args[1])
+	function, newName := args[0], args[1]
+	fmt.Fprintf(cmd.ErrOrStderr(), "type-checking the code and the corpus that may use %s\n", function)
+	renaming, err := tree.Rename(cmd.Context(), function, newName)
 	if err != nil {
 		return err
 	}
@@ -47,7 +48,7 @@ func runRename(cmd *cobra.Command, args []string) error {
 			fmt.Fprintf(out, "%s\n  %s\n", heading, strings.Join(slices.Compact(lines), "\n  "))
 		}
 	}
-	list("Renamed to "+args[1]+":", renaming.Functions)
+	list("Renamed to "+newName+":", renaming.Functions)
 	list("Changed files:", renaming.Changes.Paths())
 	list("Unchanged, because they may mean something else of that name. Please read them:", renaming.Undecided)
 	return nil

@@ -114,8 +114,11 @@ type failedRun struct {
 }
 
 var (
+	// traceHeader matches the first line of a trace, such as "# trace of tinykv, version 2".
 	traceHeader = regexp.MustCompile(`^# trace of \w+, version \d+$`)
-	testOfRun   = regexp.MustCompile(`^(\./\S+) (Test\w*(?:/\S+)*)$`)
+	// testOfRun matches a trace's field "test", such as "./labs/tests/2aa TestSeeds/three". The
+	// groups are the package and the test.
+	testOfRun = regexp.MustCompile(`^(\./\S+) (Test\w*(?:/\S+)*)$`)
 )
 
 // readRun reads a trace, or a failure file and the trace that it names.
@@ -138,6 +141,7 @@ func readRun(root, file string) (*failedRun, error) {
 	if kept.trace, err = filepath.Abs(file); err != nil {
 		return nil, err
 	}
+	// If the package has the graded tests of a stage, replay the run as a test of that stage.
 	for _, s := range course.Stages() {
 		if "./"+s.TestDir == kept.pkg {
 			kept.stage = s
@@ -192,11 +196,12 @@ func readFields(file string) (header string, fields map[string]string, err error
 			header = line
 			continue
 		}
-		key, value, ok := strings.Cut(strings.TrimPrefix(line, "# "), ": ")
-		if !ok || !strings.HasPrefix(line, "# ") {
+		field, isComment := strings.CutPrefix(line, "# ")
+		key, value, hasValue := strings.Cut(field, ": ")
+		if !isComment || !hasValue {
 			break
 		}
-		if fields[key] == "" {
+		if fields[key] == "" { // the first value of a key counts
 			fields[key] = value
 		}
 	}
@@ -253,7 +258,7 @@ const (
 
 // goTest runs a test of another package with the go command.
 func (k *failedRun) goTest(ctx context.Context, w io.Writer, here *workspace.Tree) error {
-	changes, err := here.Overlay("")
+	changes, err := here.Overlay("") // all unfinished stages come from the reference
 	if err != nil {
 		return err
 	}
@@ -262,6 +267,7 @@ func (k *failedRun) goTest(ctx context.Context, w io.Writer, here *workspace.Tre
 		return err
 	}
 	defer mounted.Close()
+	// go test matches each level of a name separately: "TestA/b" becomes "^TestA$/^b$".
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(k.test), "/", "$/^") + "$"
 	cmd := exec.CommandContext(ctx, "go", "test", "-trimpath", mounted.Flag(), k.pkg, "-count=1", "-v", "-run", pattern,
 		"-replay="+k.trace)

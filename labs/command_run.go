@@ -86,8 +86,8 @@ func printNextStage(out io.Writer, done course.Stage) {
 	}
 }
 
-// printNextSteps prints the next steps for the first stage that did not pass. They are commands of
-// a workspace.
+// printNextSteps prints the next steps for the first stage that did not pass. The steps are make
+// commands for a learner's workspace.
 func printNextSteps(cmd *cobra.Command, r *grade.Report) {
 	for _, s := range r.Stages {
 		if s.Passed() || len(s.Tests) == 0 {
@@ -108,7 +108,8 @@ func printNextSteps(cmd *cobra.Command, r *grade.Report) {
 	}
 }
 
-// debugArguments returns the arguments of make debug for a test of a stage.
+// debugArguments returns the arguments of make debug for a test of a stage. A test that repeats an
+// earlier stage has no source of its own, so the arguments then name all tests of that stage.
 func debugArguments(s course.Stage, test string) string {
 	for _, t := range s.Tests {
 		if earlier, ok := t.Repeated(course.Stages()); ok && t.Name == test {

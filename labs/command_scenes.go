@@ -1,4 +1,5 @@
-// labs scenes: runs the scenes of a stage on the learner's code.
+// labs scenes: runs the scenes of a stage on the learner's code. A scene is a script from which a
+// figure of a handout is drawn.
 
 package main
 
@@ -54,7 +55,8 @@ A FILE is a scene of your own, or a script of raft/rafttest/testdata.`,
 }
 
 // findScenes returns the scripts that a word selects, and the stage whose code they run on. The
-// word is the id of a stage, or the name of a file.
+// word is the id of a stage, or the name of a file. A file runs on the stage that the learner is
+// working on.
 func findScenes(here *workspace.Tree, word string) (stage string, scripts []string, err error) {
 	if _, isStage := course.ByID(word); isStage {
 		names, _ := fs.Glob(os.DirFS(here.Root), "labs/handouts/scenes/"+word+"-*.txt") // the pattern is valid

@@ -29,13 +29,13 @@ const soakDir = ".labs/soak"
 
 // soakFlags are the flags of labs soak.
 type soakFlags struct {
-	seeds, first uint64
+	seeds, first uint64 // the number of seeds for each test (0: no limit), and the first seed
 	minutes      float64
 	limit        time.Duration // minutes as a duration; 0: no limit
-	share        time.Duration // time limit of the next stage
+	share        time.Duration // the part of limit that the next stage gets; set by soakStages
 	jobs         int
-	failures     int
-	run          string
+	failures     int    // a test is given up after this many failures
+	run          string // the only test to run; "": all seeded tests
 	race         bool
 }
 
@@ -114,14 +114,17 @@ func soakStages(ctx context.Context, w io.Writer, here *workspace.Tree, stages [
 	if len(stages) == 0 {
 		return f.noTests()
 	}
+
 	good := true
 	left := f.limit
 	for i, s := range stages {
 		if f.limit > 0 {
-			f.share = max(left/time.Duration(len(stages)-i), 1) // 0 would mean no limit
+			stagesLeft := len(stages) - i
+			f.share = max(left/time.Duration(stagesLeft), 1) // 0 would mean no limit
 		}
 		result, err := soakStage(ctx, w, here, s, seeded[s.ID], f)
-		left -= min(result.Took, f.share) // the last spans may take longer, which does not shorten the next stage
+		// A stage may overrun its share while its last seeds finish. That costs the others no time.
+		left -= min(result.Took, f.share)
 		if ctx.Err() != nil {
 			return errSilent
 		}
@@ -171,7 +174,7 @@ func soakStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course.
 	for _, t := range tests {
 		screen.line("  %s", t.Name)
 	}
-	var keepErr error
+	var storeErr error // the first error of storeFailure
 	result := soak.Run(ctx, soak.Options{
 		Tests: tests, First: f.first, Seeds: f.seeds, For: screen.limit, Jobs: f.jobs, MaxFailures: f.failures,
 		RunSpan: func(ctx context.Context, span soak.Span) grade.TestResult {
@@ -179,23 +182,23 @@ func soakStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course.
 		},
 		Failed: func(failure soak.Failure) {
 			file, err := storeFailure(here.Root, s, failure)
-			keepErr = cmp.Or(keepErr, err)
+			storeErr = cmp.Or(storeErr, err)
 			screen.failure(failure, file)
 		},
 		Progress: screen.progress,
 	})
 	screen.end(result)
-	return result, keepErr
+	return result, storeErr
 }
 
 // soakScreen prints progress: a line that is updated on a terminal, otherwise a line every
 // progressInterval.
 type soakScreen struct {
 	w           io.Writer
-	live        bool
+	live        bool // w is a terminal whose last line can be rewritten
 	stage       string
-	limit       time.Duration
-	lastPrinted time.Duration
+	limit       time.Duration // the stage's time limit; 0: none
+	lastPrinted time.Duration // the run's time at the last line of progress
 }
 
 // progressInterval is the time between two lines.
@@ -204,6 +207,7 @@ const progressInterval = 10 * time.Second
 // clearLine moves the cursor to the beginning of the line and clears it.
 const clearLine = "\r\x1b[2K"
 
+// line prints a line that stays. On a terminal it first clears the line of progress.
 func (s *soakScreen) line(format string, args ...any) {
 	if s.live {
 		fmt.Fprint(s.w, clearLine)
@@ -221,7 +225,7 @@ func (s *soakScreen) progress(r soak.Result) {
 	}
 }
 
-// text returns the progress.
+// text returns a line of progress, such as "2aa  500 of 1000 seeds  50/s  0 failures  10s left".
 func (s *soakScreen) text(r soak.Result) string {
 	seeds := fmt.Sprintf("%d seeds", r.Done)
 	if r.Total > 0 {
@@ -229,9 +233,12 @@ func (s *soakScreen) text(r soak.Result) string {
 	}
 	rate := float64(r.Done) / max(r.Took.Seconds(), 0.001)
 	text := fmt.Sprintf("%s  %s  %.0f/s  %d failures", s.stage, seeds, rate, r.Failures)
+
+	// The run ends with its last seed or at its time limit, whichever comes first.
 	left := time.Duration(-1) // negative: unknown
 	if r.Total > 0 && rate > 0 {
-		left = time.Duration(float64(r.Total-r.Done) / rate * float64(time.Second))
+		seconds := float64(r.Total-r.Done) / rate
+		left = time.Duration(seconds * float64(time.Second))
 	}
 	if s.limit > 0 && (left < 0 || s.limit-r.Took < left) {
 		left = s.limit - r.Took
@@ -244,7 +251,8 @@ func (s *soakScreen) text(r soak.Result) string {
 
 func (s *soakScreen) failure(f soak.Failure, file string) {
 	head, _, _ := strings.Cut(f.Result.Message, "\n")
-	s.line("%s", report.Cut(fmt.Sprintf("✗ %s%s: %s", f.Test.Name, seedSuffix(f), head), report.Columns(s.w)))
+	text := fmt.Sprintf("✗ %s%s: %s", f.Test.Name, seedSuffix(f), head)
+	s.line("%s", report.Cut(text, report.Columns(s.w)))
 	if file != "" {
 		s.line("    make replay FILE=%s", file)
 	}
@@ -279,7 +287,7 @@ func storeFailure(root string, s course.Stage, f soak.Failure) (string, error) {
 	replay := f.Result.Replay
 	if f.Seed != 0 {
 		replay = fmt.Sprintf("%s SEED=%d", replay, f.Seed)
-	} else {
+	} else { // the failure doesn't depend on a seed
 		name = fmt.Sprintf("%s-%s.txt", s.ID, f.Test.Name)
 	}
 	var b strings.Builder
@@ -309,16 +317,19 @@ func fileKind(file string) string {
 	return "trace"
 }
 
-// tracesOf returns the traces and visualizations of the failure's seed.
+// tracesOf returns the traces and visualizations of the failure's seed. Their names end in the seed
+// and an extension, as in "clusters-seed17.trace".
 func tracesOf(f soak.Failure) []string {
-	own := fmt.Sprintf("seed%d", f.Seed)
-	return slices.DeleteFunc(slices.Clone(f.Result.Traces), func(name string) bool {
-		rest, ok := strings.CutSuffix(strings.TrimSuffix(name, path.Ext(name)), own)
+	suffix := fmt.Sprintf("seed%d", f.Seed)
+	isOtherFile := func(name string) bool {
+		stem := strings.TrimSuffix(name, path.Ext(name))
+		rest, ok := strings.CutSuffix(stem, suffix)
 		if !ok || rest == "" {
 			return true
 		}
 		last := rest[len(rest)-1]
 		followsDigit := '0' <= last && last <= '9'
 		return followsDigit
-	})
+	}
+	return slices.DeleteFunc(slices.Clone(f.Result.Traces), isOtherFile)
 }

@@ -1,4 +1,4 @@
-// labs solution and labs catchup: the reference's functions.
+// labs solution and labs catchup: they give a learner the reference's code for some stages.
 
 package main
 
@@ -39,7 +39,8 @@ With --show it prints the functions of the stage, or the named one, and changes 
 			}
 			switch {
 			case show:
-				return showSolution(cmd.OutOrStdout(), here, stages, strings.Join(args[1:], ""))
+				function := strings.Join(args[1:], "") // the second argument, or ""
+				return showSolution(cmd.OutOrStdout(), here, stages, function)
 			case len(args) > 1:
 				return errors.New("a single function can only be shown: add --show")
 			}
@@ -68,10 +69,9 @@ stays yours if all its tests passed in their last run.`,
 			if err != nil {
 				return err
 			}
-			earlier := slices.DeleteFunc(course.Before(course.Stages(), stages[0].ID), func(s course.Stage) bool {
-				return !all && last.Passed(s)
-			})
-			return writeSolution(cmd, here, earlier, yes)
+			earlier := course.Before(course.Stages(), stages[0].ID)
+			keepsOwnCode := func(s course.Stage) bool { return !all && last.Passed(s) }
+			return writeSolution(cmd, here, slices.DeleteFunc(earlier, keepsOwnCode), yes)
 		},
 	}
 	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
@@ -79,6 +79,8 @@ stays yours if all its tests passed in their last run.`,
 	return command
 }
 
+// showSolution prints the reference's code for the stages, or only the named function if function
+// is not "".
 func showSolution(out io.Writer, here *workspace.Tree, stages []course.Stage, function string) error {
 	reference, err := here.Reference()
 	if err != nil {
@@ -106,6 +108,8 @@ func showSolution(out io.Writer, here *workspace.Tree, stages []course.Stage, fu
 	return nil
 }
 
+// writeSolution replaces the learner's files of the stages by the reference's. It asks first,
+// unless yes is set.
 func writeSolution(cmd *cobra.Command, here *workspace.Tree, stages []course.Stage, yes bool) error {
 	out := cmd.OutOrStdout()
 	solution, err := here.Solution(stages...)

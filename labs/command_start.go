@@ -43,6 +43,7 @@ that you implement. It needs no network later.`,
 			if err := here.Create(cmd.Context(), dir, first.ID, logf); err != nil {
 				return err
 			}
+
 			ready := fmt.Sprintf("Your workspace is ready. It begins with stage %s: %s.", first.ID, first.Title)
 			logf("\n%s\n", strings.Join(report.Wrap(ready, report.Columns(out)), "\n"))
 			steps := []struct{ command, comment string }{
@@ -50,12 +51,13 @@ that you implement. It needs no network later.`,
 				{"make read STAGE=" + first.ID, first.Handout + " without its answers: begin here"},
 				{"make project" + first.ID, "shows your points, and what is left to do"},
 			}
-			wide := 0
+			const maxWidth = 28 // a long directory must not push all comments to the right
+			width := 0
 			for _, step := range steps {
-				wide = max(wide, len(step.command))
+				width = max(width, len(step.command))
 			}
 			for _, step := range steps {
-				logf("  %-*s  # %s", min(wide, 28), step.command, step.comment)
+				logf("  %-*s  # %s", min(width, maxWidth), step.command, step.comment)
 			}
 			return nil
 		},

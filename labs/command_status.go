@@ -63,8 +63,8 @@ run, and "from the reference" that the workspace begins with a later stage.`,
 // stages.
 func printStubs(out io.Writer, stages []course.Stage, stubs func(course.Stage) ([]course.Function, error)) error {
 	first := true
-	var later []string
-	count := 0
+	var later []string // the other stages that have stubs
+	count := 0         // their stubs
 	for _, s := range stages {
 		functions, err := stubs(s)
 		if err != nil {
@@ -91,8 +91,8 @@ func printStubs(out io.Writer, stages []course.Stage, stubs func(course.Stage) (
 	return nil
 }
 
-// givenStages returns the stages before the workspace's first, which the learner need not
-// implement.
+// givenStages returns the ids of the stages before the one at which the workspace begins. The
+// learner need not implement them.
 func givenStages(here *workspace.Tree) map[string]bool {
 	given := map[string]bool{}
 	if here.Learner {

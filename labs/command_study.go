@@ -63,21 +63,23 @@ cluster runs the stages that you have completed.`,
 	return command
 }
 
-// buildStudy builds the program that serves a request, and returns its path. For real processes it
-// also builds r.Server.
+// buildStudy builds the program that runs the study r, and returns its path. If r.Real asks for
+// real stores, it also builds the program kv, and sets r.Server to its path.
 func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err error) {
+	const noStage = ""
 	if !r.Real {
-		return buildProgram(cmd, "", "./labs/study/virtual", "study")
+		return buildProgram(cmd, noStage, "./labs/study/virtual", "study")
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), "The first build takes a few minutes. Then each comparison takes about 15 seconds.")
-	if r.Server, err = buildProgram(cmd, "", "./kv", "kv"); err != nil {
+	if r.Server, err = buildProgram(cmd, noStage, "./kv", "kv"); err != nil {
 		return "", err
 	}
-	return buildProgram(cmd, "", "./labs/study/real", "study-real")
+	return buildProgram(cmd, noStage, "./labs/study/real", "study-real")
 }
 
 // buildProgram builds a package as bin/NAME, and returns the path. Stages that a learner has not
-// completed come from the reference, except for the given one, if any.
+// completed come from the reference. If stage is not "", the program has the learner's code of that
+// stage, complete or not: see workspace.Tree.Overlay.
 func buildProgram(cmd *cobra.Command, stage, pkg, name string) (string, error) {
 	here, err := workspace.Find(".")
 	if err != nil {

@@ -21,7 +21,8 @@ import (
 	"tinykv/labs/internal/report"
 )
 
-// typed runs a command with the words and answers that a person types, and returns what it printed.
+// typed runs a command with words as its arguments and answers as its standard input. It returns
+// what the command has printed.
 func typed(t *testing.T, command *cobra.Command, answers string, words ...string) (string, error) {
 	t.Helper()
 	var out bytes.Buffer
@@ -41,6 +42,7 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	last := stages[len(stages)-1]
 	dir := filepath.Join(t.TempDir(), "my-tinykv")
 
+	// start refuses wrong arguments, and then creates a workspace that begins with project 1.
 	for _, wrong := range [][]string{{}, {"--dir", dir, "--from", "9z"}, {"--dir", "."}, {"--dir", dir, "1a"}} {
 		_, err := typed(t, startCommand(), "", wrong...)
 		require.Error(t, err, wrong)
@@ -52,6 +54,7 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	assert.Contains(t, out, first.Handout)
 	t.Chdir(dir)
 
+	// solution shows a function, and replaces the files only after the answer yes.
 	file := first.Functions[0].File
 	function := first.Functions[0].Name
 	out, err = typed(t, solutionCommand(), "", "--show", first.ID, function)
@@ -77,11 +80,12 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	require.NoError(t, err, out)
 	assert.Contains(t, out, "not implemented in "+second.ID)
 
-	lean := stages[3]
-	out, err = typed(t, outlineCommand(), "", lean.ID)
+	// outline adds the helpers of a stage once. Project 1 has its helpers already, so use 2ab.
+	withoutHelpers := stages[3]
+	out, err = typed(t, outlineCommand(), "", withoutHelpers.ID)
 	require.NoError(t, err, out)
 	assert.Contains(t, out, "added ")
-	out, err = typed(t, outlineCommand(), "", lean.ID)
+	out, err = typed(t, outlineCommand(), "", withoutHelpers.ID)
 	require.NoError(t, err, out)
 	assert.Contains(t, out, "Nothing to add")
 
@@ -120,7 +124,8 @@ func markComplete(t *testing.T, s course.Stage) {
 	require.NoError(t, last.Write("."))
 }
 
-// makeIgnoresSettings runs make with Go settings that would break a module build.
+// makeIgnoresSettings checks that make works in the workspace, even if the environment has Go
+// settings that would break a module build.
 func makeIgnoresSettings(t *testing.T) {
 	t.Helper()
 	if _, err := exec.LookPath("make"); err != nil {

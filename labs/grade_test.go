@@ -1,4 +1,5 @@
-// labs grade, from a submission to the files of results.
+// labs grade, from a submission to the files of results. The course is the single stage sumStage
+// from run_test.go, which is worth 6 points.
 
 package main
 
@@ -21,7 +22,8 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// sumJob returns a job that grades the files, and writes the results for Gradescope and JUnit.
+// sumJob returns a job that grades a submission, and writes the results for Gradescope and JUnit.
+// submitted maps the names of the submitted files to their contents.
 func sumJob(t *testing.T, submitted map[string]string) gradeJob {
 	learner, out := t.TempDir(), t.TempDir()
 	for name, content := range submitted {
@@ -53,6 +55,8 @@ func gradeForGradescope(t *testing.T, job gradeJob) (results gradescopeResults) 
 	return results
 }
 
+// The submission has only one changed file, inside a folder "alice". That file uses a constant from
+// a file that only the course has.
 func TestEditedFileInATopFolderEarnsItsPoints(t *testing.T) {
 	job := sumJob(t, map[string]string{"alice/sum/sum.go": strings.Replace(sumRight, "s += x", "s += one * x", 1)})
 	require.NoError(t, overlay.Files{"sum/given.go": []byte("package sum\n\nconst one = 1\n")}.WriteTo(job.course))
@@ -65,6 +69,8 @@ func TestUselessSubmissionIsToldWhatToHandIn(t *testing.T) {
 	assert.Contains(t, results.Output, "hand in your workspace")
 }
 
+// The submission imports os, with an escape in the name as a disguise. The instructor must get a
+// note about the import, and the learner must not see that note.
 func TestNotesAreInAllFilesAndHiddenFromLearners(t *testing.T) {
 	job := sumJob(t, map[string]string{"sum/sum.go": sumRight, "sum/more.go": "package sum\n\nimport _ \"o\\x73\"\n"})
 	const note = "sum/more.go imports os"
@@ -92,15 +98,20 @@ func TestGradingTheCourseWarmsTheBuildCache(t *testing.T) {
 	require.NoError(t, err)
 	bin := t.TempDir()
 	log := filepath.Join(bin, "log")
+	// Put a wrapper for go first in PATH. It runs go with -x, and so logs the commands of the
+	// latest call, including each package that is compiled.
 	script := fmt.Sprintf("#!/bin/sh\nGOFLAGS=-x exec %q \"$@\" 2>%q\n", goCommand, log)
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "go"), []byte(script), 0o755))
 	t.Setenv("PATH", bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 
 	job := sumJob(t, map[string]string{"sum/sum.go": sumRight})
+	// The random constant makes sure that the build cache doesn't have this package yet.
 	require.NoError(t, overlay.Files{
 		"given/given.go": fmt.Appendf(nil, "package given\n\nconst NeverCompiled = %q\n", rand.Text()),
 		"sum/given.go":   []byte("package sum\n\nimport _ \"example.com/tiny/given\"\n"),
 	}.WriteTo(job.course))
+
+	// Grading the course compiles the package. Grading a learner then takes it from the cache.
 	setup := job
 	setup.learner = job.course
 	const compiled = " -p example.com/tiny/given "

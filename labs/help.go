@@ -25,7 +25,9 @@ const (
 	instructorGroup = "teachers"
 )
 
-// formatHelp sets the templates of a command and its subcommands.
+// formatHelp sets the help templates of a command and its subcommands. It edits cobra's default
+// templates, so that the description and the flags are wrapped to columns(). It also sorts the
+// subcommands into their groups.
 func formatHelp(command *cobra.Command, columns func() int) {
 	cobra.AddTemplateFunc("prose", func(text string) string { return prose(text, columns()) })
 	cobra.AddTemplateFunc("fitFlags", func(flags *pflag.FlagSet) string { return flags.FlagUsagesWrapped(columns()) })
@@ -43,7 +45,7 @@ func formatHelp(command *cobra.Command, columns func() int) {
 	}
 }
 
-// prose wraps the paragraphs of a text. Paragraphs that begin with a blank do not change.
+// prose wraps the paragraphs of a text. It leaves indented paragraphs, such as examples, unchanged.
 func prose(text string, columns int) string {
 	var out []string
 	for paragraph := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {

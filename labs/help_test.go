@@ -12,14 +12,14 @@ import (
 func TestHelpFitsTheTerminal(t *testing.T) {
 	columns := 0
 	formatHelp(root, func() int { return columns })
-	words := [][]string{{"--help"}}
+	commandLines := [][]string{{"--help"}}
 	for _, c := range root.Commands() {
-		words = append(words, []string{c.Name(), "--help"})
+		commandLines = append(commandLines, []string{c.Name(), "--help"})
 	}
 	for _, width := range []int{80, 100} {
 		columns = width // the templates read it
-		for _, w := range words {
-			out, err := typed(t, root, "", w...)
+		for _, words := range commandLines {
+			out, err := typed(t, root, "", words...)
 			require.NoError(t, err, "%s", out)
 			require.Contains(t, out, "Usage:", "%s", out)
 			for line := range strings.Lines(out) {

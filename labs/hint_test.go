@@ -12,6 +12,8 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
+// The handout has one hint, whose three tiers are the words "because", "think" and "write". The
+// test asks for the first two tiers, and checks that showHint remembers which ones were seen.
 func TestHintShowsOneTierAtATime(t *testing.T) {
 	stage := course.Stages()[0]
 	root := t.TempDir()
@@ -27,26 +29,31 @@ func TestHintShowsOneTierAtATime(t *testing.T) {
 		require.NoError(t, showHint(&out, root, word, tier))
 		return out.String()
 	}
-	one := stage.ID + ".1"
-	assert.Contains(t, show(stage.ID, 0), one+"   ○○○  Why?")
-	got := show(one, 0)
+
+	const noTier = 0
+	hintID := stage.ID + ".1"
+	assert.Contains(t, show(stage.ID, noTier), hintID+"   ○○○  Why?")
+	got := show(hintID, noTier)
 	assert.Contains(t, got, "because")
 	assert.NotContains(t, got, "think")
-	assert.Contains(t, got, "The idea: make hint STAGE="+one+" TIER=2")
-	got = show(one, 2)
+	assert.Contains(t, got, "The idea: make hint STAGE="+hintID+" TIER=2")
+
+	got = show(hintID, 2)
 	assert.Contains(t, got, "think")
 	assert.NotContains(t, got, "because")
-	got = show(one, 0)
+
+	got = show(hintID, noTier)
 	assert.Contains(t, got, "because", "without a tier, what was seen is shown; it is\n%s", got)
 	assert.Contains(t, got, "think", "without a tier, what was seen is shown; it is\n%s", got)
 	assert.NotContains(t, got, "write", "without a tier, what was seen is shown; it is\n%s", got)
-	assert.Contains(t, show(stage.ID, 0), "●●○")
+	assert.Contains(t, show(stage.ID, noTier), "●●○")
+
 	for word, want := range map[string]string{
 		stage.ID + ".9": "has no hint",
 		"9z":            "there is no stage",
 		"1":             "several stages",
 	} {
-		assert.ErrorContains(t, showHint(&bytes.Buffer{}, root, word, 0), want, "hint %s", word)
+		assert.ErrorContains(t, showHint(&bytes.Buffer{}, root, word, noTier), want, "hint %s", word)
 	}
-	assert.Error(t, showHint(&bytes.Buffer{}, root, one, 4), "--tier 4: no error")
+	assert.Error(t, showHint(&bytes.Buffer{}, root, hintID, 4), "--tier 4: no error")
 }

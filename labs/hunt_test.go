@@ -32,6 +32,8 @@ func TestEachStageHasMistakesToHunt(t *testing.T) {
 	}
 }
 
+// A whole hunt in a new workspace: it is refused until the stage is finished, it begins, the check
+// fails, and the check passes after the reference's solution has replaced the mistake.
 func TestHuntFromFailingRunToRepair(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds and runs a stage three times: make proof")
@@ -46,6 +48,7 @@ func TestHuntFromFailingRunToRepair(t *testing.T) {
 	_, err = typed(t, huntCommand(), "", stage.ID)
 	assert.ErrorContains(t, err, "finish the stage first")
 
+	// Mark the stage as finished, and begin the hunt.
 	last, err := report.ReadLast(".")
 	require.NoError(t, err)
 	last.Finished[stage.ID] = true // it stays finished even though no test passes now
@@ -59,6 +62,7 @@ func TestHuntFromFailingRunToRepair(t *testing.T) {
 	assert.Contains(t, readFile(t, workspace.ScratchDir+"/raft/ready.go"), "2ac: RawNode.Ready is not implemented",
 		"later stages stay secret")
 
+	// In the scratch copy, the check fails and doesn't reveal the mistake.
 	t.Chdir(workspace.ScratchDir)
 	assert.Empty(t, git(t, "status", "--porcelain"), "git diff doesn't show the mistake")
 	assert.Equal(t, "1\n", git(t, "rev-list", "--count", "HEAD"))
@@ -69,6 +73,7 @@ func TestHuntFromFailingRunToRepair(t *testing.T) {
 	require.NoError(t, err)
 	t.Log(answer)
 
+	// Repair the mistake.
 	out, err = typed(t, solutionCommand(), "", "--yes", stage.ID)
 	require.NoError(t, err, out)
 	out, err = typed(t, huntCommand(), "")

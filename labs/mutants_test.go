@@ -15,6 +15,8 @@ import (
 	"tinykv/labs/internal/mutant"
 )
 
+// sumMutants has two mutants of sumRight from run_test.go. TestTwo kills the first one. The second
+// one computes the same sum, so it survives.
 const sumMutants = `
 [[mutant]]
 name = "forgets_all"
@@ -66,6 +68,7 @@ func TestMutantsCommandStoresKillers(t *testing.T) {
 	require.Len(t, doc.Results, 2, "JSON %s", data)
 	assert.Equal(t, "TestTwo", doc.Results[0].Test, "JSON %s", data)
 
+	// With --survivors, only the second mutant runs again.
 	run.survivors = true
 	results, err = run.all([]course.Stage{sumStage})
 	require.NoError(t, err)

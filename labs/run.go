@@ -31,17 +31,18 @@ const traceDir = ".labs/traces"
 
 // runFlags are the flags of the commands that run graded tests.
 type runFlags struct {
-	run        string
+	run        string // selects tests: see only
 	jobs       int
 	verbose    bool
 	race       bool
 	seed       uint64 // 0: the tests choose
-	seeds      uint64
-	json       string
+	seeds      uint64 // the number of seeds; 0: the tests choose
+	json       string // this field and the next two name files for reports; "": none
 	junit      string
 	gradescope string
 }
 
+// add defines the flags that all these commands have.
 func (f *runFlags) add(c *cobra.Command) {
 	flags := c.Flags()
 	flags.IntVar(&f.jobs, "jobs", grade.DefaultJobs, "tests to run at a time")
@@ -52,7 +53,9 @@ func (f *runFlags) add(c *cobra.Command) {
 	flags.StringVar(&f.gradescope, "gradescope", "", "write the report to this `file` as Gradescope's results.json")
 }
 
-// only returns the regular expression for --run, which is the name of a test or an expression.
+// only returns the regular expression that selects the tests for --run, or nil without that flag.
+// If the flag is the name of a test, only that test matches. Otherwise the flag is itself the
+// regular expression.
 func (f *runFlags) only(stages []course.Stage) (*regexp.Regexp, error) {
 	if f.run == "" {
 		return nil, nil
@@ -117,8 +120,8 @@ func (f *runFlags) writeReports(r *grade.Report) error {
 // notGraded explains the error that prevented grading, and writes reports without points.
 func (f *runFlags) notGraded(err error) error {
 	err = grade.Explain(err)
-	if writing := f.writeReports(&grade.Report{NotGraded: err.Error()}); writing != nil {
-		err = fmt.Errorf("%w; %w", err, writing)
+	if writeErr := f.writeReports(&grade.Report{NotGraded: err.Error()}); writeErr != nil {
+		err = fmt.Errorf("%w; %w", err, writeErr)
 	}
 	return fmt.Errorf("not graded: %w", err)
 }
@@ -166,13 +169,14 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	if err != nil {
 		return nil, err
 	}
-	sources := map[string]string{}
+	sources := map[string]string{} // stage -> fingerprint of its files before the run
 	for _, s := range opts.Stages {
 		sources[s.ID] = fingerprint(here, s)
 	}
 	if opts, err = withReference(here, opts.Stages, opts); err != nil {
 		return nil, err
 	}
+
 	var selected func(string) bool
 	if only != nil {
 		selected = only.MatchString
@@ -191,7 +195,10 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 		return nil, f.notGraded(err)
 	}
 	progress.Finish(r)
-	if len(opts.Args) > 0 { // runs with other seeds than the test's own are not recorded
+
+	// opts.Args has the flags -seed and -seeds. A run with other seeds than the tests' own is not
+	// recorded.
+	if len(opts.Args) > 0 {
 		return r, cmp.Or(report.Summary(w, r), f.writeReports(r))
 	}
 	removeOutputs(root, r)
@@ -206,7 +213,7 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 // together. The fallback then tests all stages with the learner's code. Its overlays keep only the
 // hidden tests and the optimizations that the learner has not implemented.
 func ownCode(root string, overlays map[string]overlay.Files) (func(stage string) overlay.Files, error) {
-	var own []string
+	var own []string // the files of the stages that the learner has implemented
 	for _, s := range course.Stages() {
 		files, err := overlay.ReadFiles(root, s.Files())
 		if err != nil {
@@ -232,7 +239,8 @@ func fingerprint(here *workspace.Tree, s course.Stage) string {
 	return grade.Fingerprint(here.Root, s.TestDir)
 }
 
-// withReference returns opts for tests of the tree's own code, completed by the reference's.
+// withReference returns opts with Root, Overlay and Fallback set. The tests of each stage then run
+// on the tree's own code, and the reference supplies what the learner has not implemented.
 func withReference(here *workspace.Tree, stages []course.Stage, opts grade.Options) (grade.Options, error) {
 	overlays := map[string]overlay.Files{}
 	for _, s := range stages {

@@ -1,4 +1,5 @@
-// Runs over a small tree.
+// Runs of graded tests on a tiny course. It has one stage, 9a, in which the learner writes a
+// function that adds numbers.
 
 package main
 
@@ -26,6 +27,7 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
+// sumStage is worth 6 points. A function that always returns 0 fails only TestTwo, and gets 3.
 var sumStage = course.Stage{
 	ID: "9a", Project: 9, Title: "A sum", TestDir: "labs/tests/9a", Handout: "labs/handouts/9a.md",
 	Functions: []course.Function{{File: "sum/sum.go", Name: "Of"}},
@@ -34,6 +36,8 @@ var sumStage = course.Stage{
 	},
 }
 
+// Three versions of sum/sum.go: the stub, a right solution and a wrong one. sumTests has the graded
+// tests.
 const (
 	sumHole  = "package sum\n\n// Of adds.\nfunc Of(n ...int) int { panic(\"9a: Of is not implemented\") }\n"
 	sumRight = "package sum\n\n// Of adds.\nfunc Of(n ...int) (s int) {\n" +
@@ -74,6 +78,7 @@ func TestSlow(t *testing.T) {
 `
 )
 
+// sumTree returns a new module with the tests of sumStage, and with source as its sum/sum.go.
 func sumTree(t *testing.T, source string) *workspace.Tree {
 	t.Helper()
 	root := t.TempDir()
@@ -107,6 +112,7 @@ func TestRunStoresItsResults(t *testing.T) {
 	require.NoError(t, json.Unmarshal(data, &doc))
 	assert.Equal(t, 3, doc.Points)
 
+	// After a correction the stored result is out of date, and the next run removes the output.
 	require.NoError(t, os.WriteFile(filepath.Join(here.Root, "sum/sum.go"), []byte(sumRight), 0o644))
 	lines = last.Lines([]course.Stage{sumStage}, func(s course.Stage) string { return fingerprint(here, s) })
 	assert.Equal(t, "edited since", lines[0].Note)
@@ -122,10 +128,10 @@ func TestRunStoresItsResults(t *testing.T) {
 // learner's code is tested alone.
 func TestFallbackIsUsedIfTheOverlayDoesNotCompile(t *testing.T) {
 	stages := []course.Stage{sumStage}
-	odd := overlay.Files{"sum/reference_sum.go": []byte("package sum\n\nvar x = undefined\n")}
+	broken := overlay.Files{"sum/reference_sum.go": []byte("package sum\n\nvar x = undefined\n")}
 	opts := grade.Options{
 		Root: sumTree(t, sumRight).Root, Stages: stages,
-		Overlay:  func(string) overlay.Files { return odd },
+		Overlay:  func(string) overlay.Files { return broken },
 		Fallback: func(string) overlay.Files { return overlay.Files{} },
 	}
 	r, err := grade.Run(t.Context(), opts)
@@ -167,6 +173,8 @@ func TestDuplicateDeclarationIsExplained(t *testing.T) {
 	assert.Contains(t, r.Stages[0].BuildError, "sum/later.go comes from the reference while stage 9a is tested: rename")
 }
 
+// TestClusters is worth 3 points, and fails only with seed 17. Neither run may be recorded for labs
+// status. clusterTree and seededStage are in soak_test.go.
 func TestRunWithASeedDoesNotChangeThePoints(t *testing.T) {
 	here := clusterTree(t, "17")
 	stages := []course.Stage{seededStage}
@@ -207,6 +215,8 @@ func TestRunFlagSelectsByNameOrPattern(t *testing.T) {
 	}
 }
 
+// The pack adds a test of 4 points to the 6 points of the stage. The learner has also broken the
+// stage's test file, which the grader must ignore.
 func TestGradeWithAHiddenPack(t *testing.T) {
 	theCourse := sumTree(t, sumHole)
 	learner := sumTree(t, sumRight)
@@ -244,6 +254,8 @@ func TestGradeWithAHiddenPack(t *testing.T) {
 	assert.ErrorIs(t, err, os.ErrNotExist)
 }
 
+// The stage needs a C compiler, and the machine has none. The reports must say that there is no
+// grade, and must not give 0 points.
 func TestReportsWithoutAGradeHaveNoPoints(t *testing.T) {
 	t.Setenv("CGO_ENABLED", "1")
 	t.Setenv("CC", "a-compiler-that-is-not-there")
@@ -286,8 +298,8 @@ func TestReportsWithoutAGradeHaveNoPoints(t *testing.T) {
 func TestWatchRunsAgainAfterASave(t *testing.T) {
 	here := sumTree(t, sumWrong)
 	out := &syncBuffer{}
-	var looked fakeFiles
-	w := watcher{out: out, here: here, stages: []course.Stage{sumStage}, flags: runFlags{jobs: 1}, files: &looked}
+	var watched fakeFiles
+	w := watcher{out: out, here: here, stages: []course.Stage{sumStage}, flags: runFlags{jobs: 1}, files: &watched}
 	changes := make(chan string)
 	runs := 0
 	watch.Loop(t.Context(), changes, func(ctx context.Context, changed []string) {
@@ -306,13 +318,15 @@ func TestWatchRunsAgainAfterASave(t *testing.T) {
 	assert.Contains(t, text, "3 of 6 points", runs)
 	assert.Contains(t, text, "  sum/sum.go\n", runs)
 	assert.Contains(t, text, "6 of 6 points", runs)
-	assert.Equal(t, []string{"labs/tests/9a", "sum"}, looked.dirs)
+	assert.Equal(t, []string{"labs/tests/9a", "sum"}, watched.dirs)
 }
 
+// fakeFiles records the directories that a watcher asks for.
 type fakeFiles struct{ dirs []string }
 
 func (f *fakeFiles) Watch(dirs []string) { f.dirs = dirs }
 
+// syncBuffer is a bytes.Buffer that several goroutines may use.
 type syncBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -350,7 +364,7 @@ func TestInterruptedRunReportsFinishedTests(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, r.Interrupted)
 	assert.False(t, r.Passed())
-	require.Equal(t, 2, r.Points())
+	require.Equal(t, 2, r.Points()) // TestTwo has failed, and TestNone has passed
 	assert.Equal(t, grade.NotRun, r.Stages[0].Tests[2].Outcome)
 	assert.Contains(t, out.String(), "2 of 6 points, 1 of 3 tests",
 		"the output does not tell what is known:\n%s", out.String())

@@ -74,6 +74,8 @@ func TestClusters(t *testing.T) {
 }
 `
 
+// clusterTree returns a new module with seededTests. bad is the source text for cluster.Bad, the
+// seed that fails. With "0" no seed fails, and with "x" the module doesn't compile.
 func clusterTree(t *testing.T, bad string) *workspace.Tree {
 	t.Helper()
 	root := t.TempDir()
@@ -86,6 +88,8 @@ func clusterTree(t *testing.T, bad string) *workspace.Tree {
 	return &workspace.Tree{Root: root}
 }
 
+// A soak of 60 seeds finds that seed 17 fails, and stores the failure. The test replays that
+// failure, first on the same code and then on corrected code.
 func TestReplayOfASoakFailure(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds and runs a stage: make proof")
@@ -111,6 +115,7 @@ func TestReplayOfASoakFailure(t *testing.T) {
 		assert.Contains(t, string(record), want)
 	}
 
+	// Replay the trace as a graded test, and then with go test.
 	header, fields, err := readFields(filepath.Join(here.Root, file))
 	require.NoError(t, err)
 	require.Equal(t, failureHeader, header)
@@ -118,7 +123,7 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	kept, err := readRun(here.Root, filepath.Join(here.Root, fields["trace"]))
 	require.NoError(t, err)
 	require.Equal(t, filepath.Join(here.Root, ".labs/soak/clusters-seed17.html"), kept.visualization)
-	kept.stage, kept.pkg = seededStage, "" // a stage that the course does not have
+	kept.stage, kept.pkg = seededStage, "" // readRun knows only the stages of the real course
 	out.Reset()
 	assert.Error(t, kept.replay(t.Context(), &out, here))
 	saved := readFile(t, filepath.Join(here.Root, outputDir, "9a/TestClusters.txt"))
@@ -148,7 +153,7 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	assert.True(t, result.Good(), out.String())
 }
 
-// Two of the four stages have seeded tests. One has none, and one does not compile.
+// There are four stages: 9a and 9d have seeded tests, 9b has none, and 9c does not compile.
 func TestSoakedStagesShareTheTime(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds and runs two stages: make proof")

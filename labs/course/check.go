@@ -1,3 +1,5 @@
+// Check: the rules that the table of stages must follow.
+
 package course
 
 import (
@@ -7,9 +9,9 @@ import (
 )
 
 var (
-	stageID      = regexp.MustCompile(`^[1-9][a-z]+$`)
-	testName     = regexp.MustCompile(`^Test[A-Z0-9_]\w*$`)
-	functionName = regexp.MustCompile(`^[\pL_][\pL\pN_]*(\.[\pL_][\pL\pN_]*)?$`)
+	stageID      = regexp.MustCompile(`^[1-9][a-z]+$`)                           // "1a", "2ab"
+	testName     = regexp.MustCompile(`^Test[A-Z0-9_]\w*$`)                      // "TestPut", but not "Testput"
+	functionName = regexp.MustCompile(`^[\pL_][\pL\pN_]*(\.[\pL_][\pL\pN_]*)?$`) // "Open", "snapshot.Get"
 )
 
 // Check returns one line for each mistake in the table. It reads no files.
@@ -19,8 +21,8 @@ func Check(table []Stage) []string {
 		problems = append(problems, "stage "+s.ID+": "+fmt.Sprintf(format, args...))
 	}
 	seen := map[string]bool{}
-	fileOf := map[string]string{}
-	last := ""
+	stageOfFile := map[string]string{}
+	last := "" // the id of the previous stage
 	for _, s := range table {
 		if !stageID.MatchString(s.ID) {
 			report(s, "id %q is not a digit and lower-case letters", s.ID)
@@ -39,10 +41,10 @@ func Check(table []Stage) []string {
 		}
 		checkFunctions(s, report)
 		for _, file := range s.Files() {
-			if other, taken := fileOf[file]; taken {
+			if other, taken := stageOfFile[file]; taken {
 				report(s, "%s has functions of stage %s, too: a file belongs to one stage", file, other)
 			}
-			fileOf[file] = s.ID
+			stageOfFile[file] = s.ID
 		}
 		checkTests(s, report)
 		if s.IsOptimization() {
@@ -52,13 +54,15 @@ func Check(table []Stage) []string {
 	return problems
 }
 
+// checkOptimization checks a stage in which the learner makes slow functions faster. earlier has
+// the stages before it.
 func checkOptimization(s Stage, earlier []Stage, report func(Stage, string, ...any)) {
 	for _, f := range s.Functions {
 		if _, ok := s.Slow[f.Name]; !ok {
 			report(s, "function %s has no slow version", f.Name)
 		}
 	}
-	budgets := 0
+	budgets := 0 // the points of the tests that measure a cost
 	for _, t := range s.Tests {
 		if t.Budget {
 			budgets += t.Points

@@ -15,8 +15,9 @@ type Stage struct {
 	Project int    // 1 for 1a and 1b
 	Title   string // a few words
 	Handout string // "labs/handouts/1a.md"
-	// The entry points; package starter computes their helpers. Project 1 lists those too: it
-	// begins with its outline.
+	// Functions has the entry points that the learner writes. Package starter finds the helpers
+	// that they use. Project 1 lists its helpers here too, because its learners get them as stubs
+	// from the start.
 	Functions []Function
 	TestDir   string // "labs/tests/1a": the package of the graded tests
 	SuiteDir  string // a package with tests that TestDir only calls; empty if there is none
@@ -64,13 +65,14 @@ type Test struct {
 	Seeded         bool   // it runs seeds: it has the flags -seed, -seeds and -replay, and labs soak runs it
 	Budget         bool   // it measures a cost, and the slow version of an optimization fails it
 
-	// Repeats is the id of an earlier stage. The grader generates this test from that stage's
-	// tests: see Repeated. Except lists the tests to skip because they need the optimization,
-	// separated by spaces.
+	// Repeats is the id of an earlier stage, or "". Such a test has no source of its own: the
+	// grader generates it from that stage's tests (see Repeated). Except lists the tests to skip
+	// because they need the optimization, separated by spaces.
 	Repeats, Except string
 }
 
-// Repeated returns the stage that the test repeats, without its seeded tests and the exceptions.
+// Repeated returns the earlier stage whose tests t repeats, without its seeded tests and without
+// the tests in t.Except. ok is false if t.Repeats names no stage of the table.
 func (t Test) Repeated(table []Stage) (earlier Stage, ok bool) {
 	i := index(table, t.Repeats)
 	if i == len(table) {
@@ -165,10 +167,11 @@ func From(table []Stage, id string) []Stage {
 
 // After returns the stages after the one with this id, or none if there is no such stage.
 func After(table []Stage, id string) []Stage {
-	return slices.Clone(table[min(index(table, id)+1, len(table)):])
+	next := min(index(table, id)+1, len(table))
+	return slices.Clone(table[next:])
 }
 
-// index returns the index of the stage, or the length of the table.
+// index returns the index of the stage with this id, or len(table) if there is no such stage.
 func index(table []Stage, id string) int {
 	for i, s := range table {
 		if s.ID == id {

@@ -9,8 +9,8 @@
 //  1. Stage ids are unique and in the order in which a learner takes the stages.
 //  2. A file belongs to one stage at most.
 //  3. Each test has at least one point, and its name is unique in its stage.
-//  4. In an optimization each function has a slow version, and budgets are worth half of the
-//     points.
+//  4. In an optimization stage, the learner makes slow functions faster. There each function has a
+//     slow version, and the tests that measure a cost (budgets) are worth half of the points.
 //
 // Example:
 //

@@ -1,3 +1,6 @@
+// The stages of project 6. The learner writes a whole package, and gets only its entry points as
+// stubs. The database doesn't run this code.
+
 package course
 
 var stage6a = Stage{

@@ -1,5 +1,6 @@
-// The table of stages, with one row per exercise; a row is added with its handout, tests, mutants
-// and variants.
+// The table of stages, with one row per exercise. The type Stage explains the fields. The stages of
+// projects 5 and 6 have files of their own. A new row needs its handout, tests, mutants and
+// variants.
 
 package course
 

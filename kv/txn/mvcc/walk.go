@@ -9,7 +9,8 @@ import (
 )
 
 // WalkLocks calls visit for each locked key with lower <= key < upper, in order, until visit
-// returns false or an error. An empty bound is no bound. Key and lock belong to visit.
+// returns false or an error. An empty bound is no bound. visit may keep the key and the lock.
+//
 // Errors: the error of visit, errors from the snapshot, engine.ErrCorrupt.
 func WalkLocks(snapshot engine.Snapshot, lower, upper Key, visit func(Key, *Lock) (more bool, err error)) error {
 	return walk(snapshot, engine.Lock, lower, upper, func(it engine.Iterator) (bool, error) {
@@ -21,9 +22,10 @@ func WalkLocks(snapshot engine.Snapshot, lower, upper Key, visit func(Key, *Lock
 	})
 }
 
-// WalkVersions calls visit for each write record of the keys with lower <= key < upper, the newest
-// of a key first, until visit returns false or an error. An empty bound is no bound. The key is
-// valid only during the call.
+// WalkVersions calls visit for each write record of the keys with lower <= key < upper, until visit
+// returns false or an error. The keys ascend, and the records of each key go from the newest to the
+// oldest. An empty bound is no bound. The key that visit gets is valid only during that call.
+//
 // Errors: the error of visit, errors from the snapshot, engine.ErrCorrupt.
 func WalkVersions(snapshot engine.Snapshot, lower, upper Key, visit func(Key, Version) (more bool, err error)) error {
 	return walk(snapshot, engine.Write, lower, upper, func(it engine.Iterator) (bool, error) {
@@ -39,6 +41,7 @@ func WalkVersions(snapshot engine.Snapshot, lower, upper Key, visit func(Key, Ve
 	})
 }
 
+// walk calls visit at each pair of cf within the bounds, until visit returns false or an error.
 func walk(
 	snapshot engine.Snapshot, cf engine.CF, lower, upper Key, visit func(engine.Iterator) (bool, error),
 ) (err error) {
@@ -47,7 +50,8 @@ func walk(
 		return err
 	}
 	defer func() {
-		if closeErr := it.Close(); err == nil { // an iterator that failed looks like one at the end of the range
+		// A failed iterator ends the loop as the end of the range does. Close returns its error.
+		if closeErr := it.Close(); err == nil {
 			err = closeErr
 		}
 	}()

@@ -2,6 +2,8 @@
 //
 //	kind │ start timestamp │ fields: v short value, R overlapped rollback, l last change
 //
+// The first two parts are always there. Each field is optional, and begins with its letter.
+//
 // The format is TiKV's (components/txn_types/src/write.rs), without the fields of features that we
 // don't have.
 
@@ -59,8 +61,10 @@ func DeleteValue(b *engine.Batch, key Key, startTS uint64) {
 }
 
 func encodeWrite(w Write) []byte {
-	b := make([]byte, 0, 32+len(w.ShortValue))
-	b = binary.AppendUvarint(append(b, byte(w.Kind)), w.StartTS)
+	const roomForNumbers = 32 // an estimate
+	b := make([]byte, 0, roomForNumbers+len(w.ShortValue))
+	b = append(b, byte(w.Kind))
+	b = binary.AppendUvarint(b, w.StartTS)
 	b = appendShortValue(b, w.ShortValue)
 	if w.OverlappedRollback {
 		b = append(b, fieldOverlappedRollback)
@@ -72,13 +76,15 @@ func encodeWrite(w Write) []byte {
 func decodeWrite(stored []byte) (Write, error) {
 	d := &decoder{rest: stored}
 	w := Write{Kind: Kind(d.byte()), StartTS: d.uvarint()}
-	if !w.Kind.changes() && w.Kind != KindLock && w.Kind != KindRollback {
+	isKindOfWrite := w.Kind.changes() || w.Kind == KindLock || w.Kind == KindRollback
+	if !isKindOfWrite {
 		d.corrupt = true
 	}
 	for d.more() {
 		switch d.byte() {
 		case fieldShortValue:
-			w.ShortValue = d.take(int64(d.byte()))
+			length := d.byte()
+			w.ShortValue = d.take(int64(length))
 		case fieldOverlappedRollback:
 			w.OverlappedRollback = true
 		case fieldLastChange:

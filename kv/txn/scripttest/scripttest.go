@@ -7,12 +7,36 @@
 //
 // A command is a name, timestamps, keys or mutations, and options that begin with --. Timestamps
 // are numbers, or seconds as in 5s. A mutation a=1 puts, -a deletes, =a locks, +a=1 inserts, and !a
-// checks that a doesn't exist.
+// checks that a doesn't exist. In a?=1, the transaction has a pessimistic lock on a.
+//
+// # Commands
+//
+//	get TS KEY                         txn.Get; "none" if there is no value
+//	batch-get TS KEY...                txn.BatchGet
+//	scan TS                            txn.Scan
+//	prewrite START MUTATION...         txn.Prewrite; the first key is the primary, unless --primary is given
+//	commit START COMMIT KEY...         txn.Commit
+//	rollback START KEY...              txn.Rollback
+//	cleanup START KEY                  txn.Cleanup
+//	status START PRIMARY               txn.CheckStatus
+//	secondaries START KEY...           txn.CheckSecondaryLocks
+//	heartbeat START PRIMARY            txn.Heartbeat
+//	resolve START COMMIT               txn.FindLocks, then txn.Resolve; a COMMIT of 0 rolls back
+//	resolve-keys START COMMIT KEY...   txn.ResolveKeys
+//	locks TS                           txn.ScanLocks
+//	gc SAFEPOINT                       txn.FindGarbage, then txn.CollectGarbage
+//	lock START FORUPDATE KEY...        txn.LockKeys; !a demands that a doesn't exist
+//	unlock START FORUPDATE KEY...      txn.UnlockKeys
+//	records KEY                        the lock and the write records; 15:put@10 began at 10 and committed at 15
+//	long-values                        the number of values in the default column family
+//
+// An option sets a field of the request: see the functions evaluate, prewriteRequest and
+// lockRequest.
 //
 // # Invariants
 //
-//  1. Each command that writes is sent twice. The result says so if the second one changes
-//     anything.
+//  1. Each command that writes is sent twice. If the repetition changes anything, the result says
+//     so.
 //  2. An error is printed as its name, with its main fields: KeyIsLocked(the lock's StartTS),
 //     WriteConflict(Reason, ConflictCommitTS), Committed(CommitTS), CommitTSExpired(MinCommitTS).
 package scripttest
@@ -38,7 +62,7 @@ import (
 // Store is an engine with the commands on it.
 type Store struct {
 	Engine engine.Engine
-	Quick  bool // commands are sent once
+	Quick  bool // don't repeat commands that write
 
 	t testing.TB
 }
@@ -81,6 +105,7 @@ func parse(t testing.TB, fields []string) command {
 	return c
 }
 
+// parseTS parses a timestamp: a number, seconds as in "5s", or "latest".
 func parseTS(s string) (uint64, error) {
 	if s == "latest" {
 		return txn.Latest, nil
@@ -93,19 +118,22 @@ func parseTS(s string) (uint64, error) {
 	return n, err
 }
 
-// FormatTS returns a timestamp as a result has it: a small number, or a time and a counter.
+// FormatTS returns a timestamp as a result has it: a small number such as "15", or a time and a
+// logical counter such as "10s+1" or "2h+0".
 func FormatTS(ts uint64) string {
-	millis, logical := ts>>18, ts&(1<<18-1)
+	const logicalBits, millisPerHour = 18, 3_600_000
+	millis, logical := ts>>logicalBits, ts&(1<<logicalBits-1)
 	switch {
 	case millis == 0:
 		return strconv.FormatUint(ts, 10)
-	case millis%3_600_000 == 0:
-		return fmt.Sprintf("%dh+%d", millis/3_600_000, logical)
+	case millis%millisPerHour == 0:
+		return fmt.Sprintf("%dh+%d", millis/millisPerHour, logical)
 	default:
 		return fmt.Sprintf("%gs+%d", float64(millis)/1000, logical)
 	}
 }
 
+// ts returns the value of an option as a timestamp or another number, or 0 if it is missing.
 func (c command) ts(option string) uint64 {
 	ts, _ := parseTS(c.options[option])
 	return ts
@@ -124,6 +152,7 @@ func (c command) keys() [][]byte {
 	return keys
 }
 
+// read returns the txn.Read of a command that reads.
 func (c command) read() txn.Read {
 	read := txn.Read{TS: c.numbers[0], IgnoreLocks: c.has("ignore-locks"), CheckTS: c.has("check-ts")}
 	if c.has("resolved") {
@@ -152,6 +181,7 @@ func (s *Store) Do(line string) string {
 	if s.Quick {
 		return result
 	}
+
 	before := s.Dump()
 	_, again, err := s.evaluate(c) // the repetition may fail, but it must change nothing
 	if err == nil && again != nil {
@@ -163,7 +193,7 @@ func (s *Store) Do(line string) string {
 	return result
 }
 
-// evaluate runs a command on a snapshot.
+// evaluate runs a command on a snapshot. It returns the batch without writing it.
 func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err error) {
 	snap, err := s.Engine.Snapshot()
 	require.NoError(s.t, err)
@@ -239,6 +269,7 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 	case "records":
 		return s.records(snap, c.words[0]), nil, nil
 	case "long-values":
+		// Count the lines of the dump that begin with the name of the default column family.
 		lineStart := fmt.Sprintf("\n%v ", engine.Default)
 		count := strings.Count("\n"+s.Dump(), lineStart)
 		return fmt.Sprint(count), nil, nil
@@ -254,9 +285,10 @@ var opOfPrefix = map[string]txn.Op{"-": txn.OpDelete, "=": txn.OpLock, "+": txn.
 // assertions has the values of the option --assert.
 var assertions = map[string]txn.Assertion{"exists": txn.AssertExists, "none": txn.AssertNotExists}
 
-// prewriteRequest reads mutations: a=1 puts, -a deletes, =a locks, +a=1 inserts, !a checks that a
-// doesn't exist. A question mark after the key says that the transaction has a pessimistic lock on
-// it, as of --expect if that is given.
+// prewriteRequest returns the request of the command prewrite. Its words are mutations: a=1 puts,
+// -a deletes, =a locks, +a=1 inserts, !a checks that a doesn't exist. A question mark after the key
+// says that the transaction has a pessimistic lock on it. The option --expect gives the ForUpdateTS
+// that this lock must have.
 func prewriteRequest(c command) txn.PrewriteRequest {
 	req := txn.PrewriteRequest{
 		StartTS:        c.numbers[0],
@@ -305,8 +337,8 @@ func prewriteRequest(c command) txn.PrewriteRequest {
 	return req
 }
 
-// Value returns the value that a word of a script stands for: long has 400 bytes, 255-bytes has
-// 255, and other words are themselves.
+// Value returns the value that a word of a script stands for. The word "long" stands for 400 bytes,
+// and a word such as "255-bytes" for that many bytes. Any other word stands for itself.
 func Value(word string) string {
 	digits, isSize := strings.CutSuffix(word, "-bytes")
 	if n, err := strconv.Atoi(digits); isSize && err == nil {
@@ -318,6 +350,7 @@ func Value(word string) string {
 	return word
 }
 
+// lockRequest returns the request of the command lock.
 func lockRequest(c command) txn.LockRequest {
 	req := txn.LockRequest{
 		StartTS:      c.numbers[0],
@@ -336,11 +369,12 @@ func lockRequest(c command) txn.LockRequest {
 	return req
 }
 
-// records returns the lock and the write records of a key.
+// records returns the lock of a key as "locked:KIND@START", and then its write records as
+// "COMMIT:KIND@START", the newest first.
 func (s *Store) records(snap engine.Snapshot, userKey string) string {
 	var records []string
 	key := mvcc.NewKey([]byte(userKey))
-	end := mvcc.Key(key.At(0))
+	end := mvcc.Key(key.At(0)) // timestamp 0 sorts after all versions of the key
 	require.NoError(s.t, mvcc.WalkLocks(snap, key, end, func(_ mvcc.Key, l *mvcc.Lock) (bool, error) {
 		records = append(records, fmt.Sprintf("locked:%v@%s", l.Kind, FormatTS(l.StartTS)))
 		return true, nil
@@ -356,7 +390,7 @@ func (s *Store) records(snap engine.Snapshot, userKey string) string {
 	return strings.Join(records, " ")
 }
 
-// Dump returns everything that is stored.
+// Dump returns everything that is stored, with a line for each pair: column family, key and value.
 func (s *Store) Dump() string {
 	var all strings.Builder
 	snap, err := s.Engine.Snapshot()
@@ -419,7 +453,7 @@ func StatusText(status txn.Status) string {
 	case status.CommitTS > 0:
 		text = "committed at " + FormatTS(status.CommitTS)
 	}
-	actions := []string{
+	actions := []string{ // by txn.Action
 		"", "TTLExpireRollback", "LockNotExistRollback", "MinCommitTSPushed", "TTLExpirePessimisticRollback",
 		"LockNotExistDoNothing",
 	}
@@ -437,6 +471,8 @@ func SecondariesText(status txn.SecondaryStatus) string {
 	return "rolled back"
 }
 
+// lockedText returns the result of the command lock. For each key it has the value, "exists" if the
+// value was not requested, or "none". "conflict TS" comes first if Force has passed a version.
 func lockedText(locked []txn.LockedKey) string {
 	texts := []string{}
 	for _, l := range locked {
@@ -484,9 +520,10 @@ func ErrorText(err error) string {
 		return fmt.Sprintf("AssertionFailed(%s, %s)",
 			FormatTS(assertion.ExistingStartTS), FormatTS(assertion.ExistingCommitTS))
 	case Typed(err) != nil:
-		return strings.TrimSuffix(reflect.TypeOf(Typed(err)).Elem().Name(), "Error")
+		typeName := reflect.TypeOf(Typed(err)).Elem().Name() // such as AlreadyExistError
+		return strings.TrimSuffix(typeName, "Error")
 	}
-	// A learner chooses the rest of the message.
+	// A learner's code may wrap these errors in any text, so return only their names.
 	switch {
 	case errors.Is(err, txn.ErrBadTimestamp):
 		return "ErrBadTimestamp"
@@ -500,8 +537,8 @@ func ErrorText(err error) string {
 	return err.Error()
 }
 
-// Typed returns the error that err is or wraps and that has one of the types of package txn, or
-// nil.
+// Typed searches err, and the errors that it wraps, for one of the error types of package txn. It
+// returns the error that it finds, or nil.
 func Typed(err error) error {
 	for _, target := range []any{
 		new(*txn.KeyIsLockedError),
@@ -518,7 +555,7 @@ func Typed(err error) error {
 		new(*txn.PrimaryMismatchError),
 	} {
 		if errors.As(err, target) {
-			return reflect.ValueOf(target).Elem().Interface().(error)
+			return reflect.ValueOf(target).Elem().Interface().(error) // *target
 		}
 	}
 	return nil

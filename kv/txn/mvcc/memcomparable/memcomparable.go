@@ -86,33 +86,38 @@ func Decode(encoded []byte) (key, rest []byte, err error) {
 	return nil, nil, fmt.Errorf("%w: it has no last group", ErrInvalid)
 }
 
-// Ceil returns the first encoding of a key at or after b, which can be any bytes. The regions of a
+// Ceil returns the smallest encoding of a key that is >= b. b can be any bytes. The regions of a
 // transactional cluster begin at encodings, so Ceil rounds b up to a valid region boundary. The
 // encoding of the empty key is never the result: as a boundary it would mean "no bound".
+//
+// Example: Ceil("g") is Encode("g").
 func Ceil(b []byte) []byte {
-	var key []byte
+	var key []byte // the key whose encoding is the result, as far as it is known
 	for {
+		// Read the next bytes of b as a group and its marker. Missing bytes count as zeros.
 		var group [groupSize]byte
 		copy(group[:], b)
 		marker, rest := 0, []byte(nil)
 		if len(b) > groupSize {
 			marker, rest = int(b[groupSize]), b[groupSize+1:]
 		}
+
 		// Try to end the key in this group, with n bytes of key and then padding. Only the zeros
 		// at the end of the group can be padding. The first n whose encoding is not below b wins.
 		least := len(bytes.TrimRight(group[:], "\x00"))
 		if len(key) == 0 {
-			least = max(least, 1)
+			least = max(least, 1) // the key must not be empty
 		}
 		for n := least; n < groupSize; n++ {
-			last := fullMarker - groupSize + n // the marker of that encoding
-			equalsB := last == marker && len(rest) == 0
-			if last > marker || equalsB {
+			ownMarker := fullMarker - groupSize + n // the marker of that encoding
+			equalsB := ownMarker == marker && len(rest) == 0
+			if ownMarker > marker || equalsB {
 				return Encode(append(key, group[:n]...))
 			}
 		}
 
-		// The key needs the whole group. Unless b has the full marker too, the key can end here.
+		// The key needs the whole group, which then gets the full marker. If the marker in b is
+		// lower, the encoding is above b already, and the key can end here.
 		key = append(key, group[:]...)
 		if marker < fullMarker {
 			return Encode(key)

@@ -52,14 +52,18 @@ func TestDecodeRejectsOtherBytes(t *testing.T) {
 		_, _, err := Decode(whole[:n])
 		assert.ErrorIs(t, err, ErrInvalid, "the first %d bytes", n)
 	}
-	for _, encoded := range []string{"abcdefgh\xf6", "abc\x00\x00\x00\x00\x01\xfa", "abcdefgh\x00"} {
+	for _, encoded := range []string{
+		"abcdefgh\xf6",                // the marker is just below the lowest valid one
+		"abc\x00\x00\x00\x00\x01\xfa", // the padding is not zero
+		"abcdefgh\x00",                // the marker is far too low
+	} {
 		_, _, err := Decode([]byte(encoded))
 		assert.ErrorIs(t, err, ErrInvalid, "%q", encoded)
 	}
 }
 
-// keys returns short keys around the sizes of groups, made of few different bytes so that many are
-// prefixes of others.
+// keys returns the empty key, followed by random keys of up to 17 bytes, which is just over two
+// groups. They have only three different bytes, so that many are prefixes of others.
 func keys() [][]byte {
 	random := rand.New(rand.NewPCG(1, 0))
 	alphabet := []byte{0, 1, 0xff}
@@ -93,6 +97,8 @@ func TestCeilIsTheFirstEncodingAtOrAfterTheBytes(t *testing.T) {
 			assert.False(t, between, "%q: %q comes before %q", b, encoded, first)
 		}
 	}
+
+	// Examples: some bytes, and the key whose encoding Ceil returns for them.
 	for b, key := range map[string]string{
 		"g":                "g",
 		"usertable:1":      "usertabl",
