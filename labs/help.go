@@ -17,7 +17,7 @@ import (
 const helpColumns = 100
 
 // instructorCommands are the commands for instructors and authors.
-var instructorCommands = []string{"bugs", "grade", "mutants", "proof", "variants"}
+var instructorCommands = []string{"bugs", "check", "grade", "mutants", "proof", "rename", "variants"}
 
 // The groups of commands.
 const (

@@ -23,12 +23,6 @@ var transactionFaults = []struct {
 	name string
 	make func(t *testing.T, c *launcher.Cluster, store *tikv.KVStore, key string) (end func())
 }{
-	{"the region splits", func(t *testing.T, _ *launcher.Cluster, store *tikv.KVStore, key string) func() {
-		created, err := store.SplitRegions(t.Context(), keysOf(key), noScatter, nil)
-		require.NoError(t, err)
-		require.Len(t, created, 1)
-		return nil
-	}},
 	{"leadership moves", func(t *testing.T, c *launcher.Cluster, _ *tikv.KVStore, _ string) func() {
 		transfer(t, c)
 		return nil
@@ -40,6 +34,14 @@ var transactionFaults = []struct {
 	}},
 	{"all stores are killed", func(t *testing.T, c *launcher.Cluster, _ *tikv.KVStore, _ string) func() {
 		restarted(t, c, c.Stores(), c.Kill)
+		return nil
+	}},
+	// The split comes last. The faults above hit the leader of the first region, so that region
+	// must still have all keys.
+	{"the region splits", func(t *testing.T, _ *launcher.Cluster, store *tikv.KVStore, key string) func() {
+		created, err := store.SplitRegions(t.Context(), keysOf(key), noScatter, nil)
+		require.NoError(t, err)
+		require.Len(t, created, 1)
 		return nil
 	}},
 }
