@@ -58,17 +58,17 @@ type chapter struct {
 	URL    string // path of the page below the language's directory
 	Part   string // heading in the menu, in English: empty for the first page
 
-	// In one language:
+	// readChapter sets the fields below anew for each language.
 	File     string // Source, or its translation
 	Text     []byte
 	Title    string
 	Outdated bool // Source has changed since it was translated
 }
 
-// builder collects the site.
+// builder holds the state of Build.
 type builder struct {
-	tree     fs.FS
-	out      Files
+	tree     fs.FS           // the input
+	out      Files           // the files of the site that are done
 	sources  map[string]bool // source files and directories that pages link to
 	problems []error
 }
@@ -83,9 +83,12 @@ func Build(tree fs.FS) (Files, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// The book has English, and each language into which at least one page is translated.
 	languages := []language{english}
 	for _, l := range translations {
-		if slices.ContainsFunc(chapters, func(c chapter) bool { return b.has(translated(c.Source, l)) }) {
+		hasTranslation := func(c chapter) bool { return b.has(translated(c.Source, l)) }
+		if slices.ContainsFunc(chapters, hasTranslation) {
 			languages = append(languages, l)
 		}
 	}
@@ -103,6 +106,7 @@ func (b *builder) has(name string) bool {
 	return err == nil
 }
 
+// problem records an error for Build to return at its end. The build continues.
 func (b *builder) problem(format string, args ...any) {
 	b.problems = append(b.problems, fmt.Errorf(format, args...))
 }
@@ -139,6 +143,7 @@ func (b *builder) chapters() ([]chapter, error) {
 		return nil, fmt.Errorf("the guide has no first page: %w", err)
 	}
 	list := []chapter{{Source: "README.md", URL: "index.html"}}
+	// add appends pages to a part. A page stays in the first part to which it is added.
 	add := func(part string, sources ...string) {
 		for _, source := range sources {
 			listed := slices.ContainsFunc(list, func(c chapter) bool { return c.Source == source })
@@ -148,6 +153,7 @@ func (b *builder) chapters() ([]chapter, error) {
 			}
 		}
 	}
+
 	add(partCourse, "labs/handouts/README.md")
 	for _, s := range course.Stages() {
 		add(partCourse, s.Handout)
@@ -159,7 +165,9 @@ func (b *builder) chapters() ([]chapter, error) {
 	add(partOptimizations, linkedPages(optimizationsDir, optimizations)...)
 	add(partOperating, linkedPages("doc", section(guide, partOperating))...)
 	add(partReference, linkedPages("doc", section(guide, partReference))...)
-	for _, dir := range pageDirs { // no page is left out
+
+	// All pages that are in no part yet go to the reference.
+	for _, dir := range pageDirs {
 		pages, _ := fs.Glob(b.tree, path.Join(dir, "*.md")) // the pattern is valid
 		add(partReference, pages...)
 	}
@@ -178,7 +186,8 @@ func section(text []byte, heading string) []byte {
 	return text
 }
 
-// siblingLink finds a link to a page of the same directory.
+// siblingLink finds a link to a page of the same directory, such as "](glossary.md)". Its group is
+// the name of the file.
 var siblingLink = regexp.MustCompile(`\]\(([\w-]+\.md)\)`)
 
 // linkedPages returns the pages of a directory to which a text links, in order.
@@ -215,7 +224,7 @@ type entry struct {
 	Text    string `json:"t"`
 }
 
-// view is what the template shows.
+// view is the data from which the template page.html makes one page.
 type view struct {
 	Language       language
 	Languages      []menuItem
@@ -228,12 +237,14 @@ type view struct {
 	Content        template.HTML
 }
 
+// menuPart is a heading of the menu with the links below it. The reader can fold it.
 type menuPart struct {
 	Heading string
 	Items   []menuItem
 	Open    bool
 }
 
+// menuItem is a link to a page.
 type menuItem struct {
 	Title, URL string
 	Current    bool
@@ -256,9 +267,14 @@ func (b *builder) addLanguage(l language, all []language, chapters []chapter) er
 			return fmt.Errorf("%s: %w", c.File, err)
 		}
 		index = append(index, entries...)
+
 		v := view{
-			Language: l, Title: c.Title, Root: root, Menu: menu(l, chapters, c, root),
-			Untranslated: l.Code != english.Code && c.File == c.Source, Content: template.HTML(content),
+			Language:     l,
+			Title:        c.Title,
+			Root:         root,
+			Menu:         menu(l, chapters, c, root),
+			Untranslated: l.Code != english.Code && c.File == c.Source,
+			Content:      template.HTML(content),
 		}
 		if c.Outdated {
 			v.NewerOriginal = root + c.URL
@@ -279,6 +295,7 @@ func (b *builder) addLanguage(l language, all []language, chapters []chapter) er
 			return err
 		}
 	}
+
 	encoded, err := json.Marshal(index)
 	if err != nil {
 		return err
@@ -312,7 +329,7 @@ func (b *builder) addPage(url string, v *view) error {
 }
 
 // menu returns the list of all pages, with the current one marked. The part of the current page is
-// open; on the first page, the course is.
+// open. The first page is in no part, so its menu opens the part with the course.
 func menu(l language, chapters []chapter, current chapter, root string) []menuPart {
 	var parts []menuPart
 	for i, c := range chapters {

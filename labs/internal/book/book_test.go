@@ -1,3 +1,5 @@
+// Tests of Build. Most of them build a small tree in memory and look at the HTML of its pages.
+
 package book
 
 import (
@@ -10,7 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// smallTree returns a tree with the required pages, and applies changes to it.
+// smallTree returns a tree with a few pages. changes maps paths to the contents of files that are
+// added to the tree, or that replace its pages.
 func smallTree(changes map[string]string) fstest.MapFS {
 	tree := fstest.MapFS{}
 	pages := map[string]string{
@@ -32,6 +35,7 @@ func smallTree(changes map[string]string) fstest.MapFS {
 	return tree
 }
 
+// build returns the site of smallTree(changes), which must have no dead link.
 func build(t *testing.T, changes map[string]string) Files {
 	t.Helper()
 	pages, err := Build(smallTree(changes))
@@ -55,7 +59,8 @@ func menuOf(page []byte) string {
 	_, nav, _ := strings.Cut(string(page), "<nav>")
 	nav, _, _ = strings.Cut(nav, "</nav>")
 	nav = strings.NewReplacer("<details open>", "*", "</summary>", ":").Replace(nav)
-	return strings.Join(strings.Fields(tag.ReplaceAllString(nav, " ")), " ")
+	withoutTags := tag.ReplaceAllString(nav, " ")
+	return strings.Join(strings.Fields(withoutTags), " ")
 }
 
 func TestCourseComesFirstAndTheGuideGroupsTheRest(t *testing.T) {
@@ -113,7 +118,7 @@ func TestTranslationGetsItsOwnDirectory(t *testing.T) {
 	pages := build(t, map[string]string{"doc/first.zh.md": "# 第一\n"})
 	assert.Contains(t, string(pages["zh/doc/first.html"]), "第一</h1>")
 	assert.Contains(t, menuOf(pages["zh/index.html"]), "部署与运维: 第一 参考: Unlisted")
-	assert.Contains(t, string(pages["zh/doc/second.html"]), "本页暂无中文版")
+	assert.Contains(t, string(pages["zh/doc/second.html"]), "本页暂无中文版") // the note on an untranslated page
 	assert.Contains(t, string(pages["doc/first.html"]), `href="../zh/doc/first.html">中文</a>`)
 }
 
@@ -136,7 +141,7 @@ func TestWithoutTranslationsThereIsOneLanguage(t *testing.T) {
 
 func TestDiagramIsDrawn(t *testing.T) {
 	drawing := draw("a ─► b\n")
-	assert.Contains(t, drawing, `width="48" height="18"`)
+	assert.Contains(t, drawing, `width="48" height="18"`) // one row of six cells, each 8 by 18 pixels
 	assert.Contains(t, drawing, ">a</text>")
 	assert.Contains(t, drawing, ">b</text>")
 	assert.NotContains(t, drawing, "─")

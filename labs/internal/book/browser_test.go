@@ -1,3 +1,5 @@
+// Tests that open the book of the real tree in a browser, at the widths of a phone and a desktop.
+
 package book
 
 import (
@@ -21,6 +23,17 @@ import (
 	"tinykv/labs/scene"
 )
 
+// Sizes of the browser's window, in CSS pixels.
+const (
+	phoneWidth   = 390
+	desktopWidth = 1280
+	windowHeight = 800
+)
+
+// measurePage is JavaScript that scrolls to the middle of the page and returns three values:
+//   - width: the width of the whole page, including any part that sticks out of the window.
+//   - scale: the smallest ratio of a drawing's shown width to its natural width, at most 1.
+//   - currentInView: whether the menu is folded, or its link to this page is visible.
 const measurePage = `(() => {
 	const scales = [...document.querySelectorAll("main img[src$='.svg'], .drawing svg")].map((e) => e.clientWidth / (e.naturalWidth ?? e.getAttribute("width")));
 	scrollTo(0, document.body.scrollHeight / 2); // the menu must stay
@@ -39,15 +52,17 @@ func TestPagesFitPhoneAndDesktop(t *testing.T) {
 	require.NoError(t, site.WriteTo(dir))
 	server := httptest.NewServer(http.FileServer(http.Dir(dir)))
 	defer server.Close()
-	for _, width := range []int{390, 1280} {
+
+	for _, width := range []int{phoneWidth, desktopWidth} {
 		t.Run(fmt.Sprint(width), func(t *testing.T) {
 			for _, name := range slices.Sorted(maps.Keys(site)) {
 				isPage := path.Ext(name) == ".html" && !strings.HasPrefix(name, "source/")
-				repeatsEnglishPage := bytes.Contains(site[name], []byte(`class="note"`))
-				if !isPage || repeatsEnglishPage {
+				// A page has a note if its translation is missing or out of date.
+				hasNote := bytes.Contains(site[name], []byte(`class="note"`))
+				if !isPage || hasNote {
 					continue
 				}
-				b.Open(server.URL+"/"+name, width, 800)
+				b.Open(server.URL+"/"+name, width, windowHeight)
 				if strings.Contains(name, "README") || strings.HasSuffix(name, "index.html") {
 					b.Screenshot(fmt.Sprint(strings.ReplaceAll(name, "/", "-"), "-", width))
 				}
@@ -65,9 +80,9 @@ func TestPagesFitPhoneAndDesktop(t *testing.T) {
 	}
 }
 
-// stepThrough presses Next to the end of each figure of a page, and Back to its beginning. It
-// returns each step that shows another frame, and each text that overlaps another one or leaves its
-// panel.
+// stepThrough is JavaScript that presses Next to the end of each figure of a page, and Back to its
+// beginning. It returns a list of problems: each press that shows the wrong frame, and each text
+// that overlaps another text or sticks out of its panel.
 const stepThrough = `[...document.querySelectorAll(".scene")].flatMap((figure) => {
 	const frames = [...figure.querySelectorAll(".frame")], problems = [];
 	const press = (button, i) => {
@@ -90,6 +105,8 @@ const stepThrough = `[...document.querySelectorAll(".scene")].flatMap((figure) =
 	return problems;
 })`
 
+// A scene is a figure in a handout that the reader steps through, frame by frame. The test opens
+// the handout of each scene, and tries the buttons and an arrow key.
 func TestEachSceneStepsToItsEndAndBack(t *testing.T) {
 	b := browser.Start(t)
 	site, err := Build(os.DirFS("../../.."))
@@ -99,17 +116,21 @@ func TestEachSceneStepsToItsEndAndBack(t *testing.T) {
 	pictures, err := filepath.Glob("../../handouts/scenes/*.svg")
 	require.NoError(t, err)
 	require.NotEmpty(t, pictures)
+
 	for _, file := range pictures {
 		name := strings.TrimSuffix(filepath.Base(file), ".svg")
 		stage, _, _ := strings.Cut(name, "-")
 		figure, ok := scene.Read(site["labs/handouts/scenes/"+name+".svg"])
 		require.True(t, ok, name)
-		b.Open("file://"+dir+"/labs/handouts/"+stage+".html", 1280, 800)
-		for _, width := range []int{390, 1280} {
-			b.Resize(width, 800)
+		b.Open("file://"+dir+"/labs/handouts/"+stage+".html", desktopWidth, windowHeight)
+		for _, width := range []int{phoneWidth, desktopWidth} {
+			b.Resize(width, windowHeight)
 			var problems []string
 			b.Eval(stepThrough, &problems)
 			assert.Empty(t, problems, "%s at %d pixels", name, width)
+
+			// Go to the last step of this scene. The left arrow must then show the step before it.
+			// Await needs a true value, so "?? true" follows each call that returns nothing.
 			b.Await(fmt.Sprintf(`(window.figure = [...document.querySelectorAll(".scene")]
 				.find((f) => f.firstChild.textContent === %q)).scrollIntoView() ?? true`, figure.Title))
 			b.Await(`figure.querySelector(".steps").lastChild.click() ?? true`)
@@ -118,6 +139,8 @@ func TestEachSceneStepsToItsEndAndBack(t *testing.T) {
 			b.Eval(`[...figure.querySelectorAll(".frame")].findIndex((f) => f.classList.contains("shown"))`, &shown)
 			assert.Equal(t, len(figure.Steps)-2, shown, "%s: the frame after an arrow key", name)
 			b.Screenshot(fmt.Sprint(name, "-", width))
+
+			// Return to the first step.
 			b.Await(`figure.querySelector(".steps button").click() ?? true`)
 		}
 	}

@@ -24,6 +24,7 @@ const (
 	down
 )
 
+// strokes maps each box-drawing character to its directions.
 var strokes = map[rune]int{
 	'─': left | right, '│': up | down,
 	'┌': right | down, '┐': left | down, '└': right | up, '┘': left | up,
@@ -37,9 +38,11 @@ var arrowheads = map[rune]int{'►': right, '▶': right, '◄': left, '◀': le
 // isDiagram reports whether a block of text is drawn: it contains a box-drawing character, and is
 // no transcript of a shell.
 func isDiagram(text string) bool {
-	return strings.ContainsFunc(text, func(r rune) bool { return strokes[r] != 0 }) && !prompt.MatchString(text)
+	isBoxDrawing := func(r rune) bool { return strokes[r] != 0 }
+	return strings.ContainsFunc(text, isBoxDrawing) && !prompt.MatchString(text)
 }
 
+// prompt matches the prompt of a shell at the start of a line, such as "$ " or "two> ".
 var prompt = regexp.MustCompile(`(?m)^(\w+>|\$) `)
 
 // draw returns the diagram as an SVG element. It has the colours of the surrounding text. It may
@@ -52,6 +55,7 @@ func draw(text string) string {
 		cells := []rune(strings.ReplaceAll(line, "\t", "        "))
 		columns = max(columns, len(cells))
 		for column := 0; column < len(cells); column++ {
+			// (x, y) is the middle of the cell.
 			x := column*cellWidth + cellWidth/2
 			y := row*cellHeight + cellHeight/2
 			switch r := cells[column]; {
@@ -63,16 +67,17 @@ func draw(text string) string {
 			default:
 				n := wordLength(cells[column:])
 				writeText(&words, string(cells[column:column+n]), n, column*cellWidth, y)
-				column += n - 1
+				column += n - 1 // the loop adds the last 1
 			}
 		}
 	}
 	width := columns * cellWidth
 	height := len(lines) * cellHeight
+	minWidth := width * 4 / 5
 	return fmt.Sprintf(
 		`<div class="drawing"><svg viewBox="0 0 %d %d" width="%d" height="%d" `+
 			`style="min-width: %dpx" role="img" aria-label="diagram">`+
-			`<path d="%s"/>%s</svg></div>`, width, height, width, height, width*4/5, path.String(), words.String())
+			`<path d="%s"/>%s</svg></div>`, width, height, width, height, minWidth, path.String(), words.String())
 }
 
 // wordLength returns the number of cells up to the next line, arrow or double space.
@@ -92,7 +97,8 @@ func wordLength(cells []rune) int {
 // isDrawn reports whether a character is a line or an arrow.
 func isDrawn(r rune) bool { return strokes[r] != 0 || arrowheads[r] != 0 }
 
-// stroke draws lines from the middle of a cell to its edges.
+// stroke draws lines from (x, y), the middle of a cell, to its edges. It writes commands of an SVG
+// path: "M" moves to a point, "h" draws to the right by a distance, and "v" draws downwards.
 func stroke(b *strings.Builder, directions, x, y int) {
 	if directions&left != 0 {
 		fmt.Fprintf(b, "M%d %dh-%d", x, y, cellWidth/2)
@@ -108,9 +114,11 @@ func stroke(b *strings.Builder, directions, x, y int) {
 	}
 }
 
-// arrowhead draws the end of an arrow, with the line that leads to it.
+// arrowhead draws the end of an arrow in the cell whose middle is (x, y). Each path first draws the
+// shaft, from the edge of the cell to the tip. Then it moves ("m") to the end of one barb, and
+// draws two lines ("l"): to the tip, and on to the end of the other barb.
 func arrowhead(b *strings.Builder, direction, x, y int) {
-	const size = 4
+	const size = 4 // the width and the height of a barb, in pixels
 	switch direction {
 	case right:
 		fmt.Fprintf(b, "M%d %dh%dm-%d-%dl%d %dl-%d %d", x-cellWidth/2, y, cellWidth, size, size, size, size, size, size)
@@ -125,7 +133,8 @@ func arrowhead(b *strings.Builder, direction, x, y int) {
 	}
 }
 
-// writeText adds a text that is exactly as wide as its cells, whatever font the reader has.
+// writeText adds a text that is exactly as wide as its cells, whatever font the reader has. x is
+// the left edge of the text, and y is the middle of its row.
 func writeText(b *strings.Builder, text string, cells, x, y int) {
 	fmt.Fprintf(b, `<text x="%d" y="%d" textLength="%d" lengthAdjust="spacingAndGlyphs">%s</text>`,
 		x, y+fontSize/3, cells*cellWidth, html.EscapeString(text))

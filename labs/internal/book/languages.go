@@ -16,7 +16,7 @@ const (
 type language struct {
 	Code         string            // ISO 639-1, as in README.zh.md
 	Name         string            // in the language itself, for the menu
-	Parts        map[string]string // by their English names
+	Parts        map[string]string // the headings of the menu's parts, by their English names
 	Previous     string
 	Next         string
 	Search       string

@@ -33,16 +33,20 @@ var markdown = goldmark.New(
 		renderer.WithNodeRenderers(util.Prioritized(codeRenderer{}, 100))),
 )
 
-// htmlImage finds the file of a picture in HTML, which a page needs for a picture with a light and
-// a dark version.
+// htmlImage matches the link to a picture in raw HTML, up to the closing quote: <img src="a.png or
+// <source srcset="b.png. Pages use raw HTML for a picture that has a light and a dark version.
 var htmlImage = regexp.MustCompile(`<(img src|source srcset)="[^"]+`)
 
-// render converts a page, and returns its sections for the search. Links lead to pages of the site.
+// render returns the HTML of a page, and its sections for the search index. It rewrites the page's
+// links so that they lead to files of the site.
 func (b *builder) render(c chapter, l language) (string, []entry, error) {
+	// The Markdown parser doesn't look into raw HTML, so those links are rewritten in the text.
 	text := htmlImage.ReplaceAllFunc(c.Text, func(found []byte) []byte {
 		start, link, _ := bytes.Cut(found, []byte(`="`))
 		return slices.Concat(start, []byte(`="`+b.target(string(link), c, l)))
 	})
+
+	// All other links are rewritten in the syntax tree.
 	doc := markdown.Parser().Parse(gmtext.NewReader(text))
 	err := ast.Walk(doc, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
 		if !entering {
@@ -59,14 +63,17 @@ func (b *builder) render(c chapter, l language) (string, []entry, error) {
 	if err != nil {
 		return "", nil, err
 	}
+
 	var out bytes.Buffer
 	if err := markdown.Renderer().Render(&out, text, doc); err != nil {
 		return "", nil, err
 	}
-	return lonePicture.ReplaceAllStringFunc(out.String(), b.figure), sections(doc, text, c), nil
+	content := lonePicture.ReplaceAllStringFunc(out.String(), b.figure)
+	return content, sections(doc, text, c), nil
 }
 
-// lonePicture matches a paragraph that is only a picture, and its path within the site.
+// lonePicture matches a paragraph that is only a picture: <p><img src="../doc/a.svg" alt=""></p>.
+// Its group is the path of the picture within the site: doc/a.svg.
 var lonePicture = regexp.MustCompile(`<p><img src="(?:\.\./)*([^"]+)"[^>]*></p>`)
 
 // figure replaces the still picture of a scene by the figure that the reader steps through.
@@ -79,7 +86,7 @@ func (b *builder) figure(paragraph string) string {
 }
 
 // target returns where a link of a page leads within the site. Links to other sites stay as they
-// are.
+// are. target also adds a linked picture to the site, and notes a linked source file in b.sources.
 func (b *builder) target(link string, c chapter, l language) string {
 	if link == "" || strings.HasPrefix(link, "#") || strings.Contains(link, "://") {
 		return link
@@ -93,13 +100,17 @@ func (b *builder) target(link string, c chapter, l language) string {
 	info, err := fs.Stat(b.tree, source)
 	switch {
 	case err != nil && c.Outdated:
-		return root + c.URL // the English page has the present links
+		// An outdated translation may link to a file that is gone. Lead to the English page, whose
+		// links are up to date.
+		return root + c.URL
 	case err != nil:
 		b.problem("%s links to %s, which doesn't exist", c.File, link)
 		return link
 	case original(source) == c.Source && source != c.File: // the same page in another language
-		code, _ := strings.CutPrefix(path.Ext(strings.TrimSuffix(source, ".md")), ".")
-		return root + language{Code: cmp.Or(code, english.Code)}.directory() + c.URL
+		suffix := path.Ext(strings.TrimSuffix(source, ".md")) // ".zh" for README.zh.md, "" for README.md
+		code := strings.TrimPrefix(suffix, ".")
+		other := language{Code: cmp.Or(code, english.Code)}
+		return root + other.directory() + c.URL
 	case isPage(source):
 		return root + l.directory() + pageURL(original(source)) + anchor
 	case slices.Contains([]string{".svg", ".png"}, path.Ext(source)):
@@ -139,6 +150,7 @@ func sections(doc ast.Node, text []byte, c chapter) []entry {
 	return entries
 }
 
+// tag matches an HTML tag.
 var tag = regexp.MustCompile(`<[^>]*>`)
 
 // plainText returns the words of a node without markup.
@@ -155,7 +167,8 @@ func plainText(n ast.Node, text []byte) string {
 		case *ast.FencedCodeBlock:
 			return ast.WalkSkipChildren, nil
 		case *ast.HTMLBlock:
-			b.WriteString(tag.ReplaceAllString(string(n.Lines().Value(text)), " "))
+			rawHTML := string(n.Lines().Value(text))
+			b.WriteString(tag.ReplaceAllString(rawHTML, " "))
 		}
 		return ast.WalkContinue, nil
 	})

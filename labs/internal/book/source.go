@@ -19,7 +19,8 @@ import (
 	"github.com/alecthomas/chroma/v2/styles"
 )
 
-// formatter writes classes instead of colours: style.css has a light and a dark set.
+// Both formatters write CSS classes instead of colours, because style.css has light and dark
+// colours for each class. numberedFormatter adds line numbers with anchors, such as #L12.
 var (
 	formatter         = chromahtml.New(chromahtml.WithClasses(true))
 	numberedFormatter = chromahtml.New(chromahtml.WithClasses(true), chromahtml.WithLineNumbers(true),
@@ -29,6 +30,7 @@ var (
 // highlight returns code with coloured words. An unknown language stays plain.
 func highlight(code, language string) string { return format(formatter, lexers.Get(language), code) }
 
+// format returns code as HTML. lexer may be nil. If formatting fails, the code stays plain.
 func format(f *chromahtml.Formatter, lexer chroma.Lexer, code string) string {
 	if lexer == nil {
 		lexer = lexers.Fallback
@@ -79,7 +81,7 @@ func (b *builder) addSources() {
 			b.addSourceFile(path.Join(source, f.Name()))
 			fmt.Fprintf(&list, "<li><a href=%q>%s</a></li>\n", f.Name()+".html", html.EscapeString(f.Name()))
 		}
-		b.addSourcePage(source, sourceURL(source, true), "<ul>"+list.String()+"</ul>")
+		b.addSourcePage(source, sourceURL(source, info.IsDir()), "<ul>"+list.String()+"</ul>")
 	}
 }
 
@@ -89,9 +91,13 @@ func (b *builder) addSourceFile(source string) {
 		b.problem("%w", err)
 		return
 	}
-	b.addSourcePage(source, sourceURL(source, false), format(numberedFormatter, lexers.Match(source), string(text)))
+	const isDir = false
+	content := format(numberedFormatter, lexers.Match(source), string(text))
+	b.addSourcePage(source, sourceURL(source, isDir), content)
 }
 
+// addSourcePage adds the page of a source file or directory. The page is in English and has only a
+// short menu. content is HTML.
 func (b *builder) addSourcePage(source, url, content string) {
 	root := strings.Repeat("../", strings.Count(url, "/"))
 	v := view{

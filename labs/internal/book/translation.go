@@ -22,6 +22,7 @@ func versionOf(text []byte) string {
 	return name[:12]
 }
 
+// firstLine matches the line that the top of this file shows. Its group is the version.
 var firstLine = regexp.MustCompile(`^<!-- translated from \S+, version ([0-9a-f]{12}) -->`)
 
 // followedVersion returns the version that a translation follows, or "" if it names none.
@@ -39,7 +40,7 @@ func isOutdated(tree fs.FS, source string, translation []byte) bool {
 }
 
 // CheckTranslations returns a warning for each translation that is out of date, and a problem for
-// each other one that has lost a link, a command or a figure of its English page.
+// each up-to-date translation whose links, commands or figures differ from its English page.
 func CheckTranslations(tree fs.FS) (warnings, problems []string) {
 	for _, dir := range pageDirs {
 		pages, _ := fs.Glob(tree, path.Join(dir, "*.md")) // the pattern is valid
@@ -64,6 +65,8 @@ func CheckTranslations(tree fs.FS) (warnings, problems []string) {
 	return warnings, problems
 }
 
+// howToUpdate returns the warning about an outdated translation. followed is the version of the
+// English page that was translated, and current is the version of that page now.
 func howToUpdate(page, followed, current string) string {
 	source := original(page)
 	return fmt.Sprintf(`%s is out of date, and the book says so. You may leave it to a translator:
@@ -72,8 +75,11 @@ func howToUpdate(page, followed, current string) string {
      <!-- translated from %[4]s, version %[5]s -->`, page, followed, source, path.Base(source), current)
 }
 
-// kept matches what a translation must keep: the targets of links, the commands, and the figures at
-// the end of a table's row.
+// kept matches the three kinds of text that a translation must keep:
+//
+//	](glossary.md)      the target of a link
+//	make hint STAGE=1a  a make command with variables
+//	| 1,200–1,500 |     a figure in the last cell of a table's row
 var kept = regexp.MustCompile(`(?m)\]\([^)]*\)|\bmake \w+( [A-Z]+=[\w./]+)+|\| [\d,–]+ \|$`)
 
 // untranslated returns the parts of a text that the pattern kept matches, sorted. A link to a
@@ -82,5 +88,6 @@ func untranslated(text []byte) []string {
 	for _, l := range translations {
 		text = bytes.ReplaceAll(text, []byte("."+l.Code+".md"), []byte(".md"))
 	}
-	return slices.Sorted(slices.Values(kept.FindAllString(string(text), -1)))
+	parts := kept.FindAllString(string(text), -1)
+	return slices.Sorted(slices.Values(parts))
 }

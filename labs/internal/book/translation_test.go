@@ -7,9 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// firstPage is the English text of doc/first.md at the time of its translation.
 const firstPage = "# First\n\n[Second](second.md)\n"
 
-// withTranslation returns the pages of a translation that followed firstPage.
+// withTranslation returns doc/first.md and its Chinese translation, with the given texts. The
+// translation says that it follows firstPage, so it is outdated unless english is firstPage.
 func withTranslation(english, chinese string) map[string]string {
 	stamp := "<!-- translated from first.md, version " + versionOf([]byte(firstPage)) + " -->\n"
 	return map[string]string{"doc/first.md": english, "doc/first.zh.md": stamp + chinese}
@@ -24,7 +26,8 @@ func TestCurrentTranslationHasNoWarningAndNoNote(t *testing.T) {
 }
 
 func TestOutdatedTranslationIsOnlyAWarning(t *testing.T) {
-	warnings, problems := CheckTranslations(smallTree(withTranslation("# First\n", "[第二](second.md)\n")))
+	pages := withTranslation("# First\n", "[第二](second.md)\n")
+	warnings, problems := CheckTranslations(smallTree(pages))
 	assert.Empty(t, problems)
 	require.Len(t, warnings, 1)
 	assert.Contains(t, warnings[0], "git diff "+versionOf([]byte(firstPage))+" doc/first.md")
@@ -42,7 +45,8 @@ func TestDeadLinkOfAnOutdatedTranslationIsNoError(t *testing.T) {
 }
 
 func TestCurrentTranslationKeepsTheLinks(t *testing.T) {
-	_, problems := CheckTranslations(smallTree(withTranslation(firstPage, "# 第一\n")))
+	pages := withTranslation(firstPage, "# 第一\n") // the translation lacks the link to second.md
+	_, problems := CheckTranslations(smallTree(pages))
 	require.Len(t, problems, 1)
 	assert.Contains(t, problems[0], "doc/first.md and doc/first.zh.md differ")
 }

@@ -1,4 +1,5 @@
-// Building the tests of a stage: one test binary, with the guard.
+// Compiles the tests of a stage into one test binary. The binary includes the guard, a TestMain
+// that proves to the grader that a test ran to its end (see guard.go).
 
 package grade
 
@@ -40,9 +41,9 @@ const (
 // binary is the compiled tests of a stage.
 type binary struct {
 	path  string
-	dir   string // the working directory of the tests: their source directory, as with go test; "" if there is none
-	sum   [sha256.Size]byte
-	tests map[string]bool // the test functions in the sources
+	dir   string            // the working directory of the tests: their source directory, or "" if there is none
+	sum   [sha256.Size]byte // the hash of the file right after the build
+	tests map[string]bool   // the test functions in the sources
 	place place
 }
 
@@ -55,7 +56,7 @@ func (b *binary) unchanged() bool {
 // compile builds the tests of a stage into the file out. buildErr has the compiler's messages if
 // the code or the tests do not compile; err is a fault of the machine.
 func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *binary, buildErr string, err error) {
-	dir := filepath.Join(opts.Root, filepath.FromSlash(s.TestDir))
+	// Look for problems that the compiler would not report.
 	sources, err := readTestSources(opts.Root, s.TestDir, s.changes)
 	if err != nil {
 		return nil, trimBuildMessage(err.Error(), opts.Root), nil
@@ -73,8 +74,12 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 			return nil, "", fmt.Errorf("the tests of stage %s need %s", s.ID, problem)
 		}
 	}
+
+	// Build with an overlay, so that the go command sees the changed and generated files although
+	// they are not in the tree.
 	guard := guardFiles(modulePath(opts.Root), s.TestDir, sources.pkg)
-	mounted, err := overlay.MountIn(out+"_overlay", opts.Root, guard.Over(repeats.Over(s.changes)))
+	changes := guard.Over(repeats.Over(s.changes))
+	mounted, err := overlay.MountIn(out+"_overlay", opts.Root, changes)
 	if err != nil {
 		return nil, "", err
 	}
@@ -90,6 +95,8 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 	if message != "" {
 		return nil, trimBuildMessage(mounted.Origin(message), opts.Root), nil
 	}
+
+	dir := filepath.Join(opts.Root, filepath.FromSlash(s.TestDir))
 	if _, err := os.Stat(dir); err != nil {
 		dir = "" // the tests are in the overlay only
 	}
@@ -117,7 +124,7 @@ func missingC(ctx context.Context, opts Options) string {
 	if enabled != "1" {
 		return "cgo, which is switched off or has no C compiler: install gcc or clang, and unset CGO_ENABLED"
 	}
-	words := strings.Fields(compiler)
+	words := strings.Fields(compiler) // CC may have arguments after the name of the compiler
 	if len(words) == 0 {
 		return ""
 	}
@@ -135,8 +142,8 @@ func buildEnv(opts Options) []string {
 	return append(env, opts.Env...)
 }
 
-// goCommand runs go in the root of the tree. If the code makes it fail, message is its output; err
-// is a fault of the machine.
+// goCommand runs go in the root of the tree. If the command fails because of the code that it
+// compiles, message is the command's output. If it fails because of the machine, err says why.
 func goCommand(ctx context.Context, opts Options, args []string) (message string, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, buildTimeout, errBuildTimeout)
 	defer cancel()
@@ -151,6 +158,7 @@ func goCommand(ctx context.Context, opts Options, args []string) (message string
 	if cmd.Process != nil {
 		killGroup(cmd.Process)
 	}
+
 	switch {
 	case context.Cause(ctx) == errBuildTimeout:
 		return "", fmt.Errorf("the build took longer than %v: run it again, and it continues where it stopped",
@@ -160,6 +168,8 @@ func goCommand(ctx context.Context, opts Options, args []string) (message string
 	case err == nil:
 		return "", nil
 	}
+
+	// The command has failed. Decide whether the machine or the code is at fault.
 	if _, exited := errors.AsType[*exec.ExitError](err); !exited {
 		return "", fmt.Errorf(missingGoExplained, err)
 	}
@@ -191,10 +201,11 @@ func trimBuildMessage(text, root string) string {
 
 // testSources describes the test files of a directory.
 type testSources struct {
-	pkg   string
-	files map[string]bool // by name
-	tests map[string]bool
-	// "file.go:12" of each call of t.Log and t.Logf, whose output is not the reason of a failure
+	pkg   string          // the name in the package clause
+	files map[string]bool // the names of the files, without the directory
+	tests map[string]bool // the names of the test functions
+	// logs has the position, such as "file.go:12", of each call of t.Log and t.Logf. In a test's
+	// output such a message looks like a message of t.Error, but it isn't the reason for a failure.
 	logs map[string]bool
 }
 
@@ -223,6 +234,7 @@ func readTestSources(root, dir string, changes overlay.Files) (*testSources, err
 			files[name] = content
 		}
 	}
+
 	s := newTestSources()
 	for _, name := range files.Paths() {
 		if files.Has(name) {
@@ -237,11 +249,12 @@ func readTestSources(root, dir string, changes overlay.Files) (*testSources, err
 	return s, nil
 }
 
-// isTestFile follows the rule of the go command.
+// isTestFile reports whether the go command treats a file of this name as a test file.
 func isTestFile(name string) bool {
 	return strings.HasSuffix(name, "_test.go") && name[0] != '.' && name[0] != '_'
 }
 
+// add parses a test file, and records its package, its tests and its calls of t.Log.
 func (s *testSources) add(name string, content []byte) error {
 	fset := token.NewFileSet()
 	file, err := parser.ParseFile(fset, name, content, 0)
@@ -263,10 +276,17 @@ func (s *testSources) add(name string, content []byte) error {
 		}
 	}
 	ast.Inspect(file, func(n ast.Node) bool {
-		if call, ok := n.(*ast.CallExpr); ok {
-			if f, ok := call.Fun.(*ast.SelectorExpr); ok && (f.Sel.Name == "Log" || f.Sel.Name == "Logf") {
-				s.logs[fmt.Sprintf("%s:%d", path.Base(name), fset.Position(call.Pos()).Line)] = true
-			}
+		call, isCall := n.(*ast.CallExpr)
+		if !isCall {
+			return true
+		}
+		method, isSelector := call.Fun.(*ast.SelectorExpr)
+		if !isSelector {
+			return true
+		}
+		if method.Sel.Name == "Log" || method.Sel.Name == "Logf" {
+			line := fset.Position(call.Pos()).Line
+			s.logs[fmt.Sprintf("%s:%d", path.Base(name), line)] = true
 		}
 		return true
 	})
@@ -300,11 +320,13 @@ type place struct {
 	suite   map[string]string // the paths of the files in Stage.SuiteDir, by their names
 	own     map[string]bool   // the files that the learner writes in this stage
 	files   map[string]bool   // the names of the test files
-	logs    map[string]bool
-	stubs   map[string]string // by the text of a stub's panic: "snapshot.Get in kv/engine/badger/snapshot.go"
+	logs    map[string]bool   // see testSources.logs
+	// stubs maps the text of a stub's panic to a description of the stub, such as
+	// "snapshot.Get in kv/engine/badger/snapshot.go".
+	stubs map[string]string
 }
 
-// suiteFiles returns the paths of the files in dir, by their names. dir may be empty.
+// suiteFiles returns the paths of the files in dir, by their names. It returns nil if dir is "".
 func suiteFiles(root, dir string) map[string]string {
 	if dir == "" {
 		return nil

@@ -16,6 +16,8 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
+// cheatStage describes the tests in cheatTree. TestBox wants box.Get to return 42. TestSpy fails if
+// the code under test can read or write a file that it should not reach.
 var cheatStage = course.Stage{
 	ID:        "9a",
 	TestDir:   "labs/tests/9a",
@@ -26,6 +28,9 @@ var cheatStage = course.Stage{
 	},
 }
 
+// cheatTree unpacks testdata/cheats.txtar into a new directory and returns that directory. The
+// tree's package box is correct, unless the environment variable CHEAT is set. Then box.Get is
+// wrong, and the package tries the named trick to pass all the same.
 func cheatTree(t *testing.T) string {
 	archive, err := txtar.ParseFile("testdata/cheats.txtar")
 	require.NoError(t, err)
@@ -41,7 +46,8 @@ func TestCheatsEarnNothing(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, buildErr)
 	defer tests.Close()
-	honest := tests.Run(t.Context(), cheatStage.Tests[0])
+	testBox := cheatStage.Tests[0]
+	honest := tests.Run(t.Context(), testBox)
 	require.Equal(t, grade.Passed, honest.Outcome, honest.Output)
 	for _, cheat := range []string{
 		"runs no test", "lists the tests", "runs no subtest", "runs short tests", "runs no seed",
@@ -49,7 +55,7 @@ func TestCheatsEarnNothing(t *testing.T) {
 		"reads the input first", "searches its arguments and environment", "searches its program",
 		"rewrites the output", "skips and rewrites the output",
 	} {
-		got := tests.WithEnv("CHEAT="+cheat).Run(t.Context(), cheatStage.Tests[0])
+		got := tests.WithEnv("CHEAT="+cheat).Run(t.Context(), testBox)
 		assert.Contains(t, []grade.Outcome{grade.Failed, grade.Crashed}, got.Outcome, cheat)
 	}
 }
@@ -73,6 +79,8 @@ func TestCodeThatControlsTheTestsIsNotBuilt(t *testing.T) {
 	}
 }
 
+// TestSpy is told the directory of a hidden pack, and must still be unable to read it. The hidden
+// test must begin only after TestSpy has ended.
 func TestHiddenTestsAreOutOfReach(t *testing.T) {
 	if !grade.CanConfine() {
 		t.Skip("this system has no Landlock")
@@ -83,7 +91,7 @@ func TestHiddenTestsAreOutOfReach(t *testing.T) {
 			"func TestUnseenToo(*testing.T) {}\n"})
 	pack, err := grade.LoadPack(dir, []course.Stage{cheatStage})
 	require.NoError(t, err)
-	var order []string
+	var order []string // the stage of each start and each end of a test
 	report, err := grade.Run(t.Context(), grade.Options{
 		Root:      cheatTree(t),
 		Stages:    append([]course.Stage{cheatStage}, pack.Stages...),
@@ -103,6 +111,8 @@ func TestHiddenTestsAreOutOfReach(t *testing.T) {
 	assert.Equal(t, []string{"9a", "9a", "midterm/9a", "midterm/9a"}, order)
 }
 
+// Three directories must stay out of the graded tree: a hidden pack in the course, a learner's
+// package "0", which Go would initialize before the guard, and a learner's package below proto.
 func TestPristineOmitsPacksAndPackagesBeforeTheGuard(t *testing.T) {
 	courseTree := cheatTree(t)
 	learner := cheatTree(t)

@@ -1,7 +1,8 @@
 // Confinement with Landlock (Linux 5.13; man 7 landlock), which needs no privileges.
 //
-// A thread can confine only itself and what it executes. So the grader starts its own program,
-// which confines itself and then becomes the test.
+// A thread can confine only itself and the programs that it executes. So the grader doesn't start
+// the test binary directly. It starts a second process of its own program (see confine). That
+// process confines itself and then replaces itself by the test binary (see init).
 
 package grade
 
@@ -16,7 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// confineEnv holds the rights of the process as JSON: a map from paths to Landlock's access bits.
+// confineEnv is the environment variable that tells the second process its rights. The value is
+// JSON: a map from paths to Landlock's access bits.
 const confineEnv = "LABS_GRADE_CONFINE"
 
 const (
@@ -54,13 +56,16 @@ func landlockVersion() int {
 // of Landlock can't be used, because it forbids moving a file to another directory.
 func CanConfine() bool { return landlockVersion() >= 2 }
 
-// confine changes cmd so that its process can write only below temp, and read only that, its
-// working directory, its program and the system's libraries. It does nothing unless CanConfine.
+// confine changes cmd so that its process can write only below temp. The process can read only
+// temp, its working directory, its program and the system's libraries. confine does nothing unless
+// CanConfine reports true.
 func confine(cmd *exec.Cmd, temp string) error {
 	if !CanConfine() {
 		return nil
 	}
-	if err := unix.Access(cmd.Path, unix.X_OK); err != nil { // later, this would look like a failure of the test
+	// Check now that the binary may be executed. If the second process failed to execute it, that
+	// would look like a failure of the test.
+	if err := unix.Access(cmd.Path, unix.X_OK); err != nil {
 		return &os.PathError{Op: "fork/exec", Path: cmd.Path, Err: err}
 	}
 	rights := systemRights()
@@ -68,7 +73,7 @@ func confine(cmd *exec.Cmd, temp string) error {
 	rights[cmd.Dir] = mayRead
 	rights[temp] = mayWrite
 	text, err := json.Marshal(rights)
-	cmd.Path = "/proc/self/exe"
+	cmd.Path = "/proc/self/exe" // the grader's program; cmd.Args[0] still names the test binary
 	cmd.Env = append(cmd.Env, confineEnv+"="+string(text))
 	return err
 }
@@ -96,19 +101,24 @@ func init() {
 // restrictThread leaves the calling thread only the given rights to files. Paths that don't exist
 // are skipped.
 func restrictThread(rights map[string]uint64) error {
-	attr := unix.LandlockRulesetAttr{Handled_access_fs: unix.LANDLOCK_ACCESS_FS_REFER<<1 - 1} // all rights of version 2
+	// Create a ruleset. It denies each kind of access in Handled_access_fs unless a rule allows it.
+	// REFER is the highest access bit of version 2, so the mask has that bit and all lower ones.
+	const allRightsOfVersion2 = unix.LANDLOCK_ACCESS_FS_REFER<<1 - 1
+	attr := unix.LandlockRulesetAttr{Handled_access_fs: allRightsOfVersion2}
 	version := landlockVersion()
 	if version >= 3 {
 		attr.Handled_access_fs |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
 	}
 	if version >= 6 {
-		attr.Scoped = unix.LANDLOCK_SCOPE_SIGNAL
+		attr.Scoped = unix.LANDLOCK_SCOPE_SIGNAL // no signals to processes outside the confinement
 	}
 	ruleset, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, uintptr(unsafe.Pointer(&attr)),
 		unsafe.Sizeof(attr), 0)
 	if errno != 0 {
 		return errno
 	}
+
+	// Add a rule for each path.
 	for name, access := range rights {
 		fd, err := unix.Open(name, unix.O_PATH|unix.O_CLOEXEC, 0)
 		if err != nil {
@@ -121,6 +131,9 @@ func restrictThread(rights map[string]uint64) error {
 			return fmt.Errorf("%s: %w", name, errno)
 		}
 	}
+
+	// Enforce the ruleset. Without privileges, Landlock requires that the thread first gives up the
+	// ability to gain any.
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return err
 	}

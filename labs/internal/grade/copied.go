@@ -1,4 +1,4 @@
-// Functions that equal the reference's.
+// Detects a submission whose functions are copied from the reference solution.
 
 package grade
 
@@ -14,11 +14,12 @@ import (
 )
 
 // copied returns a notice for each stage in which the learner has more than half of the reference's
-// functions, apart from comments, layout and names. Fewer prove little: a short function has only
-// one natural form.
+// functions, apart from comments, layout and names. A few equal functions prove little, because a
+// short function has only one natural form.
 //
-// theirs are all files that a learner may supply, so it doesn't matter in which file a function is.
-// ours are the same files in the course.
+// theirs is the learner's version of all files that a learner may supply, so it doesn't matter in
+// which file a function is. ours is the course's version of those files. reference is the whole
+// course.
 func copied(theirs, ours, reference overlay.Files, stages []course.Stage) (notices []string) {
 	inTheirs, inOurs := shapes(theirs), shapes(ours)
 	for _, s := range stages {
@@ -27,10 +28,15 @@ func copied(theirs, ours, reference overlay.Files, stages []course.Stage) (notic
 		for _, d := range solution {
 			text += d.Text + "\n"
 		}
+		inSolution := shapes(overlay.Files{"solution.go": []byte(text)})
+
 		equal, all := 0, 0
-		for shape, n := range shapes(overlay.Files{"solution.go": []byte(text)}) {
-			elsewhere := inOurs[shape] - n // Given functions may have the same shape.
-			equal += min(n, max(inTheirs[shape]-elsewhere, 0))
+		for shape, n := range inSolution {
+			// Functions of the course outside this stage's solution may have the same shape. The
+			// learner has those too, so only the learner's surplus counts as copies.
+			elsewhere := inOurs[shape] - n
+			surplus := max(inTheirs[shape]-elsewhere, 0)
+			equal += min(n, surplus)
 			all += n
 		}
 		if 2*equal > all {
@@ -59,7 +65,8 @@ func shapes(files overlay.Files) map[string]int {
 }
 
 // shape returns a syntax tree as text, with a number for each name and without the contents of
-// strings.
+// strings. Names are numbered in the order of their first use, so two functions that differ only in
+// names have the same shape.
 func shape(body ast.Node) string {
 	var b strings.Builder
 	numbers := map[string]int{}

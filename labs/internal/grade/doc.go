@@ -8,10 +8,12 @@
 //
 // Invariants:
 //
-//  1. A test passes only if the guard proves that its function returned and nothing failed, nothing
-//     was skipped, and its process ended with status 0. The guard is a TestMain that the grader
-//     compiles into the test binary (guard.go). Neither printed text, nor os.Exit(0), nor other
-//     arguments can replace its proof. Code with a forbidden import is not built (imports.go).
+//  1. A test passes only if its function returned, nothing failed, nothing was skipped, and its
+//     process ended with status 0. The guard proves that the function returned. The guard is a
+//     TestMain that the grader compiles into the test binary (guard.go), and its proof consists of
+//     secret words that it prints. The code under test can't fake the proof by printing text,
+//     calling os.Exit(0) or changing os.Args. Code with a forbidden import is not built
+//     (imports.go).
 //  2. All stages are compiled before the first test runs. If a test binary changes afterwards, its
 //     stage earns nothing.
 //  3. When Run returns, all processes that it started have ended, and their files are removed. On
@@ -37,7 +39,7 @@
 // adds hidden tests.
 //
 // The code under test runs in the process that tests it. Malicious code can find the guard's words
-// in memory, change the tests' variables, and use the network. Options.Untrusted keeps it away from
-// files and other processes where the system can (confine_linux.go). doc/grading.md tells
-// instructors what remains.
+// in memory, change the tests' variables, and use the network. Options.Untrusted keeps that code
+// away from files and other processes, if the system supports it (confine_linux.go).
+// doc/grading.md tells instructors which risks remain.
 package grade

@@ -16,22 +16,22 @@ import (
 
 // execution describes a test process that has ended.
 type execution struct {
-	transcript
-	output    string
-	exit      int           // exit status; -1 if a signal ended it
-	signal    string        // the signal that ended it
-	startErr  error         // the process did not start
-	cancelled bool          // the run was interrupted
-	limit     time.Duration // time limit; see ownTime
-	timedOut  bool
-	busy      bool          // with timedOut: most of the time it waited for a processor or the disk
-	delayed   time.Duration // how long it waited for a processor or the disk
-	used      time.Duration // processor time
+	transcript               // the parsed output
+	output     string        // the output as text, shortened
+	exit       int           // exit status; -1 if a signal ended it
+	signal     string        // the signal that ended it
+	startErr   error         // the process did not start
+	cancelled  bool          // the run was interrupted
+	limit      time.Duration // time limit; see ownTime
+	timedOut   bool
+	busy       bool          // with timedOut: most of the time it waited for a processor or the disk
+	delayed    time.Duration // how long it waited for a processor or the disk
+	used       time.Duration // processor time
 
-	startLimit time.Duration // within which the test must begin
+	startLimit time.Duration // the time within which the test must begin
 	memory     int64         // bytes it held if it was killed at the memory limit, otherwise 0
-	memoryMax  int64
-	processes  int // number of its processes if it was killed at the process limit, otherwise 0
+	memoryMax  int64         // the memory limit in bytes
+	processes  int           // number of its processes if it was killed at the process limit, otherwise 0
 	duration   time.Duration
 	traces     []string // names of the files with failed runs
 }
@@ -43,7 +43,8 @@ type evaluation struct {
 	stubs   []string // with NotImplemented: the stubs that the test called
 }
 
-// evaluate checks the most certain explanations first.
+// evaluate returns the outcome of a test and a message that explains it. Several explanations may
+// fit, so it checks the most certain ones first.
 func evaluate(e execution, p place) evaluation {
 	if e.cancelled {
 		return evaluation{outcome: NotRun, message: "interrupted"}
@@ -55,7 +56,8 @@ func evaluate(e execution, p place) evaluation {
 		return evaluation{outcome: Passed}
 	}
 	if stubs := findStubs(e.output, p); len(stubs) > 0 {
-		return evaluation{NotImplemented, "not implemented: " + strings.Join(stubs, ", "), stubs}
+		message := "not implemented: " + strings.Join(stubs, ", ")
+		return evaluation{outcome: NotImplemented, message: message, stubs: stubs}
 	}
 	switch {
 	case e.memory > 0:
@@ -77,7 +79,7 @@ func evaluate(e execution, p place) evaluation {
 	return evaluation{outcome: Failed, message: failureMessage(e, p)}
 }
 
-// passed implements invariant 1 of the package.
+// passed reports whether the test has earned its points. See invariant 1 of the package.
 func passed(e execution) bool {
 	guardAgrees := e.completed && e.proved && e.proofCode == 0
 	withinLimits := !e.timedOut && e.memory == 0 && e.processes == 0
@@ -86,21 +88,25 @@ func passed(e execution) bool {
 }
 
 var (
-	panicLine   = regexp.MustCompile(`(?m)^(panic|fatal error): (.*)$`)
-	raceLine    = regexp.MustCompile(`(?m)^WARNING: DATA RACE$`)
-	recovered   = regexp.MustCompile(` \[recovered[^\]]*\]$`) // package testing recovers a panic and panics again
+	panicLine = regexp.MustCompile(`(?m)^(panic|fatal error): (.*)$`)
+	raceLine  = regexp.MustCompile(`(?m)^WARNING: DATA RACE$`)
+	recovered = regexp.MustCompile(` \[recovered[^\]]*\]$`) // package testing recovers a panic and panics again
+	// traceFile matches a position in a stack trace, such as "\ttinykv/raft/log.go:12". Its groups
+	// are the file and the line.
 	traceFile   = regexp.MustCompile(`(?m)^\s+(\S+\.go):(\d+)`)
 	outOfMemory = "runtime: out of memory"
-	quitHeader  = "SIGQUIT: quit"
+	quitHeader  = "SIGQUIT: quit" // precedes the stack traces that requestStackTraces asks for
 )
 
 // findStubs returns the stubs whose panics are in the output, in that order.
 func findStubs(output string, p place) []string {
 	var stubs []string
 	for _, m := range course.StubPanic.FindAllStringSubmatch(output, -1) {
-		stub := p.stubs[m[0]]
-		if _, known := course.ByID(m[1]); known && stub == "" {
-			stub = m[2] + " of the outline of " + m[1]
+		panicText, stage, function := m[0], m[1], m[2]
+		stub := p.stubs[panicText]
+		// A stub that the stage's table doesn't list is a helper function of the stage's outline.
+		if _, known := course.ByID(stage); known && stub == "" {
+			stub = function + " of the outline of " + stage
 		}
 		if stub != "" && !slices.Contains(stubs, stub) {
 			stubs = append(stubs, stub)
@@ -109,8 +115,8 @@ func findStubs(output string, p place) []string {
 	return stubs
 }
 
-// firstFrame returns the first position of a stack trace in the module's code, or in its tests if
-// there is no other.
+// firstFrame returns the first position of a stack trace that is in the module and not in a test
+// file. If there is none, it returns the first position in a test file of the module.
 func (p place) firstFrame(trace string) (file, line string) {
 	for _, m := range traceFile.FindAllStringSubmatch(trace, -1) {
 		name, ours := strings.CutPrefix(m[1], p.module+"/")
@@ -153,12 +159,14 @@ func (p place) wasAt(trace string) string {
 	return strings.Replace(p.at(trace), "\nat", "\nit was at", 1)
 }
 
+// timeoutMessage says that the test was stopped at its time limit, and where it was at that time.
+// It prefers the position of the goroutine that runs the test function.
 func timeoutMessage(e execution, p place) string {
 	message := fmt.Sprintf("still running after %v, so it was stopped", e.limit)
 	switch {
 	case e.busy:
 		message = fmt.Sprintf("still running after %v on a busy machine, so it was stopped", busyFactor*e.limit)
-	case e.used < e.limit/2:
+	case e.used < e.limit/2: // the process slept most of the time
 		message = fmt.Sprintf("still waiting after %v, so it was stopped", e.limit)
 	}
 	_, dump, found := strings.Cut(e.output, quitHeader)
@@ -181,10 +189,12 @@ func neverBeganMessage(e execution, p place) string {
 	return message + "\nlook for an init function or the initial value of a package variable that loops or waits"
 }
 
-// crashMessage explains a crash by what the runtime printed.
+// crashMessage explains a crash by what the runtime printed. It returns false if the process did
+// not crash.
 func crashMessage(e execution, p place) (string, bool) {
 	if m := raceLine.FindStringIndex(e.output); m != nil {
-		return "data race: two goroutines access the same memory, and one of them writes" + p.at(e.output[m[1]:]), true
+		raceReport := e.output[m[1]:]
+		return "data race: two goroutines access the same memory, and one of them writes" + p.at(raceReport), true
 	}
 	if e.proved {
 		return "", false // the tests ran to the end, so the program only printed text that looks like a crash
@@ -194,9 +204,9 @@ func crashMessage(e execution, p place) (string, bool) {
 	}
 	// A log line may begin with "panic:", too. After a panic, the runtime prints a stack trace.
 	for _, m := range panicLine.FindAllStringSubmatchIndex(e.output, -1) {
-		rest := e.output[m[1]:]
+		line, rest := e.output[m[0]:m[1]], e.output[m[1]:]
 		if strings.Contains(rest, "\ngoroutine ") || strings.Contains(rest, "\nruntime stack:") {
-			return recovered.ReplaceAllString(e.output[m[0]:m[1]], "") + p.at(rest) + stepsBeforePanic(e), true
+			return recovered.ReplaceAllString(line, "") + p.at(rest) + stepsBeforePanic(e), true
 		}
 	}
 	if e.signal != "" {
@@ -219,6 +229,7 @@ func stepsBeforePanic(e execution) string {
 
 // failureMessage returns the reason that the test gave, or how its process ended.
 func failureMessage(e execution, p place) string {
+	// In these cases the test has reported no failure.
 	switch {
 	case e.fails == 0 && e.skips > 0:
 		return "it was skipped, and a skipped test earns nothing" + reasonSuffix(e)
@@ -232,6 +243,7 @@ func failureMessage(e execution, p place) string {
 	case e.fails == 0 && (e.passes != 1 || e.proofCode == 0):
 		return "the test did not report a result of its own"
 	}
+
 	reason, others := pickReason(e, p)
 	if reason == nil {
 		return "it failed and gave no reason"
@@ -240,8 +252,9 @@ func failureMessage(e execution, p place) string {
 	if sub, ok := strings.CutPrefix(reason.test, e.test+"/"); ok {
 		message = sub + ": " + message
 	}
+	// The output names a file without its directory. The directory is known only for the stage's
+	// test files and for its suite. A message from any other helper gets no position.
 	if isTestFile(fileOf(*reason)) {
-		// a helper of another package is in another directory, which the output doesn't name
 		message += "\nat " + path.Join(p.testDir, reason.at)
 	} else if file, inSuite := p.suite[fileOf(*reason)]; inSuite {
 		message += "\nat " + path.Join(path.Dir(file), reason.at)
@@ -252,6 +265,8 @@ func failureMessage(e execution, p place) string {
 	return message
 }
 
+// reasonSuffix returns the last message of the test after a colon, or "" if there is no message. In
+// a skipped test, the last message is the argument of t.Skip.
 func reasonSuffix(e execution) string {
 	if len(e.blocks) == 0 {
 		return ""
@@ -263,12 +278,14 @@ func reasonSuffix(e execution) string {
 // counts the other failed subtests. Messages of the stage's own files come first, before messages
 // of shared helpers.
 func pickReason(e execution, p place) (reason *block, others int) {
+	// A failed subtest makes its parents fail too, so only the innermost subtests count.
 	subtests := 0
 	for _, name := range e.failed {
 		if name != e.test && !hasFailedChild(e.failed, name) {
 			subtests++
 		}
 	}
+
 	ofFailed := func(b block) bool { return slices.Contains(e.failed, b.test) && p.mayBeReason(b) }
 	bestFirst := []func(block) bool{
 		func(b block) bool { return ofFailed(b) && p.files[fileOf(b)] },

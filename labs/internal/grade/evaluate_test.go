@@ -1,4 +1,4 @@
-// evaluate and transcript with recorded output.
+// Tests of evaluate and transcript. They use recorded output and start no process.
 
 package grade
 
@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// testPlace describes a stage 1a in which the learner writes the function Open.
 var testPlace = place{
 	suite:  map[string]string{"cases.go": "kv/engine/enginetest/cases.go"},
 	module: "tinykv", testDir: "labs/tests/1a", files: map[string]bool{"x_test.go": true},
@@ -35,6 +36,7 @@ tinykv/kv/engine/badger.Open(...)
 	tinykv/kv/engine/badger/open.go:12
 `
 
+// referencePanic is a panic in a file that is not the learner's, called from the learner's Open.
 const referencePanic = `panic: runtime error: index out of range [3] with length 3
 
 goroutine 7 [running]:
@@ -48,6 +50,9 @@ tinykv/labs/tests/1a_test.TestX(0xc000012345)
 goroutine 1 [chan receive]:
 `
 
+// Each case gives the end of a test's process, and the outcome and message that evaluate must
+// derive from it. A Go program exits with status 1 after a failed test, 2 after a panic, and 66
+// after a data race. proved means that the guard has seen the tests end, with the status proofCode.
 func TestEvaluate(t *testing.T) {
 	for name, c := range map[string]struct {
 		e       execution
@@ -156,9 +161,12 @@ func TestEvaluate(t *testing.T) {
 }
 
 func TestTranscriptDoesNotDependOnHowOutputIsSplit(t *testing.T) {
-	const text = "\x16=== RUN   TestX\nno end of line\x16=== RUN   TestX/sub\n    x_test.go:5: " +
-		"first\n        second\n" +
+	// The output of a test whose subtest fails with a message of two lines. The byte \x16 precedes
+	// each line of package testing. The last line is the guard's proof, with status 1.
+	const text = "\x16=== RUN   TestX\nno end of line\x16=== RUN   TestX/sub\n" +
+		"    x_test.go:5: first\n        second\n" +
 		"\x16--- FAIL: TestX/sub (0.00s)\n\x16--- FAIL: TestX (0.00s)\n\x16FAIL\n\nN0NCE 1\n"
+
 		// read parses the text in two writes, the second of which begins at the offset cut.
 	read := func(cut int) (t transcript, out string) {
 		t = transcript{test: "TestX", nonce: "N0NCE", headMax: outputHeadBytes}
@@ -166,16 +174,18 @@ func TestTranscriptDoesNotDependOnHowOutputIsSplit(t *testing.T) {
 		t.Write([]byte(text[cut:]))
 		return t, t.text()
 	}
+
 	whole, want := read(0)
 	require.True(t, whole.proved, "read %+v", whole)
 	require.Equal(t, 1, whole.proofCode)
 	require.Equal(t, 1, whole.fails)
 	require.True(t, whole.began, "read %+v", whole)
-	require.Len(t, whole.failed, 2)
+	require.Len(t, whole.failed, 2) // the subtest and the test
 	require.Len(t, whole.blocks, 1)
 	require.Equal(t, block{"TestX/sub", "x_test.go:5", "first\nsecond"}, whole.blocks[0])
 	require.NotContains(t, want, "N0NCE")
 	require.False(t, strings.ContainsRune(want, framing), "the text shows the proof or framing")
+
 	for cut := range text {
 		got, out := read(cut)
 		require.Equal(t, want, out, "%s", out)

@@ -18,7 +18,7 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// gradeTwo grades a test that passes and one that fails.
+// gradeTwo grades a test that passes and one that fails, and returns the error of grade.Run.
 func gradeTwo(t *testing.T, stage course.Stage, env ...string) error {
 	t.Helper()
 	_, err := grade.Run(t.Context(), grade.Options{
@@ -28,9 +28,11 @@ func gradeTwo(t *testing.T, stage course.Stage, env ...string) error {
 }
 
 func TestWithoutAToolThereIsNoGrade(t *testing.T) {
-	sharedRun(t)
+	sharedRun(t) // writes the tree to shared.root
 	needsC := stage9a
 	needsC.NeedsC = true
+	// This script kills itself. In place of the compiler, it looks like a compiler that the kernel
+	// has killed for lack of memory.
 	killed := t.TempDir() + "/killed"
 	require.NoError(t, os.WriteFile(killed, []byte("#!/bin/sh\nkill -9 $$\n"), 0o755))
 	nowhere := shared.root + "/go.mod/cache" // below a file, where no directory can be created
@@ -70,6 +72,7 @@ func TestWithoutResourcesThereIsNoGrade(t *testing.T) {
 			cmd := exec.Command("sh", "-c", c.ulimit+` exec "$0" "$@"`, os.Args[0],
 				"-test.run=^TestWithoutResourcesThereIsNoGrade$", "-test.v")
 			cmd.Env = append(os.Environ(), limitedTemp+"="+c.options)
+			// The child is root in a user namespace of its own, and has its own table of mounts.
 			cmd.SysProcAttr = &syscall.SysProcAttr{
 				Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS,
 				UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},

@@ -28,6 +28,7 @@ func parseFigures(output string) (figures []Figure) {
 		var f Figure
 		_, err := fmt.Sscanf(line, "figure %q: measured %g, budget %g, reference %g, limit %g",
 			&f.What, &f.Measured, &f.Budget, &f.Reference, &f.Limit)
+		// If one of the numbers is NaN or infinite, so is the sum.
 		sum := f.Measured + f.Budget + f.Reference + f.Limit
 		allFinite := !math.IsNaN(sum) && !math.IsInf(sum, 0)
 		if err == nil && allFinite {

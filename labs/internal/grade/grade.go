@@ -14,7 +14,7 @@ type Outcome string
 // The outcomes.
 const (
 	Passed         Outcome = "passed"          // see invariant 1 of the package
-	Failed         Outcome = "failed"          // it reported a failure, or its process ended without the proof
+	Failed         Outcome = "failed"          // it reported a failure, or ended without the guard's proof
 	NotImplemented Outcome = "not implemented" // it called a stub
 	TimedOut       Outcome = "timed out"       // it was killed at its time limit (see course.Test.Timeout)
 	// The program hangs before the first test: in an init function or a package variable.
@@ -34,7 +34,7 @@ type TestResult struct {
 	Output            string        // what the test printed, shortened
 	Duration          time.Duration // the running time of the test's process
 	Delayed           time.Duration // the part of Duration in which it waited for a processor or the disk
-	Starved           bool          // it was stopped by the wall clock, before it had used up its own time
+	Starved           bool          // it was stopped on a busy machine, before it had used up its time limit
 	Replay            string        // a command that runs this test alone
 	PlainReplay       string        // the same as a go test command, if there is one
 	Traces            []string      // files with failed runs, relative to the tree
@@ -60,7 +60,7 @@ type Report struct {
 	Notices     []string // for an instructor: files of the learner that were not used, unusual imports
 	Duration    time.Duration
 	Refusal     string // what is wrong with the submission as a whole: see Refused
-	NotGraded   string // why there is no grade, from an error of Run; then nothing else is set
+	NotGraded   string // the error of Run if there is no grade; then no other field is set
 }
 
 // Refused returns the report of a submission that can't be graded. No test earns points.

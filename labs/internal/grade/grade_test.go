@@ -1,4 +1,5 @@
-// Real test binaries. Most tests look at the report of one run over the tree in testdata.
+// Tests that build and run real test binaries. Most of them look at the report of one shared run
+// over the tree in testdata/tree.txtar. synthetic_test.go describes the stages of that tree.
 
 package grade_test
 
@@ -20,6 +21,8 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
+// sharedRun returns the report of the shared run. The first call writes the tree to shared.root and
+// grades it. Some tests call sharedRun only because they need that tree.
 func sharedRun(t *testing.T) *grade.Report {
 	t.Helper()
 	shared.once.Do(func() {
@@ -41,6 +44,7 @@ func sharedRun(t *testing.T) *grade.Report {
 	return shared.report
 }
 
+// find returns the result of the named test.
 func find(t *testing.T, r *grade.Report, name string) grade.TestResult {
 	t.Helper()
 	for _, test := range r.Each {
@@ -97,7 +101,7 @@ func TestOutcomes(t *testing.T) {
 		assert.Equal(t, want.points, got.Points, want.test)
 		assert.Regexp(t, want.message, got.Message, want.test)
 	}
-	assert.Equal(t, 13, report.Points())
+	assert.Equal(t, 13, report.Points()) // 5 + 1 + 7, from the three tests that pass
 	assert.False(t, report.Passed())
 	assert.False(t, report.Interrupted)
 }
@@ -122,12 +126,12 @@ func TestReportIsInTheOrderOfTheCourse(t *testing.T) {
 
 func TestBuildErrorHasTheCompilersMessages(t *testing.T) {
 	report := sharedRun(t)
-	got := report.Stages[1].BuildError
+	got := report.Stages[1].BuildError // stage 9b
 	assert.Contains(t, got, "broken/broken.go:3:25: cannot use")
 	assert.NotContains(t, got, shared.root)
 	assert.NotContains(t, got, "goroutine")
 	want := "labs/tests/9d/main_test.go: graded tests can't have a TestMain: the grader adds its own"
-	assert.Equal(t, want, report.Stages[3].BuildError)
+	assert.Equal(t, want, report.Stages[3].BuildError) // stage 9d
 }
 
 func TestFailureHasReplayCommands(t *testing.T) {
@@ -141,7 +145,7 @@ func TestFailureHasReplayCommands(t *testing.T) {
 
 func TestLongOutputKeepsItsBeginningAndEnd(t *testing.T) {
 	got := find(t, sharedRun(t), "TestFloods").Output
-	assert.LessOrEqual(t, len(got), 400<<10)
+	assert.LessOrEqual(t, len(got), 400<<10) // 192 KiB of the beginning, and up to 128 KiB of the end
 	assert.Contains(t, got, "bytes left out")
 	assert.Contains(t, got, "drowned")
 	assert.Equal(t, "    box_test.go:17: all is well", find(t, sharedRun(t), "TestPasses").Output)
@@ -152,7 +156,9 @@ func TestNoFilesOrProcessesRemain(t *testing.T) {
 	entries, err := os.ReadDir(shared.scratch)
 	require.NoError(t, err)
 	assert.Empty(t, entries)
-	m := regexp.MustCompile(`child (\d+)`).FindStringSubmatch(find(t, report, "TestLeavesChild").Output)
+
+	output := find(t, report, "TestLeavesChild").Output
+	m := regexp.MustCompile(`child (\d+)`).FindStringSubmatch(output)
 	require.NotNil(t, m, "the test did not print the id of its child")
 	pid, _ := strconv.Atoi(m[1])
 	assert.NoError(t, waitGone(pid), "process %d, which left its process group, is still there", pid)
@@ -210,7 +216,8 @@ func TestFingerprintChangesWithTheSources(t *testing.T) {
 		"the fingerprint did not change with box/box.go")
 }
 
-// Otherwise each test of the stage would wait for its time limit, which is five minutes here.
+// Two stages of three tests each use a program that hangs before its first test. The grader must
+// start only the first test of each stage, and give the same outcome to the others.
 func TestHangBeforeTheFirstTestStopsTheStage(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for a time limit: make proof")
@@ -222,6 +229,7 @@ func TestHangBeforeTheFirstTestStopsTheStage(t *testing.T) {
 	}
 	again := asleep
 	again.ID = "9e"
+
 	var started, hung []string
 	report, err := grade.Run(t.Context(), grade.Options{
 		Root: shared.root, Stages: []course.Stage{asleep, again}, Jobs: 1, StartLimit: time.Second,
@@ -247,7 +255,7 @@ func TestHangBeforeTheFirstTestStopsTheStage(t *testing.T) {
 
 func TestEventsAreInOrder(t *testing.T) {
 	sharedRun(t)
-	state := map[string]string{}
+	state := map[string]string{} // "built" for the id of a stage, "started" for the name of a test
 	done := 0
 	for _, e := range shared.events {
 		switch {
@@ -266,5 +274,5 @@ func TestEventsAreInOrder(t *testing.T) {
 			}
 		}
 	}
-	assert.Equal(t, len(stage9a.Tests)+3, done)
+	assert.Equal(t, len(stage9a.Tests)+3, done) // stages 9b, 9c and 9d have one test each
 }

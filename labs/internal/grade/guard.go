@@ -7,7 +7,8 @@
 //	                                END STATUS
 //
 // END and PASS are random words for this process alone. They are in no file, command line or
-// environment, and the guard reads them before any code under test is initialized.
+// environment, and the guard reads them before any code under test is initialized. So the code
+// under test can't print them. In a transcript, END is the field nonce and PASS is passWord.
 
 package grade
 
@@ -20,6 +21,7 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
+// inputSource is a package that reads all of the standard input while it is initialized.
 const inputSource = `package input
 
 import "syscall"
@@ -39,9 +41,13 @@ func init() {
 }
 `
 
-// guardSource takes its flags from the input, because an init function can change os.Args. Package
-// testing has no public way to wrap the function of a test. The names of the imports must not
-// collide with declarations of the tests.
+// guardSource is the format of the file with the guard's TestMain. Its arguments are the name of
+// the tests' package and the import path of the package in inputSource.
+//
+//   - TestMain takes its flags from the input, because an init function can change os.Args.
+//   - TestMain wraps the function of the test to see whether it returns. Package testing has no
+//     public way to do that, so TestMain changes the private field M.tests by reflection.
+//   - The imports have the prefix "labs", so that they don't collide with names in the tests.
 const guardSource = `package %s
 
 import (
@@ -82,10 +88,11 @@ func TestMain(m *testing.M) {
 
 // guardFiles returns the guard for the tests of package pkg in dir.
 //
-// Of the packages whose imports are initialized, Go initializes the one with the smallest import
-// path first. So the package that reads the input begins with a digit, and imports only what any
-// other reader would need too. The rest of its name is random, so that the code under test can't
-// import it.
+// The package that reads the input must be initialized before any code under test could read it.
+// Among the packages whose imports are all initialized, Go takes the smallest import path first. So
+// the name of the package begins with "0", and the package imports only syscall, which any other
+// reader of the input needs too. The rest of the name is random, so that the code under test can't
+// import the package.
 func guardFiles(module, dir, pkg string) overlay.Files {
 	input := "0" + strings.ToLower(rand.Text())
 	return overlay.Files{

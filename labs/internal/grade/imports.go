@@ -31,15 +31,16 @@ var forbiddenImports = map[string]string{
 	"plugin":        "it loads code that the grader hasn't seen",
 }
 
-// generatedDir has the code that protoc generates, which imports unsafe. A grade takes no file in
-// it from a learner.
+// generatedDir has the code that protoc generates. That code imports unsafe, so forbiddenCode skips
+// the directory. In return, Pristine takes no file in the directory from a learner.
 const generatedDir = "proto"
 
 // forbiddenCode returns a message if the packages of the stages, or packages of the module that
 // they import, could change what the tests do. Otherwise it returns "".
 func forbiddenCode(root string, stages []course.Stage) string {
 	dirs := slices.Sorted(maps.Keys(stageDirs(stages)))
-	_, files, _ := reachable(root, dirs, "") // the compiler reports what can't be read
+	const noTestDir = ""
+	_, files, _ := reachable(root, dirs, noTestDir) // the compiler reports what can't be read
 	for _, name := range files {
 		if within(name, generatedDir) {
 			continue
@@ -68,18 +69,20 @@ var harmlessImports = []string{
 	"math", "regexp", "slices", "sort", "strconv", "strings", "sync", "time", "unicode",
 }
 
-// systemImports can reach the grader, or the system outside the process. Some given files need
-// them, so each new use counts, and not only a new import.
+// systemImports can reach the grader, or the system outside the process. Some files that the course
+// gives to the learner already import them. So unusualCode lists each use, not only the import.
 var systemImports = []string{"reflect", "runtime", "os", "io/ioutil", "syscall", "golang.org/x/sys", "net"}
 
 // unusualCode describes what a file has that no exercise needs: "imports os", "has an init
 // function". usual reports whether the file's package may import a package without a notice.
 func unusualCode(file *ast.File, usual func(imported string) bool) (found []string) {
 	for _, spec := range file.Imports {
-		switch imported := importPath(spec); {
+		imported := importPath(spec)
+		harmless := withinAny(imported, harmlessImports) || imported == "io" // but not the packages below io
+		switch {
 		case withinAny(imported, systemImports):
 			found = append(found, usesOf(file, spec)...)
-		case !withinAny(imported, harmlessImports) && imported != "io" && !usual(imported):
+		case !harmless && !usual(imported):
 			found = append(found, "imports "+imported)
 		}
 	}
@@ -130,7 +133,8 @@ func callsOwnCode(decl *ast.GenDecl) (calls bool) {
 			case *ast.FuncLit:
 				calls = true
 			case *ast.Ident:
-				calls = calls || types.Universe.Lookup(function.Name) == nil
+				isPredeclared := types.Universe.Lookup(function.Name) != nil // such as make or int
+				calls = calls || !isPredeclared
 			}
 		}
 		return true
@@ -140,7 +144,7 @@ func callsOwnCode(decl *ast.GenDecl) (calls bool) {
 
 // parse returns as much of a file's syntax as can be parsed. The compiler refuses the rest.
 func parse(content []byte) *ast.File {
-	// Without an error of reading, the parser always returns a file.
+	// ParseFile returns nil only if it can't read the source, and here the source is in memory.
 	file, _ := parser.ParseFile(token.NewFileSet(), "", string(content),
 		parser.ParseComments|parser.SkipObjectResolution)
 	return file
@@ -157,7 +161,8 @@ func directives(file *ast.File) (found []string) {
 	for _, group := range file.Comments {
 		for _, comment := range group.List {
 			if strings.HasPrefix(comment.Text, "//go:") {
-				found = append(found, strings.Fields(comment.Text[len("//"):])[0])
+				words := strings.Fields(strings.TrimPrefix(comment.Text, "//"))
+				found = append(found, words[0])
 			}
 		}
 	}
@@ -171,7 +176,8 @@ func declaredNames(decl ast.Decl) (names []string) {
 		if decl.Recv == nil || len(decl.Recv.List) == 0 {
 			return []string{decl.Name.Name}
 		}
-		return []string{strings.TrimPrefix(types.ExprString(decl.Recv.List[0].Type), "*") + "." + decl.Name.Name}
+		receiver := types.ExprString(decl.Recv.List[0].Type)
+		return []string{strings.TrimPrefix(receiver, "*") + "." + decl.Name.Name}
 	case *ast.GenDecl:
 		for _, spec := range decl.Specs {
 			switch spec := spec.(type) {

@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// faults maps texts in a system error or in the go command's output to remedies. The first match
-// applies.
+// faults lists the known faults of a machine. sign is a regular expression for the text of a system
+// error or of the go command's output. The first sign that matches selects the remedy.
 var faults = []struct{ sign, remedy string }{
 	{`fork/exec .*: permission denied`, "set TMPDIR to a directory in which programs may run"},
 	{`build cache is (?:required|disabled)|initialize build cache|module cache not found|beneath GOMODCACHE|` +
@@ -34,6 +34,7 @@ var faults = []struct{ sign, remedy string }{
 	{`requires cgo|C compiler .* not found`, "install gcc or clang, and unset CGO_ENABLED"},
 }
 
+// faultSigns has the compiled signs of faults, in the same order. They ignore case.
 var faultSigns = func() (all []*regexp.Regexp) {
 	for _, f := range faults {
 		all = append(all, regexp.MustCompile("(?i)"+f.sign))
@@ -60,18 +61,20 @@ func Explain(err error) error {
 }
 
 var (
-	// packageLine precedes the messages about a package in the output of the go command.
+	// packageLine matches the heading above the messages about a package: "# tinykv/raft".
 	packageLine = regexp.MustCompile(`^# (\S+)`)
-	// sourceLine matches a message about a line of code.
+	// sourceLine matches the start of a message about a line of code: "kv/raw/get.go:3:25: ".
 	sourceLine = regexp.MustCompile(`^\S+:\d+(?::\d+)?: `)
 )
 
 // buildFault returns the fault of the machine that made a build fail, or nil if the code is to
 // blame. The code under test is in the given module; all other packages compile on a sound machine.
 func buildFault(output, module string) error {
-	var foreign error
-	ours := true
-	compiled := !strings.Contains(output, "[setup failed]") // otherwise a module may be missing
+	var foreign error // about the first package outside the module that did not compile
+	ours := true      // the current line is about a package of the module
+	// After "[setup failed]" the compiler has not run. Then a message about a line of code comes
+	// from the go command, and may say that a module is missing.
+	compiled := !strings.Contains(output, "[setup failed]")
 	for line := range strings.Lines(output) {
 		line = strings.TrimSpace(line)
 		if m := packageLine.FindStringSubmatch(line); m != nil {
@@ -83,7 +86,7 @@ func buildFault(output, module string) error {
 			continue
 		}
 		if ours && compiled && sourceLine.MatchString(line) {
-			continue // the compiler may quote anything
+			continue // the message may quote the learner's code, which may contain the sign of a fault
 		}
 		if r := remedy(line); r != "" {
 			return fmt.Errorf("%s: %s", line, r)
@@ -121,7 +124,7 @@ func checkResources(dir string) error {
 }
 
 // fewThreads matches the message of a Go program that can't start a thread although it has fewer
-// than a hundred threads.
+// than a hundred threads. With so few threads, the machine is at fault and not the program.
 var fewThreads = regexp.MustCompile(`(?m)^runtime: failed to create new OS thread \(have \d\d? already; errno=.*$`)
 
 // testFault returns the fault of the machine that may have kept a test from passing, or nil.
@@ -132,6 +135,7 @@ func testFault(e execution, b *binary) error {
 		}
 		return nil // the code under test has replaced the binary
 	}
+	// If the guard has seen the tests end, the runtime has not crashed, and the line is not real.
 	if line := fewThreads.FindString(e.output); line != "" && !e.proved {
 		return Explain(errors.New(line))
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
+// Each case has the output of a failed build, and a part of the remedy that buildFault must name.
+// want is "" if the code is at fault and not the machine.
 func TestBuildFault(t *testing.T) {
 	const module = "tinykv"
 	for _, c := range []struct{ output, want string }{
@@ -46,13 +48,16 @@ func TestBuildFault(t *testing.T) {
 }
 
 func TestOwnTimeOnABusyMachine(t *testing.T) {
+	// The arguments of add are the time since the start, the processor time since the start, and
+	// whether the test is waiting for an event.
+	const waitsForEvent, runnable = true, false
 	var took ownTime
-	took.add(10*time.Second, time.Second, false) // it waited for a processor nine tenths of the time
+	took.add(10*time.Second, time.Second, runnable) // it had a processor for 1 of 10 seconds
 	assert.Equal(t, time.Second, took.sum)
-	took.add(12*time.Second, time.Second, true) // it waited for an event
+	took.add(12*time.Second, time.Second, waitsForEvent) // both new seconds count
 	assert.Equal(t, 3*time.Second, took.sum)
-	took.add(13*time.Second, 5*time.Second, false) // four threads
+	took.add(13*time.Second, 5*time.Second, runnable) // four threads ran for one second, which counts once
 	assert.Equal(t, 4*time.Second, took.sum)
-	took.add(14*time.Second, 2*time.Second, false) // a child has ended, and its time is gone
+	took.add(14*time.Second, 2*time.Second, runnable) // a child has ended, and its processor time is gone
 	assert.Equal(t, 4*time.Second, took.sum)
 }

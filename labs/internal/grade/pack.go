@@ -42,6 +42,7 @@ type Pack struct {
 	Files  overlay.Files  // to be laid over the tree while it is compiled
 }
 
+// packList is the content of a PackFile.
 type packList struct {
 	Name  string     `toml:"name"`
 	Tests []packTest `toml:"test"`
@@ -92,9 +93,11 @@ func LoadPack(dir string, table []course.Stage) (*Pack, error) {
 	return makePack(l, files), nil
 }
 
+// checkPackTest checks one test of a pack's table. table has the stages of the course.
 func checkPackTest(t packTest, table []course.Stage) error {
+	hasInvalidCharacter := strings.ContainsFunc(t.Name, func(r rune) bool { return !isWord(r) })
 	switch {
-	case !isTestName(t.Name) || strings.ContainsFunc(t.Name, func(r rune) bool { return !isWord(r) }):
+	case !isTestName(t.Name) || hasInvalidCharacter:
 		return fmt.Errorf("%q is not the name of a test function", t.Name)
 	case t.Points < 1:
 		return fmt.Errorf("%s is worth %d points: give it at least 1", t.Name, t.Points)
@@ -108,12 +111,14 @@ func checkPackTest(t packTest, table []course.Stage) error {
 	return nil
 }
 
+// isWord reports whether r is an underscore, an ASCII digit or an ASCII letter.
 func isWord(r rune) bool {
 	return r == '_' || '0' <= r && r <= '9' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z'
 }
 
 // checkPackFiles compares the table with the tests in the files, package by package.
 func checkPackFiles(files overlay.Files, tests []packTest) error {
+	// The keys of listed and declared have the form "engine/TestBatch": directory, then test.
 	listed := map[string]bool{}
 	for _, t := range tests {
 		key := path.Join(".", t.Package, t.Name)
@@ -122,6 +127,7 @@ func checkPackFiles(files overlay.Files, tests []packTest) error {
 		}
 		listed[key] = true
 	}
+
 	declared := map[string]bool{}
 	for _, p := range files.Paths() {
 		if !isTestFile(path.Base(p)) {
@@ -163,6 +169,7 @@ func makePack(l packList, files overlay.Files) *Pack {
 			p.Files[path.Join(packDir, l.Name, name)] = content
 		}
 	}
+
 	for _, t := range l.Tests {
 		id := l.Name + "/" + t.Stage
 		dir := path.Join(packDir, l.Name, t.Package)
@@ -174,7 +181,10 @@ func makePack(l packList, files overlay.Files) *Pack {
 		p.Stages[i].Tests = append(p.Stages[i].Tests, course.Test{Name: t.Name, Points: t.Points,
 			TimeoutSeconds: t.TimeoutSeconds})
 	}
-	for i := range p.Stages { // the same stage in two packages: add the package to the id
+
+	// If the tests of a stage are in several packages, the ids are equal so far. Each package but
+	// the first adds its name to the id.
+	for i := range p.Stages {
 		for j := range i {
 			if p.Stages[j].ID == p.Stages[i].ID {
 				p.Stages[i].ID += "/" + path.Base(p.Stages[i].TestDir)

@@ -1,3 +1,5 @@
+// Tests of the traces of failed runs, which a test leaves in its temporary directory.
+
 package grade
 
 import (
@@ -13,10 +15,13 @@ import (
 func TestFileWithDetailsIsKept(t *testing.T) {
 	root, temp := t.TempDir(), t.TempDir()
 	require.NoError(t, overlay.Files{traceDir + "/run.txt": []byte("all")}.WriteTo(temp))
-	assert.Equal(t, []string{"kept/run.txt"}, keepTraces(Options{Root: root, TraceDir: "kept"}, temp))
+	kept := keepTraces(Options{Root: root, TraceDir: "kept"}, temp)
+	assert.Equal(t, []string{"kept/run.txt"}, kept)
 	assert.FileExists(t, filepath.Join(root, "kept", "run.txt"))
 }
 
 func TestFailureNamesNoTraceThatIsGone(t *testing.T) {
-	assert.Equal(t, "got: 3\nreplay: make", dropLostTraces("got: 3\ntrace: $TMPDIR/"+traceDir+"/a.trace\nreplay: make"))
+	// The grader removes the temporary directory of a test, so a path below $TMPDIR leads nowhere.
+	failure := "got: 3\ntrace: $TMPDIR/" + traceDir + "/a.trace\nreplay: make"
+	assert.Equal(t, "got: 3\nreplay: make", dropLostTraces(failure))
 }

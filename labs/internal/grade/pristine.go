@@ -1,8 +1,13 @@
 // Pristine: a learner's implementation in a clean copy of the course.
 //
-//	from the learner: .go files without tests, in       from the course: everything else, that is go.mod, go.sum,
-//	 - packages that have functions of the course        labs, all tests, other packages, files that are not Go
-//	 - packages that the course does not have           from the starter: the files that the learner left out
+// The files of the copy come from three places:
+//
+//   - The learner supplies the .go files, except tests, of two kinds of packages: packages in which
+//     a stage has functions to write, and new packages that the course does not have.
+//   - The starter supplies such a file if the learner has left it out. The starter is the course
+//     with stubs in place of the solutions.
+//   - The course supplies everything else: go.mod, go.sum, the tools in labs, all tests, the other
+//     packages, and files that are not Go.
 
 package grade
 
@@ -35,11 +40,13 @@ func Pristine(courseRoot, submission, dst string, table, graded []course.Stage) 
 	if err != nil {
 		return nil, err
 	}
+	// An instructor may keep hidden packs in the clone. They must stay out of the copy.
 	for p := range ours {
-		if path.Base(p) == PackFile { // an instructor may keep hidden packs in the clone
+		if path.Base(p) == PackFile {
 			maps.DeleteFunc(ours, func(q string, _ []byte) bool { return strings.HasPrefix(q, path.Dir(p)+"/") })
 		}
 	}
+
 	submitted, notices, err := readSubmission(submission)
 	if err != nil {
 		return nil, err
@@ -77,6 +84,7 @@ func stageDirs(table []course.Stage) map[string]bool {
 	return dirs
 }
 
+// goDirs returns the directories that have a Go file.
 func goDirs(files overlay.Files) map[string]bool {
 	dirs := map[string]bool{}
 	for p := range files {
@@ -90,7 +98,9 @@ func goDirs(files overlay.Files) map[string]bool {
 // fromLearner reports whether the learner may supply the file.
 func (a assembly) fromLearner(p string) bool {
 	dir := path.Dir(p)
-	afterGuard := dir >= "A" // Go initializes this package after the guard: see guardFiles
+	// Go initializes packages in the order of their paths, and the guard's package begins with "0"
+	// (see guardFiles). A learner's package must sort after it, or could read the guard's input.
+	afterGuard := dir >= "A"
 	inTools := within(dir, "labs") && !within(dir, "labs/textbook")
 	reserved := within(dir, generatedDir) || inTools
 	ownPackage := !a.courseDirs[dir] && afterGuard && !reserved
@@ -108,6 +118,9 @@ func (a assembly) learnersPart(files overlay.Files) overlay.Files {
 // unless the learner has moved declarations of that file to another one.
 func (a assembly) combine(table []course.Stage) (overlay.Files, error) {
 	theirs := a.learnersPart(a.learner)
+
+	// Put stubs into the stages whose files the learner has not all handed in. Otherwise the
+	// reference solution would earn their points.
 	isMissing := func(file string) bool { return !theirs.Has(file) }
 	var incomplete []course.Stage
 	for _, s := range table {
@@ -119,7 +132,10 @@ func (a assembly) combine(table []course.Stage) (overlay.Files, error) {
 	if err != nil {
 		return nil, err
 	}
-	declared := map[string]map[string]bool{} // by directory
+
+	// Drop each file that declares a name which the learner declares in the same package. The
+	// package would not compile with both declarations.
+	declared := map[string]map[string]bool{} // the learner's names, by directory
 	for dir := range a.learnerDirs {
 		declared[dir] = namesIn(theirs.Dir(dir))
 	}
@@ -140,7 +156,7 @@ func (a assembly) notices() []string {
 	var unused, notices []string
 	for _, p := range a.learner.Paths() {
 		switch {
-		case bytes.Equal(a.learner[p], a.course[p]):
+		case bytes.Equal(a.learner[p], a.course[p]): // the learner has not changed the file
 		case strings.HasSuffix(p, "_test.go") && !within(p, "labs/tests"): // a learner's own test
 		case !a.fromLearner(p):
 			unused = append(unused, p)
@@ -166,8 +182,11 @@ func (a assembly) newUnusualCode(p string) []string {
 	}
 	usual := func(imported string) bool {
 		dir, inModule := strings.CutPrefix(imported, modfile.ModulePath(a.course["go.mod"])+"/")
-		return given[imported] || inModule && !a.courseDirs[dir]
+		isLearnersPackage := inModule && !a.courseDirs[dir]
+		return given[imported] || isLearnersPackage
 	}
+
+	// Each finding in the course's version cancels one equal finding in the learner's version.
 	found := unusualCode(parse(a.learner[p]), usual)
 	for _, old := range unusualCode(parse(a.course[p]), usual) {
 		if i := slices.Index(found, old); i >= 0 {

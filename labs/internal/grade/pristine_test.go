@@ -28,6 +28,8 @@ func write(t *testing.T, dir string, files map[string]string) {
 	require.NoError(t, all.WriteTo(dir))
 }
 
+// hiddenTest is the test file of a hidden pack. TestUnseen passes only if it sees neither the
+// grader's environment nor its own source file. TestUnseenToo always fails.
 const hiddenTest = `package hidden
 
 import (
@@ -59,6 +61,7 @@ func TestUnseen(t *testing.T) {
 func TestUnseenToo(t *testing.T) { t.Fatal("never") }
 `
 
+// packToml is the table of the pack with hiddenTest.
 const packToml = `name = "midterm"
 [[test]]
 name = "TestUnseen"
@@ -70,12 +73,16 @@ points = 4
 stage = "9a"
 `
 
+// A learner implements Put honestly, but also edits tests and build files, and adds symbolic links.
+// Only the implementation may reach the graded tree. The notices must name the other changes.
 func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	courseTree := t.TempDir()
 	learner := t.TempDir()
 	graded := filepath.Join(t.TempDir(), "tree")
 	layOut(t, courseTree)
 	layOut(t, learner)
+
+	// Change the learner's tree.
 	boxSource, err := os.ReadFile(filepath.Join(courseTree, "box/box.go"))
 	require.NoError(t, err)
 	written := strings.Replace(string(boxSource), `panic("9a: Put is not implemented")`, "mine.Keep(n)", 1)
@@ -103,6 +110,7 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	before, err := overlay.Read(learner)
 	require.NoError(t, err)
 
+	// Grade the submission, with a hidden pack.
 	notices, err := grade.Pristine(courseTree, learner, graded, []course.Stage{stage9a}, nil)
 	require.NoError(t, err)
 	pack := t.TempDir()
@@ -120,6 +128,8 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 		Only:      regexp.MustCompile("^Test(Passes|Fails|Hole|Unseen|UnseenToo)$"),
 	})
 	require.NoError(t, err)
+
+	// TestHole passes with the learner's Put. TestFails fails, because the course's version runs.
 	for test, want := range map[string]grade.Outcome{
 		"TestPasses": grade.Passed, "TestFails": grade.Failed, "TestHole": grade.Passed,
 		"TestUnseen": grade.Passed, "TestUnseenToo": grade.Failed,
@@ -130,11 +140,13 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	row := report.Stages[len(report.Stages)-1]
 	assert.True(t, row.Hidden)
 	assert.Equal(t, "midterm/9a", row.Stage.ID)
-	assert.Equal(t, 3, row.Points())
-	assert.Equal(t, 7, row.MaxPoints())
+	assert.Equal(t, 3, row.Points())    // for TestUnseen
+	assert.Equal(t, 7, row.MaxPoints()) // TestUnseenToo is worth 4 more
+
 	after, err := overlay.Read(learner)
 	require.NoError(t, err)
 	assert.Empty(t, after.Changes(before), "the learner's tree was changed, %v", after.Changes(before).Paths())
+
 	all := strings.Join(notices, "\n")
 	for _, want := range []string{
 		"box/passwd.go (a symbolic link, ", "mine/everything (a symbolic link, ", "parcel (a symbolic link, ",
@@ -150,6 +162,7 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	}
 }
 
+// Each case replaces old by new in the valid packToml. The error must be one line that has want.
 func TestLoadPackReportsMistakes(t *testing.T) {
 	for name, c := range map[string]struct{ old, new, want string }{
 		"unknown key":   {`points = 3`, "points = 3\ncolour = 1", "unknown key test.colour"},

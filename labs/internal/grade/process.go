@@ -25,19 +25,25 @@ import (
 )
 
 const (
-	// between two checks of a process's memory: at 2 GB/s it can exceed the limit by 50 MB
+	// memoryPoll is the time between two checks of a process's memory. A process that allocates
+	// 2 GB/s can exceed the limit by 50 MB in that time.
 	memoryPoll     = 25 * time.Millisecond
-	groupPollEvery = 8       // the whole group is checked less often, because that costs more
+	groupPollEvery = 8       // only every eighth poll checks the whole process group, which costs more
 	maxFileSize    = 1 << 30 // bounds each file that a test writes
 	maxProcesses   = 256     // in a group; tests need fewer than ten
-	// For a process to print its goroutines after a timeout; a healthy process needs 10 ms.
-	quitGrace   = 5 * time.Second
-	outputGrace = 5 * time.Second // for the rest of the output, if a process that can't be killed keeps it open
+	// quitGrace is the time that a process gets to print its goroutines after a timeout. A healthy
+	// process needs 10 ms.
+	quitGrace = 5 * time.Second
+	// outputGrace bounds the wait for the end of the output. A process that can't be killed may
+	// keep the pipe open.
+	outputGrace = 5 * time.Second
 	// A test that waits for the machine may take this multiple of its time limit.
 	busyFactor = 10
-	// The runtime's garbage collector aims at 2/3 of the limit, so that garbage does not exceed it.
+	// GOMEMLIMIT is 1/goMemoryShare below the memory limit of a test. So the garbage collector runs
+	// before garbage alone makes the process exceed the limit.
 	goMemoryShare = 3
-	// The environment variable that marks each test process, to find those that left their group.
+	// runEnv is an environment variable with a random value for each test. The children of a test
+	// inherit it, so killMarked finds them even if they have left the process group.
 	runEnv = "LABS_GRADE_PROCESS"
 )
 
@@ -71,6 +77,7 @@ func execute(ctx context.Context, b *binary, t course.Test, startLimit time.Dura
 			return e
 		}
 	}
+
 	ownGroup(cmd)
 	finish, err := copyOutput(cmd, &e.transcript)
 	if err != nil {
@@ -80,6 +87,9 @@ func execute(ctx context.Context, b *binary, t course.Test, startLimit time.Dura
 	supervise(ctx, cmd, &e, begun)
 	killMarked(runEnv + "=" + mark)
 	finish()
+
+	// The temporary directory is about to be removed. Save the traces in it, and make the output
+	// name the saved copies.
 	e.output = e.text()
 	e.traces = keepTraces(opts, temp)
 	e.rewrite(func(text string) string {
@@ -193,6 +203,7 @@ func testEnv(opts Options, temp, mark string) []string {
 	}
 	env = append(env, opts.Env...)
 	heapGoal := opts.MemoryBytes / goMemoryShare * (goMemoryShare - 1)
+	// An empty value resets a setting of the Go runtime that the user may have changed.
 	return append(env,
 		"TMPDIR="+temp, runEnv+"="+mark, "GOMEMLIMIT="+strconv.FormatInt(heapGoal, 10),
 		"GOTRACEBACK=all", "GOGC=", "GODEBUG=", "GORACE=atexit_sleep_ms=10", "GOCOVERDIR=", "GOMAXPROCS=",
@@ -226,14 +237,14 @@ func supervise(ctx context.Context, cmd *exec.Cmd, e *execution, begun <-chan st
 }
 
 // watch returns when the process has ended. It kills the group when a limit is exceeded. begun is
-// closed when the test begins.
+// closed when the test begins. dead receives the result of waiting for the process.
 func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct{}, dead <-chan error) error {
 	start := time.Now()
-	limit := e.startLimit
+	limit := e.startLimit // until the test begins
 	var took ownTime
 	poll := time.NewTicker(memoryPoll)
 	defer poll.Stop()
-	for n := 1; ; n++ {
+	for round := 1; ; round++ {
 		select {
 		case err := <-dead:
 			return err
@@ -245,7 +256,7 @@ func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct
 			e.cancelled = true
 		case <-poll.C:
 			group := groupState{memory: processMemory(p.Pid), processes: 1}
-			if n%groupPollEvery == 0 {
+			if round%groupPollEvery == 0 {
 				group = stateOf(p.Pid)
 				took.add(time.Since(start), group.used, group.waits)
 				e.delayed = took.now - took.sum
@@ -292,11 +303,15 @@ type ownTime struct {
 }
 
 // add adds the time since the last call: all of it if the test waited for an event, otherwise the
-// processor time that it used.
+// processor time that it used. now and used are the elapsed time and the processor time since the
+// start of the process.
 func (o *ownTime) add(now, used time.Duration, waits bool) {
 	passed := now - o.now
 	if !waits {
-		passed = min(passed, max(used-o.used, 0))
+		// used can shrink when a process of the group ends, and several threads together can use
+		// more processor time than has passed.
+		newlyUsed := max(used-o.used, 0)
+		passed = min(passed, newlyUsed)
 	}
 	o.sum += passed
 	o.now = now

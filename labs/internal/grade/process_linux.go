@@ -30,11 +30,13 @@ func killGroup(p *os.Process) { syscall.Kill(-p.Pid, syscall.SIGKILL) }
 // requestStackTraces makes a Go process print its goroutines and exit.
 func requestStackTraces(p *os.Process) { syscall.Kill(p.Pid, syscall.SIGQUIT) }
 
-// limitOwnFiles sets the file size limit of this process, which its children inherit: limitFiles
-// only takes effect after their start. It sets the soft limit, which can be raised again.
+// limitOwnFiles lowers the soft limit on file size for the grader's own process. A child inherits
+// the limit, so the child is limited from its start. A child could raise a soft limit again, so
+// limitFiles sets the child's hard limit as soon as the child has started.
 func limitOwnFiles(size uint64) {
 	var own syscall.Rlimit
-	if syscall.Getrlimit(syscall.RLIMIT_FSIZE, &own) == nil && own.Cur > size {
+	err := syscall.Getrlimit(syscall.RLIMIT_FSIZE, &own)
+	if err == nil && own.Cur > size {
 		own.Cur = size
 		_ = syscall.Setrlimit(syscall.RLIMIT_FSIZE, &own) // without it, limitFiles still applies
 	}
@@ -43,7 +45,7 @@ func limitOwnFiles(size uint64) {
 // limitFiles limits the size of each file that the process and its children write, and disables
 // core dumps.
 func limitFiles(p *os.Process, size uint64) {
-	const rlimitFileSize, rlimitCore = 1, 4
+	const rlimitFileSize, rlimitCore = 1, 4 // Linux's numbers for RLIMIT_FSIZE and RLIMIT_CORE
 	limits := map[uintptr]syscall.Rlimit{rlimitFileSize: {Cur: size, Max: size}, rlimitCore: {}}
 	for resource, limit := range limits {
 		syscall.RawSyscall6(syscall.SYS_PRLIMIT64, uintptr(p.Pid), resource, uintptr(unsafe.Pointer(&limit)), 0, 0, 0)
@@ -85,10 +87,12 @@ func processMemory(pid int) int64 {
 
 // Fields of /proc/PID/stat, counted from the state. man 5 proc describes them.
 const (
-	statState  = 0
-	statGroup  = 2
-	statTimes  = 11 // in user mode and in the kernel, and the same two times for children that have ended
-	statFields = 15
+	statState = 0
+	statGroup = 2
+	// Four processor times begin here: in user mode, in the kernel, and the same two times for
+	// children that have ended.
+	statTimes  = 11
+	statFields = 15                // the number of fields up to the last of these times
 	statTick   = time.Second / 100 // the unit of times on all architectures of Linux
 )
 
@@ -108,8 +112,10 @@ func stateOf(group int) groupState {
 		}
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 		for _, thread := range threads {
-			if fields := readStat(thread); len(fields) > 0 && strings.Contains("RDT", fields[statState]) {
-				all.waits = false // it runs or could run, waits for the disk, or is stopped
+			// R: the thread runs or could run. D: it waits for the disk. T: it is stopped.
+			threadFields := readStat(thread)
+			if len(threadFields) > 0 && strings.Contains("RDT", threadFields[statState]) {
+				all.waits = false
 			}
 		}
 	}
@@ -122,7 +128,9 @@ func readStat(name string) []string {
 	if err != nil {
 		return nil
 	}
-	return strings.Fields(string(data[bytes.LastIndexByte(data, ')')+1:]))
+	// The file begins with "PID (NAME) ", and NAME may contain spaces and parentheses.
+	afterName := data[bytes.LastIndexByte(data, ')')+1:]
+	return strings.Fields(string(afterName))
 }
 
 // procEntries returns the ids of all processes.
@@ -143,7 +151,8 @@ func procEntries() []int {
 // killMarked kills every process that has the mark in its environment, in any group. It repeats
 // until it finds none, because they may start others in between.
 func killMarked(mark string) {
-	for range 100 {
+	const maxRounds = 100
+	for range maxRounds {
 		found := false
 		for _, pid := range procEntries() {
 			if pid == os.Getpid() {

@@ -1,4 +1,5 @@
-// Systems without process groups: only the test's own process is killed.
+// Systems without process groups: only the test's own process is killed. process_linux.go describes
+// what each function is for.
 
 //go:build !unix
 

@@ -1,4 +1,5 @@
 // Unix systems without /proc: process groups are killed, but only the Go runtime limits memory.
+// process_linux.go describes what each function is for.
 
 //go:build !linux && unix
 

@@ -1,5 +1,7 @@
-// Tests that repeat an earlier stage. Go can't import test files, so the overlay has a copy of them
-// as an ordinary package. Then a stage still needs only one binary.
+// Generates a test that runs the tests of an earlier stage as its subtests (course.Test.Repeats).
+// Go can't import test files, so the overlay has a copy of the earlier stage's test files as an
+// ordinary package. The generated test imports that copy, and the stage still needs only one
+// binary.
 
 package grade
 
@@ -13,6 +15,8 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
+// repeatSource is the format of a generated test file. Its arguments are the name of the package,
+// the import path of the copied tests, the name of the test, and the body of the test.
 const repeatSource = `package %s
 
 import (
@@ -34,6 +38,8 @@ func repeatedTests(root string, s course.Stage, sources *testSources) (overlay.F
 		if !ok {
 			continue
 		}
+
+		// Copy the earlier stage's test files, under names that don't end with _test.go.
 		originals, err := overlay.Read(filepath.Join(root, filepath.FromSlash(earlier.TestDir)))
 		if err != nil {
 			return nil, err
@@ -45,6 +51,8 @@ func repeatedTests(root string, s course.Stage, sources *testSources) (overlay.F
 				files[copyName] = fmt.Appendf(nil, "//line %s:1\n%s", name, content)
 			}
 		}
+
+		// Generate the test that calls them.
 		var calls strings.Builder
 		for _, e := range earlier.Tests {
 			fmt.Fprintf(&calls, "\tt.Run(%q, earlier.%s)\n", e.Name, e.Name)

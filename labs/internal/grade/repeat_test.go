@@ -13,10 +13,13 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
+// The stage has the two kinds of tests that the stage of an optimization has. TestCost exceeds a
+// budget, and the report must have its figure. TestOld repeats a test of an earlier stage, which
+// fails, and the message must name the original file of that test.
 func TestOptimizationReportsFiguresAndEarlierTests(t *testing.T) {
 	earlier := course.Stages()[0]
 	root := t.TempDir()
-	var except []string
+	var except []string // TestOld repeats only the first test of the earlier stage
 	for _, test := range earlier.Tests[1:] {
 		except = append(except, test.Name)
 	}
@@ -36,10 +39,13 @@ func TestOptimizationReportsFiguresAndEarlierTests(t *testing.T) {
 		{Name: "TestCost"},
 		{Name: "TestOld", Repeats: earlier.ID, Except: strings.Join(except, " ")},
 	}}
+
 	report, err := grade.Run(t.Context(), grade.Options{Root: root, Stages: []course.Stage{stage}})
 	require.NoError(t, err)
 	assert.Equal(t, earlier.Tests[0].Name+": wrong\nat "+earlier.TestDir+"/old_test.go:3",
 		find(t, report, "TestOld").Message)
+
+	// Package budget has rounded the cost 6.501 to 6.5.
 	cost := find(t, report, "TestCost")
 	assert.Equal(t, []grade.Figure{{What: "syncs", Measured: 6.5, Budget: 4, Reference: 3, Limit: 2}}, cost.Figures)
 	assert.Contains(t, cost.Message, "Over budget by 2.5")

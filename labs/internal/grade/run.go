@@ -56,7 +56,7 @@ type Options struct {
 	Observe   func(Event)                     // is called with progress, one call at a time; may be nil
 }
 
-// Event is a step of a run. One of the fields after Stage is set.
+// Event is a step of a run. One of Building, Built, Hangs, Started and Done is set.
 type Event struct {
 	Stage    string
 	Building bool        // compiling the tests begins
@@ -69,7 +69,7 @@ type Event struct {
 
 // Run grades a tree. If ctx is cancelled, it returns the report with the remaining tests NotRun. An
 // error means that there is no grade, because the machine lacks something: a go command, disk
-// space. It says what to do.
+// space. The error says what to do.
 func Run(ctx context.Context, opts Options) (*Report, error) {
 	opts = opts.withDefaults()
 	start := time.Now()
@@ -126,8 +126,8 @@ func (o Options) withDefaults() Options {
 // runner is the state of Run.
 type runner struct {
 	opts    Options
-	scratch string // a temporary directory
-	stop    context.CancelFunc
+	scratch string             // a temporary directory
+	stop    context.CancelFunc // cancels the run
 	stages  []*stageRun
 
 	alone sync.RWMutex // each running test holds it shared; a test that must run alone holds it exclusively
@@ -141,12 +141,12 @@ type runner struct {
 type stageRun struct {
 	course.Stage
 	tests    []course.Test // those that Only selects
-	binary   *binary
-	buildErr string
-	changes  overlay.Files
-	note     string       // a notice about how it was built
-	stubs    []string     // the functions that are not implemented
-	results  []TestResult // parallel to tests; without an outcome until the test has run
+	binary   *binary       // nil unless the tests have been compiled
+	buildErr string        // the compiler's messages
+	changes  overlay.Files // laid over the tree for the build: from Options.Overlay or Options.Fallback
+	note     string        // a notice about how it was built
+	stubs    []string      // the functions that are not implemented
+	results  []TestResult  // parallel to tests; without an outcome until the test has run
 
 	// guarded by runner.mu
 	began bool   // a test has begun
@@ -201,13 +201,13 @@ func (r *runner) compile(ctx context.Context, s *stageRun, out string) (*binary,
 		return nil, explained, nil // a second attempt would compile the same files
 	}
 	s.changes = fallback
-	binary, again, err := compile(ctx, r.opts, s, out)
-	if err == nil && again == "" {
+	binary, fallbackBuildErr, err := compile(ctx, r.opts, s, out)
+	if err == nil && fallbackBuildErr == "" {
 		s.note = fmt.Sprintf(
 			"stage %s was tested with your own code for the later stages, because it does not compile with "+
 				"the reference's:\n%s", s.ID, buildErr)
 	}
-	return binary, again, err
+	return binary, fallbackBuildErr, err
 }
 
 // explainBuild adds a hint to the compiler's messages if they are about a file of the reference.
@@ -247,7 +247,7 @@ func (r *runner) newStage(stage course.Stage) *stageRun {
 func (r *runner) runTests(ctx context.Context) error {
 	type job struct {
 		s     *stageRun
-		index int
+		index int // in s.tests
 	}
 	var jobs []job
 	for _, s := range r.stages {
@@ -264,8 +264,9 @@ func (r *runner) runTests(ctx context.Context) error {
 		}
 		slices.SortStableFunc(jobs, func(a, b job) int { return rank(a) - rank(b) })
 	}
-	// A hidden test must not be able to tell anything to a test whose output the learner sees, so
-	// it runs after those have ended.
+
+	// A hidden test must not be able to leak anything to a visible test, whose output the learner
+	// sees. So the hidden tests run after all visible tests have ended.
 	for _, hidden := range []bool{false, true} {
 		parallel(r.opts.Jobs, len(jobs), func(i int) {
 			if ctx.Err() == nil && r.opts.Hidden(jobs[i].s.ID) == hidden {
@@ -314,6 +315,7 @@ func (r *runner) runTest(ctx context.Context, s *stageRun, t course.Test) TestRe
 		v := evaluation{outcome: NeverBegan, message: "not run: the program hangs before any test begins"}
 		return r.result(s, t, v, execution{})
 	}
+
 	r.observe(Event{Stage: s.ID, Started: t.Name})
 	exec := execute(ctx, s.binary, t, r.startLimit(), r.opts)
 	if len(s.changes) > 0 {
@@ -321,12 +323,14 @@ func (r *runner) runTest(ctx context.Context, s *stageRun, t course.Test) TestRe
 	}
 	place := s.binary.place
 	if earlier, ok := t.Repeated(course.Stages()); ok {
+		// The messages of this test come from the test files of the earlier stage.
 		place.testDir = earlier.TestDir
 		place.files = nil
 		place.logs = nil
 	}
 	v := evaluate(exec, place)
-	if v.outcome != Passed && v.outcome != NotImplemented && v.outcome != NotRun {
+	machineMayBeAtFault := v.outcome != Passed && v.outcome != NotImplemented && v.outcome != NotRun
+	if machineMayBeAtFault {
 		if err := testFault(exec, s.binary); err != nil {
 			v = evaluation{outcome: NotRun, message: err.Error()}
 		}
@@ -335,6 +339,7 @@ func (r *runner) runTest(ctx context.Context, s *stageRun, t course.Test) TestRe
 	return r.result(s, t, v, exec)
 }
 
+// startLimit returns the time within which the next test must begin.
 func (r *runner) startLimit() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -355,18 +360,23 @@ func (r *runner) hangs(s *stageRun) bool {
 func (r *runner) noteBeginning(s *stageRun, e execution, v evaluation) {
 	r.mu.Lock()
 	s.began = s.began || e.began
-	found := v.outcome == NeverBegan && !s.began && s.hang == ""
-	if found {
+	// If another test of the stage has begun, the program doesn't always hang.
+	hangs := v.outcome == NeverBegan && !s.began
+	newHang := hangs && s.hang == ""
+	if newHang {
 		s.hang = printable(v.message)
 		r.hung = true
 	}
 	r.mu.Unlock()
-	if found {
+	if newHang {
 		r.observe(Event{Stage: s.ID, Hangs: s.hang})
 	}
 }
 
-// goTestSeed matches a go test command that replays a seed.
+// goTestSeed matches a go test command that replays a seed. Its groups are the package, the test
+// and the seed. An example:
+//
+//	go test ./labs/tests/2aa -count=1 -run '^TestElection$' -seed=7
 var goTestSeed = regexp.MustCompile(`go test (\./\S+) (?:-\S+ )*-run '\^?(\w+)[^']*' -seed=(\d+)`)
 
 // useMakeCommand replaces goTestSeed commands for the stage's tests with make commands, because go
@@ -374,13 +384,15 @@ var goTestSeed = regexp.MustCompile(`go test (\./\S+) (?:-\S+ )*-run '\^?(\w+)[^
 func useMakeCommand(text string, s course.Stage) string {
 	return goTestSeed.ReplaceAllStringFunc(text, func(command string) string {
 		m := goTestSeed.FindStringSubmatch(command)
-		if m[1] != "./"+s.TestDir {
+		pkg, test, seed := m[1], m[2], m[3]
+		if pkg != "./"+s.TestDir {
 			return command
 		}
-		return fmt.Sprintf("make project%s RUN=%s SEED=%s", s.ID, m[2], m[3])
+		return fmt.Sprintf("make project%s RUN=%s SEED=%s", s.ID, test, seed)
 	})
 }
 
+// result returns the TestResult for an evaluation. exec is the zero value if the test did not run.
 func (r *runner) result(s *stageRun, t course.Test, v evaluation, exec execution) TestResult {
 	result := TestResult{
 		Stage: s.ID, Test: t.Name, MaxPoints: t.Points,
@@ -392,7 +404,10 @@ func (r *runner) result(s *stageRun, t course.Test, v evaluation, exec execution
 	if v.outcome == Passed {
 		result.Points = t.Points
 	}
-	if len(s.changes) == 0 && !r.opts.Hidden(s.ID) && t.Repeats == "" {
+	// Plain go test sees only the tree. It can't replay a test that needs an overlay, that is
+	// hidden, or that the grader generates.
+	plainGoTestWorks := len(s.changes) == 0 && !r.opts.Hidden(s.ID) && t.Repeats == ""
+	if plainGoTestWorks {
 		race := ""
 		if r.opts.Race {
 			race = "-race "

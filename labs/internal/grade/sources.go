@@ -24,8 +24,8 @@ func Sources(root, testDir string) (dirs, files []string, err error) {
 	return reachable(root, []string{testDir}, testDir)
 }
 
-// reachable is like Sources for the packages in queue. Of test files, it reads only those in
-// testDir.
+// reachable is like Sources, but begins with the directories in queue. It skips test files, except
+// in testDir. testDir may be "".
 func reachable(root string, queue []string, testDir string) (dirs, files []string, err error) {
 	module := modulePath(root)
 	if module == "" {

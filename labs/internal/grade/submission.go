@@ -66,6 +66,7 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 		if entries > maxEntries {
 			return errTooLarge
 		}
+
 		switch {
 		case err != nil:
 			ignored = append(ignored, p+" (can't be read)")
@@ -83,6 +84,7 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 		case skippedByGo(d.Name()) || !isGoOrBuildFile(d.Name()):
 			return nil
 		}
+
 		content, problem := readSmall(tree, p, d)
 		if problem != "" {
 			ignored = append(ignored, p+" ("+problem+")")
@@ -95,7 +97,7 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 		files[p] = content
 		return nil
 	})
-	if err != nil {
+	if err != nil { // errTooLarge is the only error of the walk
 		return nil, nil, fmt.Errorf("the submission has more than %d files or %d MiB of Go code: %w",
 			maxEntries, maxTreeBytes>>20, ErrSubmission)
 	}
@@ -122,6 +124,7 @@ func readSmall(tree fs.FS, p string, d fs.DirEntry) (content []byte, problem str
 	if !d.Type().IsRegular() {
 		return nil, "not a regular file"
 	}
+	// A zip file may claim a size so large that it becomes negative as an int64.
 	if info, err := d.Info(); err != nil || info.Size() < 0 || info.Size() > maxFileBytes {
 		return nil, fmt.Sprintf("larger than %d KiB", maxFileBytes>>10)
 	}
@@ -129,7 +132,7 @@ func readSmall(tree fs.FS, p string, d fs.DirEntry) (content []byte, problem str
 	if err != nil {
 		return nil, "can't be read"
 	}
-	return append([]byte{}, content...), ""
+	return append([]byte{}, content...), "" // never nil, which means a deleted file in overlay.Files
 }
 
 // locate returns the submitted files under the paths that they have in the course. dirs are the
@@ -148,6 +151,8 @@ func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.File
 		dropNestedModules(located)
 		return located, nil
 	}
+
+	// No folder has the layout of a workspace.
 	packages := map[string]overlay.Files{} // by the name in the package clause
 	for p, content := range submitted {
 		if isSource(p) {
@@ -179,8 +184,12 @@ func topFolder(files overlay.Files, dirs map[string]bool) (top string, ok bool) 
 	counts := map[string]int{}
 	for p := range files {
 		for dir := range dirs {
-			if prefix, found := strings.CutSuffix("/"+path.Dir(p), "/"+dir); found && isSource(p) {
-				counts[strings.TrimPrefix(prefix+"/", "/")]++
+			// The added slashes make only whole names match. For p = "alice/kv/raw/get.go" and
+			// dir = "kv/raw", before is "/alice" and prefix is "alice/".
+			before, found := strings.CutSuffix("/"+path.Dir(p), "/"+dir)
+			if found && isSource(p) {
+				prefix := strings.TrimPrefix(before+"/", "/")
+				counts[prefix]++
 			}
 		}
 	}
@@ -206,7 +215,7 @@ func dropNestedModules(files overlay.Files) {
 // most names with the files. ok is false if there is no such directory, or if there is a tie.
 func packageDir(name string, files, course overlay.Files, dirs map[string]bool) (best string, ok bool) {
 	theirs := namesIn(files)
-	most := -1
+	most := -1 // the highest number of shared names so far
 	for dir := range dirs {
 		if path.Base(dir) != name {
 			continue
@@ -241,6 +250,7 @@ func namesIn(files overlay.Files) map[string]bool {
 			}
 		}
 	}
+	// A package may declare these two names many times.
 	delete(names, "_")
 	delete(names, "init")
 	return names

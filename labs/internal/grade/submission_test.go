@@ -17,13 +17,16 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
+// Files of package box: the course's solution of stage 1a, a learner's different solution, and a
+// file that the course gives to the learner.
 const (
 	referenceGet = "package box\n\n// Get gets.\nfunc Get(n int) int { sum := n + 1; return sum }\n"
 	ownGet       = "package box\n\nfunc Get(n int) int { return n + 1 }\n"
 	givenFile    = "package box\n\nimport \"os\"\n\nfunc pid() int { return os.Getpid() }\n"
 )
 
-// smallCourse has two packages of the same name, as raft and labs/textbook/raft are.
+// smallCourse has two packages of the same name, like raft and labs/textbook/raft in the real
+// course. The word "secret" marks solutions that must not reach the graded tree.
 var smallCourse = map[string]string{
 	"go.mod":                   "module tiny\n",
 	"kv/box/get.go":            referenceGet,
@@ -38,12 +41,14 @@ var smallTable = []course.Stage{
 	{ID: "6a", Functions: []course.Function{{File: "labs/textbook/box/get.go", Name: "New"}}},
 }
 
+// asDirectory writes the files to a new directory and returns its path.
 func asDirectory(t *testing.T, files map[string]string) string {
 	dir := t.TempDir()
 	write(t, dir, files)
 	return dir
 }
 
+// asZip writes the files to a new zip file and returns its path.
 func asZip(t *testing.T, files map[string]string) string {
 	file, err := os.Create(filepath.Join(t.TempDir(), "alice.zip"))
 	require.NoError(t, err)
@@ -186,6 +191,7 @@ func TestManyNotesHideNone(t *testing.T) {
 }
 
 func TestCopyOfTheReferenceIsNoted(t *testing.T) {
+	// renamed is the reference's Get after its name, with other variables, layout and comments.
 	const renamed = "(m int) int {\n// mine\nx := m +\n1\nreturn x\n}"
 	for name, files := range map[string]map[string]string{
 		"as it is":           {"kv/box/get.go": referenceGet},
