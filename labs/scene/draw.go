@@ -1,4 +1,10 @@
-// The two panels of a step, as SVG: its messages, and the state after them.
+// This file draws the two panels of a step as SVG. The state panel has a row for each node, store,
+// key or client. A row has its name, role and term on the left, and its boxes on the right. The
+// boxes of all rows share one grid of columns. The message panel is a sequence diagram: it has a
+// vertical line, called a lane, for each row that sends or receives, and arrows between the lanes.
+//
+// Positions are in pixels, and y grows downwards. Numbers without a name are paddings and offsets.
+// The classes of the elements are defined in drawing.css.
 
 package scene
 
@@ -10,22 +16,26 @@ import (
 	"strings"
 )
 
-// Sizes in pixels. A panel fits a phone. Notation has a font of fixed width, so that its length is
-// known.
+// Sizes in pixels. A panel fits the screen of a phone. Texts have a font of fixed width, so the
+// width of a text follows from its number of characters.
 const (
 	panelWidth  = 360.0
 	charWidth   = 6.35
 	lineHeight  = 13.0
 	arrowHeight = 29.0
 	rowGap      = 7.0
-	maxArrows   = 12
-	colours     = 5 // in drawing.css
+)
+
+const (
+	maxArrows = 12 // the most arrows that a message panel shows
+	colours   = 5  // drawing.css has the classes colour0 to colour4
 )
 
 // canvas collects the elements of a picture.
 type canvas struct{ strings.Builder }
 
-// add adds markup. It escapes strings, and rounds numbers.
+// add appends markup, like fmt.Fprintf. It escapes the arguments of type string, and rounds the
+// arguments of type float64 to one decimal.
 func (c *canvas) add(format string, args ...any) {
 	for i, arg := range args {
 		switch arg := arg.(type) {
@@ -53,6 +63,7 @@ func (c *canvas) mark(changed bool, x, y, width, height float64) {
 	}
 }
 
+// widthOf returns the width of a text in pixels.
 func widthOf(text string) float64 { return float64(len([]rune(text))) * charWidth }
 
 // clip shortens a text that is wider than the room for it.
@@ -77,20 +88,27 @@ func wrap(text string, room float64) (lines []string) {
 	return lines
 }
 
-// layout is the same for all steps of a figure, so that nothing moves unless it changes.
+// layout has the positions and sizes that all steps of a figure share. So when the reader goes to
+// the next step, only the things that have changed move.
 type layout struct {
 	Figure
 	names        []string           // the names of the rows
 	lanes        []string           // the rows that send or receive
 	heights      map[string]float64 // the heights of the rows
 	left         float64            // where the first column begins
-	first, last  int                // columns
-	boxHeight    float64
-	arrowsHeight float64
+	first, last  int                // the lowest From and the highest To of all boxes
+	boxHeight    float64            // the height of every box; it fits the box with the most lines
+	arrowsHeight float64            // the height of the highest message panel
 }
 
+// newLayout measures all steps of a figure, and returns a layout into which each of them fits.
 func newLayout(f Figure) *layout {
-	l := &layout{Figure: f, heights: map[string]float64{}, left: 76, first: 1 << 30}
+	const (
+		minLeft      = 76      // the least room to the left of the first column
+		leftWithTerm = 111     // the room for a name and a term side by side
+		noColumnYet  = 1 << 30 // greater than any column, so the first box replaces it
+	)
+	l := &layout{Figure: f, heights: map[string]float64{}, left: minLeft, first: noColumnYet}
 	talks := map[string]bool{} // the rows that send or receive a message
 	for _, s := range f.Steps {
 		l.arrowsHeight = max(l.arrowsHeight, heightOfArrows(s.Messages))
@@ -103,7 +121,7 @@ func newLayout(f Figure) *layout {
 			}
 			l.left = max(l.left, widthOf(r.Role)+26, 1.2*widthOf(r.Name)+18)
 			if r.Term > 0 {
-				l.left = max(l.left, 111)
+				l.left = max(l.left, leftWithTerm)
 			}
 			for _, b := range r.Boxes {
 				l.first = min(l.first, b.From)
@@ -112,6 +130,8 @@ func newLayout(f Figure) *layout {
 			}
 		}
 	}
+
+	// The height of a row depends on the sizes above, so it needs a second pass.
 	for _, s := range f.Steps {
 		for _, r := range s.Rows {
 			if !s.Wrong { // a wrong step may make a row higher, but only while it is shown
@@ -123,29 +143,38 @@ func newLayout(f Figure) *layout {
 	return l
 }
 
-// heightOfArrows returns the height of a panel with these messages, and the names of the lanes.
+// heightOfArrows returns the height of a message panel that shows these messages. The height
+// includes the room for the names above the lanes.
 func heightOfArrows(messages []Message) float64 {
 	return 58 + arrowHeight*float64(len(arrowsOf(messages)))
 }
 
-// x returns the position of a column.
+// x returns the horizontal position of a column. The columns divide the room to the right of l.left
+// into equal parts.
 func (l *layout) x(column float64) float64 {
-	return l.left + (column-float64(l.first))*(panelWidth-5-l.left)/float64(max(1, l.last-l.first))
+	room := panelWidth - 5 - l.left
+	columns := float64(max(1, l.last-l.first))
+	return l.left + (column-float64(l.first))*room/columns
 }
 
 // state draws the rows of step i and the legend, and returns their height.
 func (l *layout) state(c *canvas, i int) (y float64) {
 	step := l.Steps[i]
 	before := l.before(i)
+
+	// The labels of the axis are above the first row.
 	y = 6
 	if len(step.Axis) > 0 {
 		y = 20
 	}
 	for _, label := range step.Axis {
 		if label.X >= float64(l.first) && label.X <= float64(l.last) {
-			c.text("aside middle", min(l.x(label.X)-2, panelWidth-widthOf(label.Text)/2-2), 12, label.Text)
+			rightmost := panelWidth - widthOf(label.Text)/2 - 2 // further right, the panel would cut the label
+			c.text("aside middle", min(l.x(label.X)-2, rightmost), 12, label.Text)
 		}
 	}
+
+	// Each row is drawn on a card. The card of a row with a fault has a tag that names the fault.
 	for _, name := range l.names {
 		r, old := step.row(name), before.row(name)
 		height := max(l.heights[name], l.rowHeight(r))
@@ -170,7 +199,7 @@ func (l *layout) legend(c *canvas, y float64) float64 {
 	changed := Box{Look: "mark", Lines: []string{"changed"}}
 	x := 4.0
 	for _, sample := range append(slices.Clip(l.Legend), changed) {
-		if x+18+widthOf(sample.Lines[0]) > panelWidth {
+		if x+18+widthOf(sample.Lines[0]) > panelWidth { // continue on the next line
 			x, y = 4, y+17
 		}
 		if sample.Look != "" {
@@ -186,8 +215,10 @@ func (l *layout) legend(c *canvas, y float64) float64 {
 // rowHeight measures a row by drawing it on a canvas that is thrown away.
 func (l *layout) rowHeight(r Row) float64 { return l.drawRow(new(canvas), r, r, 0) }
 
-// drawRow draws the content of a row, marks what the old row lacks, and returns the height.
+// drawRow draws the content of the row r, and returns its height. old is the same row in the state
+// with which the step is compared. The parts of r that differ from old are highlighted.
 func (l *layout) drawRow(c *canvas, r, old Row, top float64) float64 {
+	// On the left are the name and the term, and below them the role.
 	c.text("name", 9, top+20, r.Name)
 	if r.Term > 0 {
 		term := fmt.Sprint("term ", r.Term)
@@ -206,26 +237,33 @@ func (l *layout) drawRow(c *canvas, r, old Row, top float64) float64 {
 		height = 49
 	}
 
+	// On the right are the boxes.
 	y := top + 7
 	end := l.first // the column at which the previous box ends
 	for _, b := range r.Boxes {
-		if b.From < end { // only a wrong program has regions that overlap
+		// A box that overlaps the previous box goes on a new line. Only a wrong program has regions
+		// that overlap.
+		if b.From < end {
 			y += l.boxHeight + 5
 		}
 		end = b.To
 		x := l.x(float64(b.From))
 		width := l.x(float64(b.To)) - l.x(float64(b.From)) - 4
 		class := fmt.Sprint(b.Look, " colour", b.Colour%colours)
-		c.mark(!slices.ContainsFunc(old.Boxes, b.equal), x, y, width, l.boxHeight)
+		changed := !slices.ContainsFunc(old.Boxes, b.equal)
+		c.mark(changed, x, y, width, l.boxHeight)
 		c.rect(class, x, y, width, l.boxHeight)
 		for n, line := range b.Lines {
-			baseline := y + l.boxHeight/2 + lineHeight*(float64(n)-float64(len(b.Lines)-1)/2) + 3.7
+			linesBelowCentre := float64(n) - float64(len(b.Lines)-1)/2
+			baseline := y + l.boxHeight/2 + lineHeight*linesBelowCentre + 3.7
 			c.text(fmt.Sprint(class, " middle line", n), x+width/2, baseline, clip(line, width))
 		}
 	}
 	if len(r.Boxes) > 0 {
 		y += l.boxHeight + 2
 	}
+
+	// Below the boxes is the note.
 	for _, line := range wrap(r.Note, panelWidth-l.left-8) {
 		c.mark(r.Note != old.Note, l.left+1, y+5, widthOf(line), 9)
 		c.text("remark", l.left+1, y+13, line)
@@ -234,7 +272,8 @@ func (l *layout) drawRow(c *canvas, r, old Row, top float64) float64 {
 	return max(height, y+5-top)
 }
 
-// arrow stands for equal messages that follow each other, from one sender or to one receiver.
+// arrow is one line of the message panel. It stands for consecutive messages with the same text,
+// which all have the same sender or all have the same receiver.
 type arrow []Message
 
 // arrowsOf groups messages into at most maxArrows arrows. If there are more, the last arrow only
@@ -269,11 +308,11 @@ func (a arrow) takes(m Message) bool {
 	return sameSender || sameReceiver
 }
 
-// messages draws the messages of step i between lanes, in which time runs down.
+// messages draws the message panel of step i. Time runs from the top to the bottom.
 func (l *layout) messages(c *canvas, i int, height float64) {
 	step := l.Steps[i]
-	width := panelWidth / float64(max(1, len(l.lanes)))
-	x := func(name string) float64 { return (float64(slices.Index(l.lanes, name)) + .5) * width }
+	laneWidth := panelWidth / float64(max(1, len(l.lanes)))
+	x := func(name string) float64 { return (float64(slices.Index(l.lanes, name)) + .5) * laneWidth }
 	for _, name := range l.lanes {
 		class := "lane"
 		if step.row(name).Fault != "" {
@@ -282,9 +321,10 @@ func (l *layout) messages(c *canvas, i int, height float64) {
 		c.add(`<path class="%v" d="M%v 27V%v"/>`, class, x(name), height-4)
 		c.text("name middle", x(name), 19, name)
 	}
+
 	for n, a := range arrowsOf(step.Messages) {
 		y := 56 + arrowHeight*float64(n)
-		low, high := panelWidth, 0.0
+		low, high := panelWidth, 0.0 // the positions of the leftmost and the rightmost lane of the arrow
 		c.add(`<g class="message" style="--order:%v">`, n)
 		for _, m := range a {
 			from, to := x(m.From), x(m.To)
@@ -293,6 +333,8 @@ func (l *layout) messages(c *canvas, i int, height float64) {
 				drawArrow(c, from, to, y, m.Fate)
 			}
 		}
+
+		// The text is centred over the arrow, but stays inside the panel.
 		text := a[0].Text
 		fate := a[0].Fate
 		fatesDiffer := slices.ContainsFunc(a, func(m Message) bool { return m.Fate != fate })
@@ -313,10 +355,10 @@ func (l *layout) messages(c *canvas, i int, height float64) {
 	}
 }
 
-// drawArrow draws a message. One that doesn't arrive ends early: at a cross, or at a circle if it
-// is delayed.
+// drawArrow draws a message between the lanes at the positions from and to. A message that doesn't
+// arrive ends before its lane: at a cross if it is lost, and at a circle if it is delayed.
 func drawArrow(c *canvas, from, to, y float64, fate string) {
-	sign := float64(cmp.Compare(to, from))
+	sign := float64(cmp.Compare(to, from)) // 1 if the arrow points to the right, -1 to the left
 	if fate != "" {
 		to -= 20 * sign
 	}
@@ -330,5 +372,7 @@ func drawArrow(c *canvas, from, to, y float64, fate string) {
 	default:
 		c.add(`<circle class="cross" cx="%v" cy="%v" r="4"/>`, to+2*sign, y)
 	}
+
+	// page.css animates this circle: it travels along the arrow.
 	c.add(`<circle class="packet" cx="%v" cy="%v" r="4.5" style="--way:%vpx"/></g>`, from, y, to-from)
 }

@@ -1,4 +1,4 @@
-// Figure: what a run has shown, step by step.
+// Figure records the steps of a run. This file also compares a learner's run with a figure.
 
 package scene
 
@@ -13,7 +13,7 @@ import (
 // and then the steps of another program.
 type Figure struct {
 	Title  string
-	Legend []Box
+	Legend []Box // a sample of each look; its first line says what the look means
 	Steps  []Step
 	First  int `json:"-"` // the index of the step at which the figure opens
 }
@@ -59,7 +59,7 @@ type Box struct {
 	From, To int
 	Lines    []string
 	Look     Look
-	Colour   uint64 // a term, or the id of a region. The lines must say it, too
+	Colour   uint64 // derived from a term or a region id; Lines must name that term or id, too
 	Place    string `json:",omitzero"` // From and To in words, unless the lines say it
 }
 
@@ -77,19 +77,20 @@ const (
 // Message travels between two rows. If From equals To, it is something that this row does.
 type Message struct {
 	From, To, Text string
-	Fate           string `json:",omitzero"` // "lost" or "delayed", unless it arrives
+	Fate           string `json:",omitzero"` // "lost" or "delayed"; empty if the message arrives
 }
 
 func (b Box) equal(other Box) bool {
-	return b.From == other.From && b.Place == other.Place && b.Look == other.Look && slices.Equal(b.Lines, other.Lines)
+	samePlace := b.From == other.From && b.Place == other.Place
+	return samePlace && b.Look == other.Look && slices.Equal(b.Lines, other.Lines)
 }
 
 func (r Row) equal(other Row) bool {
-	return r.Role == other.Role && r.Term == other.Term && r.Fault == other.Fault && r.Note == other.Note &&
-		slices.EqualFunc(r.Boxes, other.Boxes, Box.equal)
+	sameStatus := r.Role == other.Role && r.Term == other.Term && r.Fault == other.Fault
+	return sameStatus && r.Note == other.Note && slices.EqualFunc(r.Boxes, other.Boxes, Box.equal)
 }
 
-// row returns the row with this name, or one that has nothing but the name.
+// row returns the row with this name. If the state has no such row, the result has only the name.
 func (s State) row(name string) Row {
 	if i := slices.IndexFunc(s.Rows, func(r Row) bool { return r.Name == name }); i >= 0 {
 		return s.Rows[i]
@@ -108,6 +109,7 @@ func (f Figure) describe(r, other Row) string {
 			continue
 		}
 		lines := append(slices.Clone(b.Lines), b.Place)
+		// Words can't show a look, so add the meaning that the legend gives to it.
 		if i := slices.IndexFunc(f.Legend, func(l Box) bool { return l.Look == b.Look }); i >= 0 {
 			lines = append(lines, f.Legend[i].Lines[0])
 		}
@@ -134,6 +136,8 @@ func (f Figure) Compare(run []Step) (Figure, string) {
 			f.Steps = append(f.Steps, got)
 			continue
 		}
+
+		// The figure ends with both versions of this step, and each is compared with the other.
 		got.Program = "Your code. The marks show what differs from the reference"
 		got.Wrong = true
 		got.against = &want.State
@@ -163,7 +167,9 @@ func (f Figure) difference(got, want Step) string {
 	return strings.Join(lines, "\n")
 }
 
-// before returns the state with which step i is compared.
+// before returns the state with which step i is compared to find the changes. Usually that is the
+// state of the step before it. The first step of a second branch is compared with the last common
+// step, and the first step of the figure with itself.
 func (f Figure) before(i int) State {
 	if against := f.Steps[i].against; against != nil {
 		return *against

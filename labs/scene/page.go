@@ -21,7 +21,8 @@ var (
 
 	// CSS is what a page with figures needs after the rules of package style.
 	CSS = drawingStyle + pageStyle
-	// JS makes the figures of a page step. It must run after the page has them.
+	// JS lets the reader step through the figures of a page. It must run after the browser has
+	// loaded the figures.
 	//
 	//go:embed page.js
 	JS string
@@ -32,6 +33,8 @@ func (f Figure) HTML() string {
 	l := newLayout(f)
 	var frames, sentences, buttons canvas
 	for i, step := range f.Steps {
+		// A frame has the two panels of a step. The label of each panel describes it in words, for
+		// screen readers.
 		var state, messages canvas
 		height := l.state(&state, i)
 		l.messages(&messages, i, l.arrowsHeight)
@@ -63,6 +66,7 @@ func (f Figure) HTML() string {
 	return c.String()
 }
 
+// branch returns the CSS class for the sentence and the button of a step.
 func (s Step) branch() string {
 	switch {
 	case s.Wrong:
@@ -101,23 +105,29 @@ func (f Figure) Story() (lines []string) {
 // SVG returns a still picture: the last step with messages, and the story. The picture also
 // contains the whole figure as data, for Read.
 func (f Figure) SVG() []byte {
-	const margin, width = 18.0, 2*panelWidth + 3*18
-	shown := 0
+	const margin = 18.0
+	const width = 2*panelWidth + 3*margin
+	shown := 0 // the index of the last step with messages
 	for i, step := range f.Steps {
 		if len(step.Messages) > 0 {
 			shown = i
 		}
 	}
+
+	// Draw the heading, and below it the two panels side by side.
 	l := newLayout(f)
 	var c canvas
 	c.text("heading", margin, 28, f.Title)
 	c.text("aside end", width-margin, 28, fmt.Sprintf("step %d; make book shows each step", f.Steps[shown].Number))
 	c.add("\n"+`<g transform="translate(%v 42)">`, margin)
-	y := max(l.state(&c, shown), heightOfArrows(f.Steps[shown].Messages))
+	stateHeight := l.state(&c, shown)
+	panelHeight := max(stateHeight, heightOfArrows(f.Steps[shown].Messages))
 	c.add("</g>\n"+`<g transform="translate(%v 42)">`, panelWidth+2*margin)
-	l.messages(&c, shown, y)
+	l.messages(&c, shown, panelHeight)
 	c.add("</g>\n")
-	y += 52
+
+	// Draw the story below the panels.
+	y := panelHeight + 52
 	for _, sentence := range f.Story() {
 		class := "story"
 		indent := 0.0
@@ -126,20 +136,26 @@ func (f Figure) SVG() []byte {
 			class = "story name"
 			y += 6
 		}
-		for _, line := range wrap(sentence, (width-3*margin)*.9) { // this font is larger
+		const room = (width - 3*margin) * .9 // the story has a larger font than wrap assumes
+		for _, line := range wrap(sentence, room) {
 			y += 17
 			c.text(class, margin+indent, y, line)
 			indent = 16
 		}
 		y += 3
 	}
+
+	// Now the height is known, so the head of the picture can be written.
 	var svg canvas
 	svg.add(`<svg xmlns="http://www.w3.org/2000/svg" class="panel" width="%v" height="%v" viewBox="0 0 %v %v">`+"\n",
 		width, y+margin, width, y+margin)
+	// The shared style sheet defines its variables before its rule for "*".
 	variables, _, _ := strings.Cut(style.CSS, "* {")
 	svg.WriteString("<style>" + strings.Join(strings.Fields(variables+drawingStyle), " ") + "</style>\n")
 	svg.rect("behind", 0, 0, width, y+margin)
-	data, _ := json.Marshal(f) // it can't fail, and it escapes the characters of XML
+
+	// The data has one line for each step.
+	data, _ := json.Marshal(f) // can't fail; it escapes <, > and &, so the result is valid in XML
 	data = bytes.ReplaceAll(data, []byte(`{"Number"`), []byte("\n"+`{"Number"`))
 	return slices.Concat([]byte(svg.String()+c.String()+"\n<metadata>"), data, []byte("</metadata></svg>\n"))
 }

@@ -20,7 +20,7 @@ type Player interface {
 	Legend() []Box
 }
 
-// Script is a parsed scene. The package's overview describes the text.
+// Script is a parsed scene. The package comment in doc.go describes the syntax.
 type Script struct {
 	Title, Player string
 	Mutant        string // the wrong program as STAGE/NAME; may be empty
@@ -29,17 +29,21 @@ type Script struct {
 	steps []scriptStep
 }
 
+// scriptStep is a step as the script has it: a sentence and the commands below it.
 type scriptStep struct {
-	sentence string // empty for the commands that prepare the first step
-	branch   string // "wrong", "right", or empty for a common step
-	hide     *regexp.Regexp
+	sentence string         // empty for the commands that prepare the first step
+	branch   string         // "wrong", "right", or empty for a common step
+	hide     *regexp.Regexp // matches the messages that the figure leaves out
 	commands []string
 }
 
 // Parse parses a scene. The script of a test is a scene too: it has no title, and each of its
 // commands is a step. Parse skips the indented lines with the expected output.
 func Parse(text string) (Script, error) {
+	// s.steps[0] has no sentence. It collects the commands that come before the first sentence.
 	s := Script{Player: "raft", steps: []scriptStep{{}}}
+	// next is the step that the next sentence begins. Its branch and hide also hold for later
+	// steps.
 	next := scriptStep{hide: regexp.MustCompile(`Heartbeat|^Ready`)}
 	for i, line := range strings.Split(text, "\n") {
 		word, rest, _ := strings.Cut(line, " ")
@@ -49,10 +53,10 @@ func Parse(text string) (Script, error) {
 		case "#":
 			next.sentence = strings.TrimSpace(next.sentence + " " + rest)
 		case ">":
-			if s.Title == "" {
+			if s.Title == "" { // the script of a test: the command is its own sentence
 				next.sentence = strings.TrimSpace(next.sentence + " " + line)
 			}
-			if next.sentence != "" {
+			if next.sentence != "" { // the first command after a sentence begins a step
 				s.steps = append(s.steps, next)
 				next.sentence = ""
 			}
@@ -101,15 +105,16 @@ func (s Script) Play(p Player, branch string) (steps []Step) {
 			continue
 		}
 		step = Step{Number: len(steps) + 1, Sentence: cmp.Or(written.sentence, "The scene is being prepared.")}
+		isShown := written.sentence != "" // the commands that prepare the scene are not shown
 		for _, command := range written.commands {
 			for _, m := range p.Do(command) {
-				if written.sentence != "" && !written.hide.MatchString(m.Text) {
+				if isShown && !written.hide.MatchString(m.Text) {
 					step.Messages = append(step.Messages, m)
 				}
 			}
 		}
 		step.State = p.State()
-		if written.sentence != "" {
+		if isShown {
 			steps = append(steps, step)
 		}
 	}
@@ -118,8 +123,8 @@ func (s Script) Play(p Player, branch string) (steps []Step) {
 
 // Fork returns the steps of a figure with both branches, given the results of Play for each.
 func (s Script) Fork(wrong, right []Step) []Step {
-	common := 0
-	for _, written := range s.steps[1:] {
+	common := 0                           // the number of steps before the fork
+	for _, written := range s.steps[1:] { // s.steps[0] only prepares the scene
 		if written.branch == "" {
 			common++
 		}

@@ -1,3 +1,5 @@
+// These tests open the page of simkit.Timeline, which "labs study --html" writes, in a browser.
+
 package study
 
 import (
@@ -17,35 +19,46 @@ import (
 	"tinykv/raft/rafttest"
 )
 
+// Sizes of the browser's window, in pixels.
+const phoneWidth, desktopWidth, windowHeight = 390, 1280, 844
+
+// The page of one put must show all its messages, and must not be wider than the window.
 func TestBrowserDrawsAPut(t *testing.T) {
 	b := browser.Start(t)
 	file := filepath.Join(t.TempDir(), "put.html")
 	require.NoError(t, Virtual.run(t.Context(), io.Discard,
 		&request.Request{Names: []string{"parallel-append"}, HTML: file}))
-	for _, width := range []int{390, 1280} {
-		b.Open("file://"+file, width, 844)
+	for _, width := range []int{phoneWidth, desktopWidth} {
+		b.Open("file://"+file, width, windowHeight)
 		var page struct{ Arrows, Width int }
 		b.Eval(`({ arrows: document.querySelectorAll(".arrow").length, width: document.documentElement.scrollWidth })`,
 			&page)
 		assert.Equal(t, 6, page.Arrows, "the request, two appends, two acknowledgements and the reply")
 		assert.Equal(t, width, page.Width)
+
+		// Select a message, and go to the next event. The page shows the logs at that time.
 		b.Click(".row.send")
 		b.Press(kb.ArrowDown)
 		b.Await(`document.querySelector("#states").textContent.startsWith("Logs at 0.500 ms")`)
 	}
 }
 
+// A node takes each of the four roles. The page must show four changes of state, and draw the
+// node's line thick (11 pixels) only for the leader.
 func TestBrowserDrawsEveryRole(t *testing.T) {
 	b := browser.Start(t)
 	var page simkit.Timeline
 	for _, role := range []raft.StateType{
 		raft.StateFollower, raft.StatePreCandidate, raft.StateCandidate, raft.StateLeader,
 	} {
-		page.EventLog = append(page.EventLog, "1.0 n1 "+rafttest.FormatState(role.String(), 1, 0, 1, 0, nil))
+		const term, committed = 1, 0
+		const first, last = 1, 0 // an empty log, so FormatState needs no function for terms
+		state := rafttest.FormatState(role.String(), term, committed, first, last, nil)
+		page.EventLog = append(page.EventLog, "1.0 n1 "+state)
 	}
 	file := filepath.Join(t.TempDir(), "roles.html")
 	require.NoError(t, os.WriteFile(file, page.HTML(), 0o644))
-	b.Open("file://"+file, 390, 844)
+	b.Open("file://"+file, phoneWidth, windowHeight)
 	b.Await(`document.querySelectorAll(".row.state").length === 4 && ` +
 		`document.querySelectorAll("[stroke-width='11']").length === 1`)
 }

@@ -15,17 +15,18 @@ import (
 	"tinykv/labs/study/request"
 )
 
-// Metric is the name of a figure, with its unit.
+// Metric is the name of a measured number (a figure), with its unit.
 type Metric string
 
-// The metrics. Those per operation are totals of all stores. Less is better, except for Throughput.
+// The metrics. A metric per operation is the total of all stores, divided by the number of
+// operations. Less is better, except for Throughput.
 const (
 	Throughput   Metric = "ops/s"
 	P50          Metric = "p50 ms"
 	P99          Metric = "p99 ms"
 	LongestPause Metric = "longest pause ms" // between two successful operations
 	Messages     Metric = "messages/op"      // between stores
-	Frames       Metric = "frames/op"        // that carry these messages
+	Frames       Metric = "frames/op"        // the network frames that carry these messages
 	Bytes        Metric = "bytes/op"         // the size of these frames
 	Syncs        Metric = "syncs/op"         // the syncs of the raft log
 	Entries      Metric = "entries sent/op"  // each log entry is sent to two followers
@@ -46,20 +47,26 @@ type Row struct {
 	On     float64 `json:"on"`
 }
 
-// Workloads returns the workloads without and with the optimization.
+// Workloads returns the workloads without and with the optimization. The fields of s that are not
+// zero replace the experiment's own values.
 func (e *Experiment) Workloads(s request.Setting) (off, on sim.Workload) {
 	w := e.Workload
 	w.RoundTrip = cmp.Or(s.Network, w.RoundTrip)
 	w.Sync = cmp.Or(s.Disk, w.Sync)
-	w.Think = cmp.Or(w.Think, w.RoundTrip) // otherwise all clients would call at the same instant, again and again
+	// A client waits for a random time, up to Think, before each operation. Without that wait, all
+	// clients would call at the same instant, again and again.
+	w.Think = cmp.Or(w.Think, w.RoundTrip)
 	w.FrameBytes = transport.FrameBytes
-	if w.Duration == 0 { // workloads with a duration are about faults and idle regions, not about load
+	// A workload with a duration is about faults or idle regions, not about load. It keeps its
+	// number of clients, and needs no number of operations.
+	if w.Duration == 0 {
 		w.Clients = cmp.Or(s.Clients, w.Clients)
 		w.Operations = max(100, 16*w.Clients)
 	}
 	off, on = w, w
 	e.Off(&off)
-	// With equal syncs the loops run in lockstep, and microseconds decide the result.
+	// Vary the time of a sync. If all syncs took equally long, the loops of the stores would run in
+	// lockstep, and differences of microseconds would decide the result.
 	off.Jitter, on.Jitter = off.Sync/2, on.Sync/2
 	return off, on
 }
@@ -67,7 +74,7 @@ func (e *Experiment) Workloads(s request.Setting) (off, on sim.Workload) {
 // Simulate runs the experiment in virtual time.
 func (e *Experiment) Simulate(s request.Setting) (Comparison, error) {
 	off, on := e.Workloads(s)
-	var figures [2]map[Metric]float64
+	var figures [2]map[Metric]float64 // without and with the optimization
 	for i, w := range []sim.Workload{off, on} {
 		m, err := sim.Measure(w)
 		if err != nil {
@@ -96,7 +103,8 @@ func (e *Experiment) Simulate(s request.Setting) (Comparison, error) {
 
 // draw writes the page of one operation of one client, without faults.
 func (e *Experiment) draw(r *request.Request) error {
-	off, w := e.Workloads(r.Setting)
+	off, on := e.Workloads(r.Setting)
+	w := on
 	title := "One operation with " + e.Name
 	if r.Off {
 		w = off
@@ -123,7 +131,7 @@ func (e *Experiment) draw(r *request.Request) error {
 func (c *Comparison) Add(figures [2]map[Metric]float64, metrics ...Metric) {
 	for _, m := range metrics {
 		if !slices.ContainsFunc(c.Rows, func(r Row) bool { return r.Metric == m }) {
-			c.Rows = append(c.Rows, Row{m, figures[0][m], figures[1][m]})
+			c.Rows = append(c.Rows, Row{Metric: m, Off: figures[0][m], On: figures[1][m]})
 		}
 	}
 }

@@ -5,8 +5,9 @@
 //	Experiments ────┤                                       ├─► Comparison ──► table, JSON, CSV, SVG
 //	                └─► real: three processes of kv serve ──┘
 //
-// "labs study" builds and runs one of the two programs in the subdirectories. It can't import this
-// package, because labs must run when a learner's code doesn't compile.
+// The command "labs study" builds and runs the program in the subdirectory virtual or real. The
+// command can't import this package: this package imports the learner's code, and labs must run
+// even when that code doesn't compile.
 //
 // # Invariants
 //

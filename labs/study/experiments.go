@@ -19,7 +19,7 @@ type Experiment struct {
 	Workload sim.Workload        // with the optimization
 	Off      func(*sim.Workload) // turns the optimization off
 
-	Better, Worse []Metric // with the optimization
+	Better, Worse []Metric // the prediction: which metrics the optimization improves and worsens
 }
 
 // Round trips of typical networks.
@@ -29,7 +29,8 @@ const (
 	cities = 10 * time.Millisecond
 )
 
-// workload returns a workload in one region, on stores that are configured as in kv serve.
+// workload returns a workload in one region, on stores that are configured as in kv serve. It then
+// applies the changes in order. The functions below are such changes, or return one.
 func workload(op sim.Operation, clients int, roundTrip time.Duration, changes ...func(*sim.Workload)) sim.Workload {
 	w := sim.Workload{
 		Costs: sim.Costs{
@@ -74,11 +75,12 @@ func faults(list ...sim.Decision) func(*sim.Workload) {
 	}
 }
 
-// cut cuts one direction of a link after half a second.
+// cut returns the fault that, after half a second, drops all messages from one store to another.
 func cut(from, to uint64) sim.Decision {
 	return sim.Decision{At: 500 * time.Millisecond, Verb: sim.VerbCut, Store: from, To: to}
 }
 
+// Further events for faults. heal ends all cuts, 4 seconds after they began.
 var (
 	heal          = sim.Decision{At: 4500 * time.Millisecond, Verb: sim.VerbHeal}
 	transfer      = sim.Decision{At: 4 * time.Second, Verb: sim.VerbTransferLeader, Region: 1, Store: 1, To: 2}
@@ -86,7 +88,7 @@ var (
 	restartLeader = sim.Decision{At: 5 * time.Second, Verb: sim.VerbStart, Store: 1}
 )
 
-// Experiments are in the order of the guide.
+// Experiments are in the order of the guide, doc/optimizations/README.md.
 var Experiments = []Experiment{
 	{
 		Name: "batched-proposals", What: "puts",
@@ -163,8 +165,8 @@ var Experiments = []Experiment{
 		Better:   []Metric{Throughput, P50, Messages},
 	},
 	{
-		// Without leases the leader's reads also pass through its loop, which is where the model
-		// charges their time.
+		// This workload has no leases, so that the leader's reads pass through the store's loop, as
+		// the reads of a follower do. The simulator charges the time of a read only in that loop.
 		Name: "follower-reads", What: "gets without leases, which keep a store busy",
 		Workload: workload(sim.OpGet, 64, rack, readIndex, func(w *sim.Workload) {
 			w.FollowerReads = true

@@ -61,19 +61,21 @@ const (
 	barHeight  = 16
 )
 
-// darkChart has the colours of package style for readers who prefer dark pages.
+// darkChart gives a chart the dark colours of package style, if the reader prefers dark pages. The
+// selector [rx] matches the background, which is the only rectangle with round corners.
 const darkChart = `<style>@media (prefers-color-scheme: dark) { text { fill: #e0e6ee } [rx] { fill: #12161d } }</style>`
 
 // chart returns an SVG picture with two bars for each row. Each pair starts at zero and has its own
 // scale.
 func chart(list ...Comparison) string {
 	var b strings.Builder
-	y := 0
+	y := 0 // the height of what is drawn so far
 	for _, c := range list {
 		fmt.Fprintf(&b, `<text x="12" y="%d" font-weight="bold">%s</text>`+"\n", y+22, html.EscapeString(c.Name))
 		y += 34
 		for _, r := range c.Rows {
 			fmt.Fprintf(&b, `<text x="12" y="%d">%s</text>`+"\n", y+barHeight+4, html.EscapeString(string(r.Metric)))
+			// bar draws one bar and its label. The greater value of the row gets longestBar.
 			bar := func(value float64, side, colour string) {
 				width := 1
 				if value > 0 {
@@ -84,8 +86,9 @@ func chart(list ...Comparison) string {
 					barsLeft, y, width, barHeight-2, colour, barsLeft+width+6, y+barHeight-4, number(value), side)
 				y += barHeight
 			}
-			bar(r.Off, "off", "#9aa4b1")
-			bar(r.On, "on", "#1f6fd0")
+			const grey, darkBlue = "#9aa4b1", "#1f6fd0"
+			bar(r.Off, "off", grey)
+			bar(r.On, "on", darkBlue)
 			y += 10
 		}
 	}

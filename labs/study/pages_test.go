@@ -1,3 +1,6 @@
+// These tests run the experiments in virtual time. They check each prediction, and that the pages
+// in doc/optimizations show the current results. With -update they write the results there.
+
 package study
 
 import (
@@ -29,7 +32,8 @@ func TestExperiments(t *testing.T) {
 			require.NoError(t, err)
 			t.Run("result is as predicted", func(t *testing.T) { checkPrediction(t, &e, &c) })
 			t.Run("line fits a terminal", func(t *testing.T) {
-				assert.LessOrEqual(t, len([]rune(terminal{}.line(&e, &c))), 80)
+				line := terminal{}.line(&e, &c)
+				assert.LessOrEqual(t, len([]rune(line)), 80)
 			})
 			t.Run("page shows the result", func(t *testing.T) {
 				checkFile(t, "charts/"+e.Name+".svg", chart(c))
@@ -54,6 +58,7 @@ func checkPrediction(t *testing.T, e *Experiment, c *Comparison) {
 	}
 }
 
+// prediction returns the sentence with which a page states the experiment's prediction.
 func prediction(e *Experiment) string {
 	list := func(metrics []Metric) string {
 		var names []string
@@ -69,9 +74,13 @@ func prediction(e *Experiment) string {
 	return text
 }
 
+// The guide has a table with the costs of one operation. The rows for TinyKV are measured here. The
+// rows for etcd and for the theoretical limit are constants, which the guide explains.
 func TestGuideShowsTheCostsOfOperations(t *testing.T) {
+	// measured runs one operation of one client, and returns its row of the table.
 	measured := func(what, how string, op sim.Operation, changes ...func(*sim.Workload)) []string {
-		w := workload(op, 1, 0, changes...)
+		const clients, roundTrip = 1, 0 // the costs are replaced below
+		w := workload(op, clients, roundTrip, changes...)
 		// A round trip takes 1 ms and a sync 1 µs, so the latency shows the number of each.
 		w.Costs = sim.Costs{RoundTrip: time.Millisecond, Sync: time.Microsecond}
 		w.Operations = 1
@@ -104,6 +113,7 @@ func TestGuideShowsTheCostsOfOperations(t *testing.T) {
 	}))
 }
 
+// markdown formats a table whose first row has the headings.
 func markdown(cells [][]string) string {
 	var b strings.Builder
 	for i, row := range cells {
@@ -115,7 +125,7 @@ func markdown(cells [][]string) string {
 	return b.String()
 }
 
-// checkGenerated checks the generated part of a page.
+// checkGenerated checks that a page has the text want between the two marks of its generated part.
 func checkGenerated(t *testing.T, name, want string) {
 	const begin, end = "<!-- generated: make pictures -->\n", "<!-- end -->\n"
 	before, rest, _ := strings.Cut(readPage(t, name), begin)
@@ -124,6 +134,8 @@ func checkGenerated(t *testing.T, name, want string) {
 	checkFile(t, name, before+begin+"\n"+want+"\n"+end+after)
 }
 
+// checkFile checks the content of a file in doc/optimizations. With -update it first writes the
+// file.
 func checkFile(t *testing.T, name, want string) {
 	if *update {
 		require.NoError(t, os.WriteFile(filepath.Join(pages, name), []byte(want), 0o644))

@@ -1,4 +1,4 @@
-// What the two programs share: choosing experiments, and printing results.
+// What the programs virtual and real share: choosing experiments, and printing results.
 
 package study
 
@@ -23,9 +23,12 @@ type Mode struct {
 }
 
 // Virtual runs experiments in virtual time.
-var Virtual = Mode{Experiments, func(_ context.Context, e *Experiment, r *request.Request) (Comparison, error) {
-	return e.Simulate(r.Setting)
-}}
+var Virtual = Mode{
+	Experiments: Experiments,
+	Compare: func(_ context.Context, e *Experiment, r *request.Request) (Comparison, error) {
+		return e.Simulate(r.Setting)
+	},
+}
 
 // Main serves the request in the program's arguments. After an error it ends the program.
 func (m Mode) Main() {
@@ -41,7 +44,8 @@ func (m Mode) Main() {
 	}
 }
 
-// run runs the requested experiments. One that fails doesn't prevent the others.
+// run runs the requested experiments, and writes their results. If an experiment fails, the others
+// still run.
 func (m Mode) run(ctx context.Context, w io.Writer, r *request.Request) error {
 	chosen, err := m.choose(r.Names)
 	if err != nil {
@@ -51,6 +55,9 @@ func (m Mode) run(ctx context.Context, w io.Writer, r *request.Request) error {
 	if f, ok := w.(*os.File); ok {
 		term = terminalOf(f)
 	}
+
+	// As text, an experiment gets a whole table if the request names it. If the request names none,
+	// each experiment gets one line of a summary.
 	text := !r.JSON && !r.CSV
 	summary := text && len(r.Names) == 0
 	if summary {
@@ -75,6 +82,8 @@ func (m Mode) run(ctx context.Context, w io.Writer, r *request.Request) error {
 			fmt.Fprintln(w, term.table(&c))
 		}
 	}
+
+	// Write the outputs that need all results.
 	if summary {
 		fmt.Fprint(w, conclusion(results))
 	}

@@ -1,3 +1,5 @@
+// Tests of the forms of output: table, summary, JSON, CSV and chart.
+
 package study
 
 import (
@@ -17,7 +19,9 @@ import (
 	"tinykv/labs/study/request"
 )
 
-// studyLeases returns the output for one client and a round trip of 40 ms.
+// studyLeases runs the experiment "leases" with one client and a round trip of 40 ms, and returns
+// the output. With a lease, a get takes one round trip, between the client and the leader: 40 ms.
+// Without a lease the leader must also reach a follower, so a get takes about 80 ms.
 func studyLeases(t *testing.T, r request.Request) string {
 	r.Names = []string{"leases"}
 	r.Setting = request.Setting{Network: 40 * time.Millisecond, Disk: 3 * time.Millisecond, Clients: 1}
@@ -35,6 +39,8 @@ func TestTableFollowsTheSetting(t *testing.T) {
 }
 
 func TestWithoutANameEachOptimizationGetsOneLine(t *testing.T) {
+	// Three invented results: gains with a cost, no clear change, and a prediction that is wrong. A
+	// row is {metric, off, on}.
 	rows := map[string][]Row{
 		"trade":   {{Throughput, 100, 300}, {P50, 10, 8}, {Messages, 4, 6}, {Bytes, 100, 1}, {Syncs, 1, 5}},
 		"nothing": {{Throughput, 100, 105}, {Messages, 0, 0}},
@@ -71,13 +77,15 @@ func TestTableMarksWhatGetsWorse(t *testing.T) {
 func TestJSONHasTheFigures(t *testing.T) {
 	var list []Comparison
 	require.NoError(t, json.Unmarshal([]byte(studyLeases(t, request.Request{JSON: true})), &list))
-	assert.Equal(t, Row{P50, 80.036, 40}, list[0].Rows[1])
+	assert.Equal(t, Row{Metric: P50, Off: 80.036, On: 40}, list[0].Rows[1]) // row 0 is the throughput
 }
 
 func TestCSVHasTheFigures(t *testing.T) {
-	records, err := csv.NewReader(strings.NewReader(studyLeases(t, request.Request{CSV: true}))).ReadAll()
+	out := studyLeases(t, request.Request{CSV: true})
+	records, err := csv.NewReader(strings.NewReader(out)).ReadAll()
 	require.NoError(t, err)
-	assert.Equal(t, []string{"p50 ms", "80.036", "40"}, records[2][2:])
+	p50 := records[2]                                            // after the headings and the throughput
+	assert.Equal(t, []string{"p50 ms", "80.036", "40"}, p50[2:]) // after the name and the setting
 }
 
 func TestChartHasTheFigures(t *testing.T) {

@@ -41,7 +41,8 @@ var plainNames = map[Metric]string{
 
 // change describes a figure that has changed: "syncs -98%", "messages +35%" or "throughput ×9.1".
 func (r Row) change() string {
-	name := strings.TrimSuffix(strings.TrimSuffix(string(r.Metric), "/op"), " ms")
+	name := strings.TrimSuffix(string(r.Metric), "/op")
+	name = strings.TrimSuffix(name, " ms")
 	name = cmp.Or(plainNames[r.Metric], name)
 	switch factor := r.On / r.Off; {
 	case r.Off == 0:
@@ -62,12 +63,14 @@ func (r Row) change() string {
 type terminal struct{ colours bool }
 
 func terminalOf(f *os.File) terminal {
-	return terminal{colours: isatty.IsTerminal(f.Fd()) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"}
+	coloursAllowed := os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
+	return terminal{colours: isatty.IsTerminal(f.Fd()) && coloursAllowed}
 }
 
 // Numbers of colours in the palette of xterm.
 const blue, orange = 33, 166
 
+// paint wraps a text in the escape sequences for a colour, if the terminal has colours.
 func (t terminal) paint(colour int, text string) string {
 	if !t.colours {
 		return text
@@ -99,15 +102,15 @@ func (t terminal) columns(name, gains, costs string) string {
 	return fmt.Sprintf("%-21s %s %s", name, t.paint(blue, fmt.Sprintf("%-36s", gains)), t.paint(orange, costs))
 }
 
-// line returns the two main gains of an optimization and its main cost, as measured. Figures that
-// the experiment is about come first, then the largest changes.
+// line returns the two main gains of an optimization and its main cost, as measured.
 func (t terminal) line(e *Experiment, c *Comparison) string {
 	gains := mainChanges(c, 2, Row.better, e.Better)
 	costs := mainChanges(c, 1, Row.worse, e.Worse)
 	return t.columns(c.Name, gains, costs)
 }
 
-// mainChanges describes at most n of the rows that count, or returns "-" if none does.
+// mainChanges describes at most n of the rows for which counts returns true. The predicted metrics
+// come first, and then the largest changes. If no row counts, the result is "-".
 func mainChanges(c *Comparison, n int, counts func(Row) bool, predicted []Metric) string {
 	rows := slices.DeleteFunc(slices.Clone(c.Rows), func(r Row) bool { return !counts(r) })
 	rank := func(r Row) int {
@@ -116,6 +119,7 @@ func mainChanges(c *Comparison, n int, counts func(Row) bool, predicted []Metric
 		}
 		return len(predicted) // after all predicted metrics
 	}
+	// The logarithm gives a doubling and a halving the same size.
 	size := func(r Row) float64 { return math.Abs(math.Log(r.gain())) }
 	slices.SortStableFunc(rows, func(a, b Row) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(size(b), size(a)))
@@ -127,13 +131,13 @@ func mainChanges(c *Comparison, n int, counts func(Row) bool, predicted []Metric
 	return cmp.Or(strings.Join(changes, ", "), "-")
 }
 
-// conclusion returns what follows the lines: the largest gain in each figure that a client notices,
-// and how to see more.
+// conclusion returns the text at the end of a summary. It names the largest gain in each figure
+// that a client notices, and says how to see more.
 func conclusion(list []Comparison) string {
 	var b strings.Builder
 	b.WriteString("\nWhat clients notice most:\n")
 	for _, metric := range []Metric{Throughput, P50, LongestPause} {
-		best, name := Row{}, ""
+		best, name := Row{}, "" // the row with the largest gain, and the name of its experiment
 		for _, c := range list {
 			for _, r := range c.Rows {
 				if r.Metric == metric && r.better() && r.gain() > best.gain() {

@@ -1,5 +1,6 @@
 // Package keys plays scenes about transactions, and shows the keys with their locks and versions
-// beside the clients. A command is one of package scripttest, after the name of its client:
+// beside the clients. A line has the name of a client, and then a command of package scripttest or
+// the word "dies":
 //
 //	T1: prewrite 10 a=50 m=150
 //	T1: dies

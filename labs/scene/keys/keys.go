@@ -15,30 +15,34 @@ import (
 	"tinykv/labs/scene"
 )
 
-// Player implements scene.Player.
+// Player implements scene.Player. It runs the commands of several clients on one store, and has a
+// row for each client and for each key.
 type Player struct {
 	Store *scripttest.Store
 
 	clients  []*client
-	keys     map[string]bool
+	keys     map[string]bool // every key that a command has named
 	queue    *lockwait.Queue
-	requests []request // the requests that have waited; a request's id in the queue is its index plus 1
-	sent     []scene.Message
+	requests []request       // the requests that have waited; a request's id in the queue is its index plus 1
+	sent     []scene.Message // the messages of the current command
 }
 
+// client is the state of a client's row.
 type client struct {
 	name    string
 	dead    bool
 	results []string
-	shown   bool // the next result replaces the earlier ones
+	shown   bool // State has shown the results, so the next result replaces them
 }
 
+// request is a command and the name of its client. The name is empty if the figure doesn't show the
+// client.
 type request struct{ client, command string }
 
 // New returns a player with an empty store.
 func New(t testing.TB) *Player {
 	p := &Player{Store: scripttest.New(t), keys: map[string]bool{}, queue: lockwait.New()}
-	p.Store.Quick = true
+	p.Store.Quick = true // otherwise the store runs each command that writes twice
 	return p
 }
 
@@ -65,6 +69,7 @@ func (p *Player) Do(line string) []scene.Message {
 // key, keysOf returns all of p.keys.
 func (p *Player) keysOf(command string) (keys []string) {
 	for _, word := range strings.Fields(command)[1:] {
+		// Cut the key out of a mutation such as a=1, -a, =a, +a=1, !a or a?=1.
 		key, _, _ := strings.Cut(strings.TrimLeft(word, "-=+!"), "=")
 		key = strings.TrimSuffix(key, "?")
 		isOption := strings.HasPrefix(word, "--")
@@ -80,13 +85,18 @@ func (p *Player) keysOf(command string) (keys []string) {
 	return keys
 }
 
-// run runs a request and answers it, unless it waits. Then it wakes the requests for free keys.
+// run runs a request, and sends the result to its client. A request for a pessimistic lock may have
+// to wait instead. At the end, run wakes the requests that wait for keys which are now free.
 func (p *Player) run(r request) {
 	keys := p.keysOf(r.command)
 	words := strings.Fields(r.command)
 	result := cmp.Or(p.Store.Do(r.command), "nothing")
+
+	// If the command "lock START FORUPDATE KEY" meets a lock, it joins the queue. The queue refuses
+	// a request that would cause a deadlock.
 	waits := false
-	if words[0] == "lock" && len(keys) == 1 && strings.HasPrefix(result, "KeyIsLocked") {
+	locksOneKey := words[0] == "lock" && len(keys) == 1
+	if locksOneKey && strings.HasPrefix(result, "KeyIsLocked") {
 		p.requests = append(p.requests, r)
 		w := lockwait.Wait{ID: uint64(len(p.requests)), Key: []byte(keys[0]), LockedBy: p.lock(keys[0]).StartTS}
 		w.StartTS, _ = strconv.ParseUint(words[1], 10, 64)
@@ -96,11 +106,13 @@ func (p *Player) run(r request) {
 			result = fmt.Sprint("waits for ", w.LockedBy)
 		}
 	}
+
 	if r.client != "" {
-		p.Tell(r.client, strings.Join(append([]string{words[0]}, keys...), " ")+" → "+result)
+		verbAndKeys := append([]string{words[0]}, keys...)
+		p.Tell(r.client, strings.Join(verbAndKeys, " ")+" → "+result)
 		for _, key := range keys {
 			to := r.client
-			if waits {
+			if waits { // there is no reply yet, so the result is an event at the key
 				to = "key " + key
 			}
 			p.sent = append(p.sent, scene.Message{From: "key " + key, To: to, Text: result})
@@ -122,6 +134,7 @@ func (p *Player) wake(keys []string) {
 	}
 }
 
+// client returns the client with this name. It adds the client if the name is new.
 func (p *Player) client(name string) *client {
 	i := slices.IndexFunc(p.clients, func(c *client) bool { return c.name == name })
 	if i < 0 {
@@ -141,13 +154,13 @@ func (p *Player) Tell(name, result string) {
 	c.results = append(c.results, result)
 }
 
-// records returns the lock of a key, and its versions from the newest on.
+// records returns the lock of a key or nil, and the key's versions, the newest first.
 func (p *Player) records(name string) (lock *mvcc.Lock, versions []mvcc.Version) {
 	snap, err := p.Store.Engine.Snapshot()
 	must(err)
 	defer snap.Close()
 	key := mvcc.NewKey([]byte(name))
-	end := mvcc.Key(key.At(0))
+	end := mvcc.Key(key.At(0)) // timestamp 0 sorts after all versions of the key
 	must(mvcc.WalkLocks(snap, key, end, func(_ mvcc.Key, l *mvcc.Lock) (bool, error) {
 		lock = l
 		return true, nil
@@ -171,6 +184,9 @@ func must(err error) {
 	}
 }
 
+// The colours of the boxes.
+const versionColour, lockColour = 1, 2
+
 // State implements scene.Player. The versions of a key are in the order of their commits, and its
 // lock is the last box.
 func (p *Player) State() (s scene.State) {
@@ -184,6 +200,7 @@ func (p *Player) State() (s scene.State) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(p.keys)) {
 		row := scene.Row{Name: "key " + key}
+		// add puts a box into the next free column.
 		add := func(look scene.Look, colour uint64, lines ...string) {
 			n := len(row.Boxes)
 			row.Boxes = append(row.Boxes, scene.Box{From: n, To: n + 1, Lines: lines, Look: look, Colour: colour})
@@ -193,14 +210,15 @@ func (p *Player) State() (s scene.State) {
 			value := valueOf(v.Kind, v.ShortValue)
 			start := "start " + scripttest.FormatTS(v.StartTS)
 			if v.Kind == mvcc.KindRollback {
-				add(scene.Faint, 1, value, start)
+				add(scene.Faint, versionColour, value, start)
 			} else {
-				add(scene.Filled, 1, value, start, "commit "+scripttest.FormatTS(v.CommitTS))
+				add(scene.Filled, versionColour, value, start, "commit "+scripttest.FormatTS(v.CommitTS))
 			}
 		}
 		if lock != nil {
-			add(scene.Dashed, 2, valueOf(lock.Kind, lock.ShortValue), "start "+scripttest.FormatTS(lock.StartTS),
-				"primary "+string(lock.Primary))
+			value := valueOf(lock.Kind, lock.ShortValue)
+			start := "start " + scripttest.FormatTS(lock.StartTS)
+			add(scene.Dashed, lockColour, value, start, "primary "+string(lock.Primary))
 		}
 		for _, w := range p.queue.Waits() {
 			if string(w.Key) == key {
@@ -212,6 +230,8 @@ func (p *Player) State() (s scene.State) {
 	return s
 }
 
+// valueOf returns the first line of a box: the value of a put, or else the first word of the kind,
+// such as "delete" or "pessimistic".
 func valueOf(kind mvcc.Kind, value []byte) string {
 	if kind == mvcc.KindPut && value != nil {
 		return string(value)
@@ -222,8 +242,8 @@ func valueOf(kind mvcc.Kind, value []byte) string {
 // Legend implements scene.Player.
 func (*Player) Legend() []scene.Box {
 	return []scene.Box{
-		{Look: scene.Filled, Colour: 1, Lines: []string{"version"}},
-		{Look: scene.Dashed, Colour: 2, Lines: []string{"lock"}},
+		{Look: scene.Filled, Colour: versionColour, Lines: []string{"version"}},
+		{Look: scene.Dashed, Colour: lockColour, Lines: []string{"lock"}},
 		{Look: scene.Faint, Lines: []string{"rollback record"}},
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"tinykv/labs/tests/smallworld/percolatorworld"
 )
 
-// clientPlayer adds calls of package percolator to the commands of package keys. Each call is a new
-// transaction.
+// clientPlayer adds calls of package percolator to the commands of package keys. Each Read and each
+// Commit is a new transaction. Continue resumes the client's paused call.
 //
 //	T1: Read KEY...          T1: Commit VALUE KEY...          T1: Continue
 //	--until=COMMAND          pauses the call before it sends this command
@@ -25,17 +25,19 @@ import (
 type clientPlayer struct {
 	*keys.Player
 	network
-	calls map[string]*call
-	clock uint64
+	calls map[string]*call // the last call of each client, by the client's name
+	clock uint64           // the last timestamp that was allocated
 }
 
-// call implements smallworld.Network.
+// call is one Read or Commit. It runs as a coroutine (see iter.Pull), so that it can pause in one
+// step of a scene and continue in a later step. It implements smallworld.Network for its
+// transaction.
 type call struct {
 	*clientPlayer
-	name    string
-	options map[string]string
-	pause   func(struct{}) bool
-	resume  func() (struct{}, bool)
+	name    string                  // the name of the client
+	options map[string]string       // the options of the command that has started or resumed the call
+	pause   func(struct{}) bool     // returns control to Do
+	resume  func() (struct{}, bool) // runs the call until it pauses or ends
 }
 
 // Do implements scene.Player.
@@ -59,11 +61,13 @@ func (p *clientPlayer) Do(line string) []scene.Message {
 	return p.sent
 }
 
+// run runs the transaction of a Read or a Commit, and shows its result in the client's row.
 func (c *call) run(verb string, args []string) {
-	t, _, err := percolatorworld.Worlds()[0].Protocol.Begin(c)
+	twoPhase := percolatorworld.Worlds()[0].Protocol // the first world commits in two phases
+	txn, _, err := twoPhase.Begin(c)
 	must(err)
 	if verb == "Read" {
-		values, err := t.Read(args)
+		values, err := txn.Read(args)
 		must(err)
 		for _, key := range args {
 			c.Tell(c.name, fmt.Sprintf("reads %s → %s", key, cmp.Or(values[key], "none")))
@@ -72,22 +76,26 @@ func (c *call) run(verb string, args []string) {
 	}
 	c.Tell(c.name, "in Commit")
 	result := "committed"
-	if _, err := t.Commit(args[1:], args[0]); errors.Is(err, smallworld.ErrUndetermined) {
+	value, writtenKeys := args[0], args[1:]
+	if _, err := txn.Commit(writtenKeys, value); errors.Is(err, smallworld.ErrUndetermined) {
 		result = "ErrUndetermined"
 	} else if err != nil {
 		result = "failed"
 	}
 	c.Tell(c.name, "Commit → "+result)
-	t.Finish()
+	txn.Finish()
 }
 
+// Timestamp returns 10, 20, 30, and so on.
 func (c *call) Timestamp() uint64 {
 	c.clock += 10
 	return c.clock
 }
 
+// Wait gives up at once: no other client runs during a call, so waiting would change nothing.
 func (*call) Wait() error { return smallworld.ErrTimeout }
 
+// Send executes a request on the store, and shows the request and its reply as messages.
 func (c *call) Send(r smallworld.Request) (smallworld.Reply, error) {
 	verb, _, _ := strings.Cut(r.Text, " ")
 	if verb == c.options["until"] {
@@ -98,8 +106,9 @@ func (c *call) Send(r smallworld.Request) (smallworld.Reply, error) {
 		reply, batch = r.Execute(snap)
 		return batch
 	})
-	key := fmt.Sprintf("key %c", 'a'+r.Region)
-	text := strings.Split(r.Text, " --")[0]
+
+	key := fmt.Sprintf("key %c", 'a'+r.Region) // region 0 holds the key a, and region 1 the key b
+	text := strings.Split(r.Text, " --")[0]    // the command without its options
 	c.send(c.name, key, text, "")
 	if verb == c.options["lose"] {
 		c.send(key, c.name, reply.Text, "lost")

@@ -1,5 +1,6 @@
 // Command play runs scenes on the code with which it is built, and writes a page with their
-// figures. labs scenes builds it with a learner's code. Its test draws the figures of the handouts.
+// figures. The command "labs scenes" builds play with a learner's code. The tests of this package
+// draw the figures of the handouts.
 //
 //	play PAGE SCRIPT...    compares each run with the figure beside its script, if there is one
 //

@@ -1,3 +1,7 @@
+// These tests play the scenes of the handouts, and compare the results with the committed figures.
+// With -update they write the figures. A scene may show a mutant: a program with a known mistake,
+// from labs/mutants. To play such a scene, the tests build this program again with the mutants.
+
 package main
 
 import (
@@ -37,6 +41,7 @@ var typicalMistakes = []string{
 	"3bb/version_stays", "3bb/nobody_campaigns", "4b/lock_stays", "4b/version_at_the_start",
 }
 
+// scripts returns the paths of a stage's scenes. The stage "*" selects all scenes.
 func scripts(t *testing.T, stage string) []string {
 	files, err := filepath.Glob(filepath.Join(root, "labs/handouts/scenes", stage+"-*.txt"))
 	require.NoError(t, err)
@@ -52,8 +57,8 @@ func mustLoad(t *testing.T, file string) scene.Script {
 // wrongPrograms is this program, built once with all mutants that the tests need.
 var wrongPrograms struct {
 	sync.Once
-	path  string
-	names []string
+	path  string   // the binary
+	names []string // the mutants as STAGE/NAME; mutant.Selection takes an index into this list
 }
 
 func TestMain(m *testing.M) {
@@ -77,6 +82,8 @@ func wrongProgram(t *testing.T, name string, args ...string) *exec.Cmd {
 				w.names = append(w.names, name)
 			}
 		}
+
+		// Combine the mutants into one program. An environment variable selects the active mutant.
 		var chosen []mutant.Entry
 		for _, name := range w.names {
 			chosen = append(chosen, findMutant(t, name))
@@ -97,8 +104,9 @@ func wrongProgram(t *testing.T, name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-func findMutant(t *testing.T, name string) mutant.Entry {
-	id, name, _ := strings.Cut(name, "/")
+// findMutant returns the mutant with a full name of the form STAGE/NAME.
+func findMutant(t *testing.T, fullName string) mutant.Entry {
+	id, name, _ := strings.Cut(fullName, "/")
 	stage, _ := course.ByID(id)
 	corpus, err := mutant.Load(root, mutant.Mutants, stage)
 	require.NoError(t, err)
@@ -114,7 +122,8 @@ func wrongSteps(t *testing.T, file string, script scene.Script) (steps []scene.S
 		picture, _ := os.ReadFile(pictureOf(file))
 		figure, ok := scene.Read(picture)
 		require.True(t, ok, redraw)
-		return slices.DeleteFunc(figure.Steps, func(s scene.Step) bool { return s.Program != "" && !s.Wrong })
+		inRightBranch := func(s scene.Step) bool { return s.Program != "" && !s.Wrong }
+		return slices.DeleteFunc(figure.Steps, inRightBranch)
 	}
 	output, err := wrongProgram(t, script.Mutant, "-wrong", file).Output()
 	require.NoError(t, err)
@@ -131,8 +140,8 @@ func TestFiguresMatchTheCode(t *testing.T) {
 			if script.Mutant != "" {
 				wrong := wrongSteps(t, file, script)
 				figure.Steps = script.Fork(wrong, figure.Steps)
-				// With the same commands, the mutant must differ from the reference, but only after
-				// the common steps.
+				// Play the commands of the wrong branch on the reference, too. The mutant's run
+				// must differ from that run, but only after the common steps.
 				compared, difference := play(script, "wrong").Compare(wrong)
 				assert.NotEmpty(t, difference, "the wrong program does what the reference does")
 				assert.True(t, figure.Steps[compared.First].Wrong,
@@ -168,12 +177,15 @@ func TestEachHandoutShowsTheScenesOfItsStage(t *testing.T) {
 	}
 }
 
+// Each mutant stands in for a learner's code. The program must exit with an error, print the step
+// that differs, and write a page that shows the learner's version of that step.
 func TestScenesShowTheStepAtWhichAMistakeDiffers(t *testing.T) {
 	for _, name := range typicalMistakes {
 		t.Run(name, func(t *testing.T) {
 			stage, _, _ := strings.Cut(name, "/")
 			page := filepath.Join(t.TempDir(), "page.html")
-			output, err := wrongProgram(t, name, append([]string{page}, scripts(t, stage)...)...).Output()
+			args := append([]string{page}, scripts(t, stage)...)
+			output, err := wrongProgram(t, name, args...).Output()
 			assert.Error(t, err)
 			assert.Regexp(t, `differs at step \d+: .*\n.*, your code: .*\n.*, reference: `, string(output))
 			html, err := os.ReadFile(page)
@@ -183,6 +195,8 @@ func TestScenesShowTheStepAtWhichAMistakeDiffers(t *testing.T) {
 	}
 }
 
+// The script expects that node 1 leads before it has campaigned. So its second command, which is
+// the step with index 1, has another output than the script says.
 func TestFailedScriptOfRaftOpensAtTheWrongOutput(t *testing.T) {
 	const text = "> cluster 1\n> status\n  n1 leader\n> campaign 1\n"
 	script, err := scene.Parse(text)
@@ -192,6 +206,7 @@ func TestFailedScriptOfRaftOpensAtTheWrongOutput(t *testing.T) {
 	assert.Contains(t, difference, "n1 follower")
 }
 
+// No player knows the command of the first step, so each player panics there.
 func TestPanicEndsASceneAtItsStep(t *testing.T) {
 	for name := range players {
 		script, err := scene.Parse(fmt.Sprintf("title: t\nplayer: %s\n# One.\n> T1: nonsense 1\n# Two.\n> T1: dies",

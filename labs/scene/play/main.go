@@ -17,9 +17,10 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// timeLimit ends a scene in which a learner's code loops. A scene takes milliseconds.
+// timeLimit ends a scene in which a learner's code loops forever. A scene takes milliseconds.
 const timeLimit = 20 * time.Second
 
+// players has a constructor for each name that the line "player:" of a script may have.
 var players = map[string]func() scene.Player{
 	"raft":    func() scene.Player { return new(raftPlayer) },
 	"logs":    func() scene.Player { return &storePlayer{showLogs: true} },
@@ -43,7 +44,9 @@ func main() {
 			log.Fatal(err)
 		}
 		timer := time.AfterFunc(timeLimit, func() { log.Fatalf("%s does not end: your code seems to loop", file) })
-		if page == "-wrong" { // the test has built this program with mutants
+		// Only figures_test.go passes -wrong. It has built this program with mutants, and reads the
+		// steps of the wrong branch as JSON.
+		if page == "-wrong" {
 			_ = json.NewEncoder(os.Stdout).Encode(play(script, "wrong").Steps)
 			return
 		}
@@ -67,6 +70,7 @@ func main() {
 	os.Exit(status)
 }
 
+// load reads and parses a script. It also returns the text of the file.
 func load(file string) (script scene.Script, text string, err error) {
 	content, err := os.ReadFile(file)
 	if err != nil {
@@ -81,13 +85,15 @@ func load(file string) (script scene.Script, text string, err error) {
 	return script, string(content), err
 }
 
+// play runs the branch "wrong" or "right" of a script on a new player.
 func play(script scene.Script, branch string) scene.Figure {
 	p := players[script.Player]()
 	return scene.Figure{Title: script.Title, Legend: p.Legend(), Steps: script.Play(p, branch)}
 }
 
-// check compares a run with what is expected: the figure beside its script, or the output within
-// the script of a test. It returns the figure to show, and the first difference.
+// check compares a run with what is expected. For a scene, that is the figure in the file beside
+// the script. For the script of a Raft test, it is the output that the script lists below each
+// command. check returns the figure to show, and the first difference or "".
 func check(file, text string, run scene.Figure) (scene.Figure, string) {
 	picture, _ := os.ReadFile(pictureOf(file)) // a learner's own script has none
 	if reference, ok := scene.Read(picture); ok {
@@ -114,10 +120,11 @@ func check(file, text string, run scene.Figure) (scene.Figure, string) {
 	return run, ""
 }
 
+// pictureOf returns the path of the figure that belongs to a script.
 func pictureOf(script string) string { return strings.TrimSuffix(script, ".txt") + ".svg" }
 
-// harness lets the harnesses of the tests run without a test. A failure is a panic, which ends the
-// scene.
+// harness is a testing.TB for use outside a test, because packages storetest and scripttest need
+// one. A failure is a panic, which ends the scene.
 type harness struct{ testing.TB }
 
 func (harness) Helper()                           {}
@@ -141,7 +148,8 @@ func number(word string) uint64 {
 	return n
 }
 
-// parse returns the words of a command, and its options, which look like --name or --name=value.
+// parse returns the words of a command, and its options, which look like --name or --name=value. An
+// option without a value gets the value "1".
 func parse(command string) (words []string, options map[string]string) {
 	options = map[string]string{}
 	for word := range strings.FieldsSeq(command) {
@@ -158,12 +166,15 @@ func parse(command string) (words []string, options map[string]string) {
 // network collects the messages of a command.
 type network struct{ sent []scene.Message }
 
+// send records a message. fate is "lost" or "delayed", or empty if the message arrives.
 func (n *network) send(from, to, text, fate string) {
 	n.sent = append(n.sent, scene.Message{From: from, To: to, Text: text, Fate: fate})
 }
 
+// event records something that one row does by itself.
 func (n *network) event(at, text string) { n.send(at, at, text, "") }
 
+// sample returns an entry of a legend.
 func sample(look scene.Look, meaning string) scene.Box {
 	return scene.Box{Look: look, Colour: 1, Lines: []string{meaning}}
 }

@@ -17,10 +17,14 @@ import (
 // raftPlayer runs the commands of a rafttest.Script.
 type raftPlayer struct{ script rafttest.Script }
 
+// Patterns in the output of a rafttest.Script.
 var (
+	// messageLine matches "1->2 VoteResp t2 yes", which may have "lost " before it.
 	messageLine = regexp.MustCompile(`^(lost)? ?(\d+)->(\d+) (.*)`)
-	nodeLine    = regexp.MustCompile(`^n(\d+): (.*)`)
-	hardState   = regexp.MustCompile(`term \d+ vote \d+`)
+	// nodeLine matches a node's Ready or error, such as "n1: term 2 vote 1 commit 1".
+	nodeLine = regexp.MustCompile(`^n(\d+): (.*)`)
+	// hardState matches "term 2 vote 1" in such a line.
+	hardState = regexp.MustCompile(`term \d+ vote \d+`)
 )
 
 // Do implements scene.Player. It finds the messages in the output of the command.
@@ -28,16 +32,19 @@ func (p *raftPlayer) Do(command string) []scene.Message {
 	var n network
 	words := strings.Fields(command)
 	if slices.Contains([]string{"crash", "restart", "propose"}, words[0]) {
-		n.event("node "+words[1], strings.Join(append([]string{words[0]}, words[2:]...), " "))
+		// "propose 1 x" becomes the event "propose x" at node 1.
+		withoutNode := append([]string{words[0]}, words[2:]...)
+		n.event("node "+words[1], strings.Join(withoutNode, " "))
 	}
 	for _, line := range p.script.Do(command) {
 		if m := messageLine.FindStringSubmatch(line); m != nil {
 			p.showMessage(&n, m)
 		} else if m := nodeLine.FindStringSubmatch(line); m != nil {
-			if strings.HasPrefix(m[2], "raft: ") {
-				n.event("node "+m[1], strings.TrimPrefix(m[2], "raft: "))
-			} else if hard := hardState.FindString(m[2]); hard != "" {
-				n.event("node "+m[1], "Ready: write "+hard)
+			node, text := "node "+m[1], m[2]
+			if problem, isError := strings.CutPrefix(text, "raft: "); isError {
+				n.event(node, problem)
+			} else if hard := hardState.FindString(text); hard != "" {
+				n.event(node, "Ready: write "+hard)
 			}
 		} else if strings.HasPrefix(line, "PANIC") || strings.HasPrefix(line, "unknown") {
 			panic(strings.TrimPrefix(line, "PANIC "))
@@ -63,9 +70,10 @@ func (p *raftPlayer) State() (s scene.State) {
 	for _, n := range p.script.Nodes() {
 		hard, _, err := n.Disk.InitialState()
 		must(err)
-		row := scene.Row{Name: fmt.Sprint("node ", n.ID), Fault: fault(n.Node == nil, n.Cut)}
+		down := n.Node == nil
+		row := scene.Row{Name: fmt.Sprint("node ", n.ID), Fault: fault(down, n.Cut)}
 		var status raft.Status
-		if n.Node != nil {
+		if !down {
 			status = n.Node.Status()
 			row.Role = status.SoftState.State.String()
 			hard = status.HardState
@@ -74,8 +82,9 @@ func (p *raftPlayer) State() (s scene.State) {
 		row.Note = noteOf(status, hard.Vote, len(p.script.Nodes()))
 		first, _ := n.Disk.FirstIndex()
 		last, _ := n.Disk.LastIndex()
-		entries, _ := n.Disk.Entries(first, last+1, math.MaxUint64) // an empty log has an error
-		row.Boxes = logBoxes(1, first-1, hard.Commit, entries, rafttest.FormatEntry)
+		entries, _ := n.Disk.Entries(first, last+1, math.MaxUint64) // an error only means an empty log
+		const initialSnapshot = 1                                   // its index
+		row.Boxes = logBoxes(initialSnapshot, first-1, hard.Commit, entries, rafttest.FormatEntry)
 		s.Rows = append(s.Rows, row)
 	}
 	return s
@@ -100,6 +109,7 @@ func noteOf(status raft.Status, vote uint64, nodes int) string {
 	return ""
 }
 
+// fault returns the value for Row.Fault.
 func fault(down, cut bool) string {
 	switch {
 	case down:
@@ -110,12 +120,14 @@ func fault(down, cut bool) string {
 	return ""
 }
 
-// logBoxes returns the boxes of a log. Every log begins with an initial snapshot at the index
-// start, which is not shown. The entries up to the index compacted share one box.
+// logBoxes returns the boxes of a log. Each entry is in the column of its index. Every log begins
+// with an initial snapshot, whose index and term are both start. That snapshot is not shown. The
+// entries after it, up to the index compacted, share one box. format returns the position of an
+// entry, a space, and its content.
 func logBoxes(start, compacted, commit uint64, log []raft.Entry, format func(*raft.Entry) string) (boxes []scene.Box) {
 	if compacted > start {
 		label := "compacted"
-		if start == 1 {
+		if start == 1 { // a log of package rafttest; the log of a store starts later
 			label = "snapshot"
 		}
 		boxes = append(boxes, scene.Box{
@@ -125,6 +137,8 @@ func logBoxes(start, compacted, commit uint64, log []raft.Entry, format func(*ra
 			Lines: []string{label, fmt.Sprint("up to ", compacted)},
 		})
 	}
+
+	// A box is narrow, so the content of an entry loses its quotes, braces and spaces.
 	short := strings.NewReplacer(`"`, "", "{", "", "}", "", " ", "")
 	for _, e := range log {
 		position, content, _ := strings.Cut(format(&e), " ")
@@ -138,8 +152,13 @@ func logBoxes(start, compacted, commit uint64, log []raft.Entry, format func(*ra
 		if e.Index <= commit {
 			look = scene.Filled
 		}
-		boxes = append(boxes, scene.Box{From: int(e.Index), To: int(e.Index) + 1, Look: look, Colour: e.Term - start,
-			Lines: []string{position, content}})
+		boxes = append(boxes, scene.Box{
+			From:   int(e.Index),
+			To:     int(e.Index) + 1,
+			Look:   look,
+			Colour: e.Term - start, // the first term after the initial snapshot has colour 1
+			Lines:  []string{position, content},
+		})
 	}
 	return boxes
 }

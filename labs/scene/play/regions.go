@@ -16,23 +16,29 @@ import (
 	"tinykv/labs/scene"
 )
 
-// details matches the parts of a message that the view of regions leaves out.
+// details matches the parts of a message that the view of regions leaves out: terms, log positions,
+// heartbeat rounds, and the details of splits and merges. For example, "Vote t7 log ends 6/6"
+// becomes "Vote".
 var details = regexp.MustCompile(
 	` t\d+| after \S+| round \d+| log ends \S+|: region \d+| at epoch [\d/]+|, prepared at [\d/]+`)
 
+// label returns the text for the arrow of a message. In the view of regions the text is shorter,
+// and begins with the region, as in "r2 Vote".
 func (p *storePlayer) label(m *replica.Message) string {
 	_, text, _ := strings.Cut(storetest.FormatMessage(m), ": ")
 	if p.showLogs {
 		return text
 	}
 	text = details.ReplaceAllString(text, "")
+	// An append with entries also loses its commit index.
 	if entries, _, ok := strings.Cut(text, "] commit"); ok && len(m.Raft.Entries) > 0 {
 		text = entries + "]"
 	}
 	return fmt.Sprintf("r%d %s", m.RegionID, text)
 }
 
-// State implements scene.Player.
+// State implements scene.Player. It has a row for each store. The client and the scheduler get
+// their rows when the scene first uses them.
 func (p *storePlayer) State() (s scene.State) {
 	if len(p.requests)+len(p.cache) > 0 {
 		client := scene.Row{Name: "client"}
@@ -40,7 +46,8 @@ func (p *storePlayer) State() (s scene.State) {
 			client.Boxes = append(client.Boxes, p.regionBox(r, scene.Faint, "cached"))
 		}
 		var results []string
-		for _, r := range p.requests[max(0, len(p.requests)-2):] {
+		lastTwo := p.requests[max(0, len(p.requests)-2):]
+		for _, r := range lastTwo {
 			results = append(results, r.text+" → "+r.result)
 		}
 		client.Note = strings.Join(results, "; ")
@@ -48,7 +55,8 @@ func (p *storePlayer) State() (s scene.State) {
 	}
 	if p.view != nil {
 		row := scene.Row{Name: "scheduler"}
-		for _, r := range p.view.ScanRegions(region.Range{}, 10) {
+		const maxRegions = 10
+		for _, r := range p.view.ScanRegions(region.Range{}, maxRegions) {
 			row.Boxes = append(row.Boxes, p.regionBox(r.Region, scene.Faint, ""))
 		}
 		s.Rows = append(s.Rows, row)
@@ -56,7 +64,7 @@ func (p *storePlayer) State() (s scene.State) {
 	for _, store := range p.Stores {
 		row := scene.Row{Name: storeName(store.ID), Fault: fault(!store.Running(), store.ID == p.cut)}
 		switch {
-		case !store.Running():
+		case !store.Running(): // the row shows only the fault
 		case p.showLogs:
 			p.addLog(&row, store)
 		default:
@@ -72,6 +80,7 @@ func (p *storePlayer) State() (s scene.State) {
 	return s
 }
 
+// addLog fills a store's row with the role, the log and the data of its peer of region 1.
 func (p *storePlayer) addLog(row *scene.Row, s *storetest.Store) {
 	log := s.LogState()
 	row.Role = s.View().State.String()
@@ -84,6 +93,7 @@ func (p *storePlayer) addLog(row *scene.Row, s *storetest.Store) {
 	}
 }
 
+// addRegions fills a store's row with a box for each of its regions, in the order of their keys.
 func (p *storePlayer) addRegions(row *scene.Row, s *storetest.Store) {
 	for _, id := range slices.Sorted(maps.Keys(s.Views)) {
 		v := s.Views[id]
@@ -119,7 +129,9 @@ func pairsOf(s *storetest.Store, keys region.Range) string {
 	return strings.Join(pairs, " ")
 }
 
-// bounds returns the keys between the columns: the first regions' bounds, and the key of a split.
+// bounds returns the keys that separate the columns. These are the keys at which the bootstrapped
+// regions 2, 3, ... start ("b", "c", ...), and then the key in the option --splits of the command
+// cluster.
 func (p *storePlayer) bounds() (keys []string) {
 	regions := number(cmp.Or(p.options["regions"], "1"))
 	for i := range regions - 1 {
@@ -128,7 +140,11 @@ func (p *storePlayer) bounds() (keys []string) {
 	return append(keys, strings.Fields(p.options["splits"])...)
 }
 
+// regionBox returns the box of a region, which covers the columns of the region's keys. content is
+// an optional last line.
 func (p *storePlayer) regionBox(r region.Region, look scene.Look, content string) scene.Box {
+	// column returns the column that begins at a key. An empty key is the start or the end of all
+	// keys, and column then returns unbounded.
 	column := func(key []byte, unbounded int) int {
 		if len(key) == 0 {
 			return unbounded

@@ -1,4 +1,4 @@
-// The scheduler beside a cluster of stores.
+// The commands report and balance of storePlayer. They run the scheduler's logic beside the stores.
 
 package main
 
@@ -17,15 +17,16 @@ const regionBytes, storeBytes = 96 << 20, 1 << 40
 
 // scheduler is the state of the scheduler. It exists from the first heartbeat on.
 type scheduler struct {
-	view     *cluster.Cluster
+	view     *cluster.Cluster // what the scheduler knows about stores and regions
 	balancer *balance.Balancer
-	now      int64
-	late     []cluster.RegionInfo
+	now      int64                // in milliseconds; each report takes a second
+	late     []cluster.RegionInfo // the delayed heartbeats of regions
 }
 
-// report sends the heartbeats of a store, and of the regions that it leads.
+// report sends the heartbeats of a store, and of the regions that it leads. With the option region,
+// only that region sends a heartbeat. With the option late, the heartbeats of regions are delayed.
 func (p *storePlayer) report(s *storetest.Store, options map[string]string) {
-	if p.view == nil {
+	if p.view == nil { // the first report starts the scheduler, and registers all stores
 		var err error
 		p.view, err = cluster.New(cluster.Meta{ClusterID: storetest.ClusterID, Bootstrapped: true}, nil)
 		must(err)
@@ -35,8 +36,10 @@ func (p *storePlayer) report(s *storetest.Store, options map[string]string) {
 			p.view.Commit(change)
 		}
 	}
+
 	p.now += 1000
-	must(p.view.StoreHeartbeat(cluster.StoreStats{StoreID: s.ID, Capacity: storeBytes, Available: storeBytes}, p.now))
+	stats := cluster.StoreStats{StoreID: s.ID, Capacity: storeBytes, Available: storeBytes}
+	must(p.view.StoreHeartbeat(stats, p.now))
 	for _, id := range slices.Sorted(maps.Keys(s.Views)) {
 		v := s.Views[id]
 		if !v.ShouldReport() || v.Removed {
@@ -56,6 +59,8 @@ func (p *storePlayer) report(s *storetest.Store, options map[string]string) {
 	}
 }
 
+// sendReport shows the heartbeat of a region as a message. If fate is empty, the heartbeat arrives,
+// and the scheduler handles it.
 func (p *storePlayer) sendReport(info cluster.RegionInfo, fate string) {
 	r := info.Region
 	p.send(storeName(info.Leader.StoreID), "scheduler", fmt.Sprintf("region %d has epoch %v", r.ID, r.Epoch), fate)
@@ -66,6 +71,7 @@ func (p *storePlayer) sendReport(info cluster.RegionInfo, fate string) {
 	}
 }
 
+// deliverReports delivers the delayed heartbeats.
 func (p *storePlayer) deliverReports() {
 	for _, info := range p.late {
 		p.sendReport(info, "")
@@ -79,7 +85,8 @@ func (p *storePlayer) balance() {
 		p.report(s, nil)
 	}
 	if p.balancer == nil {
-		p.balancer = balance.New(balance.Options{AddLimit: 1}, 0)
+		const startTime = 0
+		p.balancer = balance.New(balance.Options{AddLimit: 1}, startTime)
 	}
 	p.balancer.Patrol(p.view, p.now)
 	for _, o := range p.balancer.Operators() {
@@ -97,6 +104,8 @@ func (p *storePlayer) balance() {
 			p.change(leader, o.RegionID, signs[order.Kind], order.Store)
 		}
 	}
+
+	// Give the stores three ticks to carry out the orders.
 	p.Run()
 	for range 3 {
 		p.Tick(1)

@@ -36,17 +36,18 @@ type storePlayer struct {
 	network
 	*storetest.Cluster
 	scheduler
-	showLogs bool
+	showLogs bool              // the rows show the logs of region 1, instead of all regions
 	options  map[string]string // the options of the command cluster
-	cut      uint64
-	delayed  []replica.Message
-	syncs    map[uint64]int
-	lastPeer uint64
+	cut      uint64            // the id of the store that is cut off from the network, or 0
+	delayed  []replica.Message // the messages that wait for the command late
+	syncs    map[uint64]int    // by store id: the syncs of the log since the last command elect
+	lastPeer uint64            // the id of the peer that was added last
 
-	cache    []region.Region // the client's
-	requests []*request
+	cache    []region.Region // the regions as the client knows them
+	requests []*request      // all requests of the client
 }
 
+// request is a put or a get of the client. Its result is "waits" until the store answers.
 type request struct {
 	*storetest.Request
 	text, result string
@@ -85,11 +86,12 @@ func (p *storePlayer) Do(command string) []scene.Message {
 	return p.sent
 }
 
+// start runs the command cluster.
 func (p *storePlayer) start(stores int, options map[string]string) {
 	option := func(name string) uint64 { return number(cmp.Or(options[name], "0")) }
 	p.options = options
 	p.syncs = map[uint64]int{}
-	p.lastPeer = 100
+	p.lastPeer = 100 // above the ids of the bootstrapped peers, which are 10*region + store
 	p.Cluster = storetest.New(harness{}, storetest.Options{
 		Stores: stores, Spares: int(option("spares")), Regions: int(option("regions")),
 		Config: func(c *store.Config) {
@@ -97,13 +99,16 @@ func (p *storePlayer) start(stores int, options map[string]string) {
 			c.Limits.MaxLagEntries = option("compact")
 		},
 	})
+
+	// Messages wait in p.Held until a command delivers them. Snapshots can't wait, because a stream
+	// fails unless each of its chunks is delivered at once.
 	p.Network = func(m *replica.Message) storetest.Delivery {
 		if m.Raft.Type != raft.MsgSnap {
 			return storetest.Hold
 		}
-		if p.reaches(m) { // the chunks of a snapshot can't wait
+		if p.reaches(m) {
 			p.send(storeName(m.From.StoreID), storeName(m.To.StoreID), "snapshot", "")
-			p.sent = slices.Compact(p.sent)
+			p.sent = slices.Compact(p.sent) // all chunks share one arrow
 			return storetest.Deliver
 		}
 		return storetest.Drop
@@ -111,13 +116,14 @@ func (p *storePlayer) start(stores int, options map[string]string) {
 	p.After = p.after
 }
 
+// onStore runs a command whose first argument is the store s. args are the remaining arguments.
 func (p *storePlayer) onStore(verb string, s *storetest.Store, args []string, options map[string]string) {
 	name := storeName(s.ID)
 	switch verb {
 	case "elect":
 		// The election runs on a network that holds no messages, and the figure shows only its
 		// result.
-		hold := p.Network
+		holdingNetwork := p.Network
 		p.Network = nil
 		if p.cut == 0 {
 			p.Elect(s.ID)
@@ -125,7 +131,7 @@ func (p *storePlayer) onStore(verb string, s *storetest.Store, args []string, op
 			p.ElectBehind(p.Store(p.cut), s)
 		}
 		p.Heal()
-		p.Network = hold
+		p.Network = holdingNetwork
 		p.sent = nil
 		p.syncs = map[uint64]int{}
 		p.event(name, "wins an election")
@@ -164,7 +170,8 @@ func (p *storePlayer) onStore(verb string, s *storetest.Store, args []string, op
 	case "merge":
 		s.Merge(number(args[0]), number(args[1]))
 	case "change":
-		p.change(s, number(args[0]), args[1][0], number(args[1][1:]))
+		sign, storeID := args[1][0], args[1][1:] // such as "+4"
+		p.change(s, number(args[0]), sign, number(storeID))
 	case "report":
 		p.report(s, options)
 	default:
@@ -187,6 +194,9 @@ func (p *storePlayer) change(leader *storetest.Store, regionID uint64, sign byte
 	leader.ChangePeer(changeOfSign[sign], peer, regionID)
 }
 
+// request sends the client's put or get to the store s. pair is KEY=VALUE for a put, and KEY for a
+// get. If the client has cached the region of the key, a put names the cached region and epoch,
+// which may be stale.
 func (p *storePlayer) request(s *storetest.Store, verb, pair string) {
 	key, value, _ := strings.Cut(pair, "=")
 	r := &request{text: verb + " " + pair, result: "waits"}
@@ -208,7 +218,8 @@ func (p *storePlayer) request(s *storetest.Store, verb, pair string) {
 	p.send("client", storeName(s.ID), text, "")
 }
 
-// after shows the effects that are no messages between stores.
+// after is called after each effect of a store. It shows the syncs of the log, and the answers to
+// the client.
 func (p *storePlayer) after(s *storetest.Store, e store.Effect) {
 	if w, ok := e.(store.WriteLog); ok && w.Durability == engine.Synced {
 		p.syncs[s.ID]++
@@ -224,6 +235,7 @@ func (p *storePlayer) after(s *storetest.Store, e store.Effect) {
 			errorType := reflect.Indirect(reflect.ValueOf(err)).Type()
 			r.result = strings.TrimSuffix(errorType.Name(), "Error")
 		}
+		// The client learns the current regions from this error.
 		if stale, ok := storetest.ErrorAs[*region.EpochNotMatchError](r.Request); ok {
 			p.cache = stale.Current
 		}
@@ -231,12 +243,16 @@ func (p *storePlayer) after(s *storetest.Store, e store.Effect) {
 	}
 }
 
+// reaches reports whether a message can arrive: neither of its stores is cut off, and the receiver
+// is running.
 func (p *storePlayer) reaches(m *replica.Message) bool {
 	return m.From.StoreID != p.cut && m.To.StoreID != p.cut && p.Store(m.To.StoreID).Running()
 }
 
+// settle delivers the waiting messages, and the messages that they cause, until none is left.
 func (p *storePlayer) settle() {
-	for i := 0; len(p.Held) > 0 && i < 100; i++ {
+	const maxRounds = 100 // ends an exchange that would never stop
+	for i := 0; len(p.Held) > 0 && i < maxRounds; i++ {
 		p.take("deliver", nil)
 		p.Run()
 	}
@@ -245,6 +261,7 @@ func (p *storePlayer) settle() {
 // take delivers, drops or delays the waiting messages that match all words of a filter.
 func (p *storePlayer) take(verb string, filter []string) {
 	p.Held = slices.DeleteFunc(p.Held, func(m replica.Message) bool {
+		// The words that match this message, such as "1->2", "App" and "r1".
 		words := []string{
 			fmt.Sprintf("%d->%d", m.From.StoreID, m.To.StoreID), m.Raft.Type.String(), fmt.Sprint("r", m.RegionID),
 		}

@@ -1,5 +1,5 @@
-// Scenes of project 6. Messages and layouts are the learner's own, so these show only what the
-// interfaces show.
+// Scenes of project 6. There the learner designs the messages and the stored data, so the scenes
+// show only what is visible through the interfaces of labs/textbook.
 
 package main
 
@@ -22,11 +22,11 @@ import (
 //	cluster N | campaign ID | propose ID TEXT | heartbeat ID | crash ID | restart ID
 type textbookRaft struct {
 	network
-	hosts     []*host
-	inTransit []func()
+	hosts     []*host  // the host of node n is hosts[n-1]
+	inTransit []func() // each function delivers one message
 }
 
-// host implements raft.Host.
+// host implements raft.Host for one node. It is the node's disk, network and state machine.
 type host struct {
 	*textbookRaft
 	id      int
@@ -39,7 +39,7 @@ type host struct {
 func (p *textbookRaft) Do(command string) []scene.Message {
 	p.sent = nil
 	words := strings.Fields(command)
-	n := int(number(words[1]))
+	n := int(number(words[1])) // the number of nodes for cluster, otherwise the id of a node
 	if words[0] == "cluster" {
 		for id := range n {
 			p.hosts = append(p.hosts, &host{textbookRaft: p, id: id + 1})
@@ -64,7 +64,7 @@ func (p *textbookRaft) Do(command string) []scene.Message {
 	default:
 		panic("there is no command " + words[0])
 	}
-	return slices.Compact(p.sent)
+	return slices.Compact(p.sent) // equal messages in a row are shown once
 }
 
 func (h *host) name() string { return fmt.Sprint("node ", h.id) }
@@ -85,7 +85,8 @@ func (h *host) start() {
 	h.node = raft.New(raft.Config{ID: h.id, Size: len(h.hosts), Saved: h.saved, Rand: random, Host: h})
 }
 
-// tickUntil delivers all messages after each tick, for at most two election timeouts.
+// tickUntil gives this node ticks until done returns true, for at most two election timeouts. It
+// delivers all messages before each call of done.
 func (h *host) tickUntil(done func() bool) {
 	for range 2 * raft.MaxElectionTicks {
 		// A delivery may send more messages. The limit ends an exchange that would never stop.
@@ -126,7 +127,8 @@ func (*host) Restore(string) { panic("Restore is called, but no node has called 
 // State implements scene.Player.
 func (p *textbookRaft) State() (s scene.State) {
 	for _, h := range p.hosts {
-		row := scene.Row{Name: h.name(), Fault: fault(h.node == nil, false)}
+		const cutOff = false // this player has no command that cuts a node off
+		row := scene.Row{Name: h.name(), Fault: fault(h.node == nil, cutOff)}
 		if h.node != nil {
 			term, leads := h.node.Status()
 			row.Term = term
@@ -160,10 +162,10 @@ func (*textbookRaft) Legend() []scene.Box {
 type textbookPercolator struct {
 	network
 	engine       engine.Engine
-	clock        uint64
-	client       string // whose call runs
-	transactions map[string]percolator.Transaction
-	rows         []scene.Row
+	clock        uint64                            // the last timestamp that was allocated
+	client       string                            // the name of the client whose command is running
+	transactions map[string]percolator.Transaction // by the name of the client
+	rows         []scene.Row                       // one for each client, with the result of its last command
 }
 
 func newTextbookPercolator() scene.Player {
@@ -177,7 +179,7 @@ func newTextbookPercolator() scene.Player {
 // timestamps in a figure don't depend on how many the learner's code takes.
 func (p *textbookPercolator) Do(line string) []scene.Message {
 	name, command, _ := strings.Cut(line, ": ")
-	first := p.clock/10*10 + 10
+	first := p.clock/10*10 + 10 // the first timestamp of this command
 	p.sent = nil
 	p.client = name
 	p.clock = first - 1
@@ -204,7 +206,8 @@ func (p *textbookPercolator) Do(line string) []scene.Message {
 	default:
 		panic("there is no command " + words[0])
 	}
-	p.clock = max(p.clock, first)
+	p.clock = max(p.clock, first) // a command without a timestamp also uses up its ten
+
 	i := slices.IndexFunc(p.rows, func(r scene.Row) bool { return r.Name == name })
 	if i < 0 {
 		i = len(p.rows)
@@ -231,10 +234,12 @@ func (p *textbookPercolator) Send(key string, request []byte) (reply []byte, err
 	return reply, err
 }
 
-// State implements scene.Player. It finds the versions of the keys a and b by a read after each
-// command.
+// State implements scene.Player. The format of the stored data is unknown, so State finds the
+// versions of the keys a and b by reading them at past timestamps.
 func (p *textbookPercolator) State() scene.State {
-	s := scene.State{Rows: slices.Clone(p.rows[min(1, len(p.rows)):])} // the first client has prepared the keys
+	// The first client has only prepared the keys, so it gets no row.
+	shownClients := p.rows[min(1, len(p.rows)):]
+	s := scene.State{Rows: slices.Clone(shownClients)}
 	for _, key := range []string{"a", "b"} {
 		row := scene.Row{Name: "key " + key}
 		// Read at the last of the ten timestamps of each command.

@@ -28,9 +28,9 @@ const (
 	busiestCPU study.Metric = "busiest CPU µs/op" // the time of the store that uses most
 
 	warmUp      = time.Second
-	idleWarmUp  = 6 * time.Second // until idle regions hibernate
+	idleWarmUp  = 6 * time.Second // long enough for idle regions to hibernate
 	measureTime = 3 * time.Second
-	timeLimit   = 3 * time.Minute // bounds one side, with the start of the cluster
+	timeLimit   = 3 * time.Minute // for one call of measureCluster
 )
 
 // serveFlags returns the flags of kv serve for a workload.
@@ -84,6 +84,8 @@ func measureCluster(ctx context.Context, server, dir string, w *sim.Workload, fl
 	if err := l.prepare(ctx); err != nil {
 		return nil, err
 	}
+
+	// Run the clients once without measuring.
 	length := warmUp
 	if l.isIdle() {
 		length = idleWarmUp
@@ -94,14 +96,15 @@ func measureCluster(ctx context.Context, server, dir string, w *sim.Workload, fl
 	return l.measure(ctx, measureTime)
 }
 
-// load is the clients of a workload.
+// load runs the clients of a workload. They are goroutines that share one client.Client.
 type load struct {
 	*sim.Workload
 	client *client.Client
 }
 
-// key returns a key in the i-th region. Raw keys and encoded keys of transactions sort into the
-// same regions, because the first eight bytes decide.
+// key returns the n-th key of the i-th region, such as "03/0000000000000007". Region boundaries are
+// in the encoded form that transactions use, and raw keys are not encoded. Both kinds of keys still
+// fall into the i-th region, because the encoding keeps the first eight bytes as they are.
 func key(i int, n uint64) []byte { return fmt.Appendf(nil, "%02d/%016d", i, n) }
 
 var value = []byte(strings.Repeat("v", 50))
@@ -112,6 +115,7 @@ func (l *load) prepare(ctx context.Context) error {
 	for i := 1; i < l.Regions; i++ {
 		boundaries = append(boundaries, memcomparable.Encode(fmt.Appendf(nil, "%02d", i)))
 	}
+	// Repeat the request until the scheduler reports that all splits are done.
 	isSplit := len(boundaries) == 0
 	for !isSplit {
 		_, percent, err := l.client.Scheduler().SplitRegions(ctx, boundaries)
@@ -132,6 +136,8 @@ func (l *load) prepare(ctx context.Context) error {
 // they can.
 func (l *load) isIdle() bool { return l.Duration > 0 }
 
+// measure runs the clients for a time. It returns their timings, and by how much the counters of
+// the stores have grown per operation.
 func (l *load) measure(ctx context.Context, length time.Duration) (figures, error) {
 	before, err := l.counters(ctx)
 	if err != nil {
@@ -174,14 +180,17 @@ func (l *load) run(ctx context.Context, length time.Duration) ([]time.Duration, 
 				}
 				latencies[i] = append(latencies[i], time.Since(began))
 				if l.isIdle() {
-					time.Sleep(time.Until(began.Add(l.Think / 2)))
+					// In the simulator a client waits for up to Think, so for Think/2 on average.
+					next := began.Add(l.Think / 2)
+					time.Sleep(time.Until(next))
 				}
 			}
 			return nil
 		})
 	}
 	err := clients.Wait()
-	return slices.Sorted(slices.Values(slices.Concat(latencies...))), err
+	all := slices.Concat(latencies...)
+	return slices.Sorted(slices.Values(all)), err
 }
 
 // operate runs one operation of the i-th client.
@@ -193,6 +202,7 @@ func (l *load) operate(ctx context.Context, i int) error {
 		_, _, err := l.client.Raw().Get(ctx, key(i%l.Regions, 0))
 		return err
 	}
+	// A transaction writes one key in each region.
 	return l.client.Run(ctx, func(t *client.Txn) error {
 		t.Mode = l.Commit
 		for region := range l.Regions {
@@ -228,6 +238,8 @@ var series = map[string]study.Metric{
 	`tinykv_store_data_writes_total`:               study.DataWrites,
 }
 
+// scrape reads the counters in series from a store's /metrics, where a line has a name, a space and
+// a value. It is an error if one of them is missing.
 func scrape(ctx context.Context, addr string) (figures, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/metrics", nil)
 	if err != nil {

@@ -19,10 +19,14 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// Otherwise an experiment would compare a cluster with itself, or its stores would not start.
+// The two workloads of an experiment must give the stores or the client different settings.
+// Otherwise the experiment would compare a cluster with itself. And kv serve must know each name
+// after --without, or the stores would not start.
 func TestEachExperimentHasASwitchInRealStores(t *testing.T) {
 	settings := func(w *sim.Workload) []any {
-		return []any{slices.Sorted(slices.Values(serveFlags(w))), w.FollowerReads, w.Commit}
+		flags := serveFlags(w)
+		slices.Sort(flags)
+		return []any{flags, w.FollowerReads, w.Commit}
 	}
 	for _, e := range realMode().Experiments {
 		if e.Name == separation || e.Name == segmentedLog.Name {
@@ -67,7 +71,7 @@ func TestLoadReadsTheCountersOfAStore(t *testing.T) {
 	require.NoError(t, l.prepare(ctx))
 	for _, op := range []sim.Operation{sim.OpGet, sim.OpPut, sim.OpTransaction} {
 		l.Operation = op
-		got, err := l.measure(ctx, 0)
+		got, err := l.measure(ctx, 0) // even with no time, the client finishes one operation
 		require.NoError(t, err)
 		assert.Positive(t, got[study.Throughput])
 		if l.Operation != sim.OpGet {

@@ -15,7 +15,8 @@ import (
 
 func main() { realMode().Main() }
 
-// realMode returns the experiments that need no simulator.
+// realMode returns the experiments that need no simulator: the experiments of package study that
+// have no faults, and two that exist only here.
 func realMode() study.Mode {
 	mode := study.Mode{Compare: compare}
 	for _, e := range study.Experiments {
@@ -34,9 +35,10 @@ var segmentedLog = study.Experiment{
 	Workload: sim.Workload{Operation: sim.OpPut, Clients: 64, Regions: 16}, Off: func(*sim.Workload) {},
 }
 
-// figures are the results of one side of a comparison.
+// figures are the results of one side of a comparison: without the optimization, or with it.
 type figures = map[study.Metric]float64
 
+// compare runs an experiment on two clusters, one after the other.
 func compare(ctx context.Context, e *study.Experiment, r *request.Request) (study.Comparison, error) {
 	if e.Name == separation {
 		return compareSeparation(ctx)
@@ -44,7 +46,7 @@ func compare(ctx context.Context, e *study.Experiment, r *request.Request) (stud
 	off, on := e.Workloads(r.Setting)
 	c := study.Comparison{Name: e.Name, Setting: fmt.Sprintf("%s; clients %d, real processes", e.What, on.Clients)}
 	both, err := measureBoth(func(side int, dir string) (figures, error) {
-		if side == 1 {
+		if side == sideOn {
 			return measureCluster(ctx, r.Server, dir, &on)
 		}
 		if e.Name == segmentedLog.Name {
@@ -57,8 +59,10 @@ func compare(ctx context.Context, e *study.Experiment, r *request.Request) (stud
 	return c, err
 }
 
-// measureBoth measures side 0, without the optimization, and then side 1. Each gets an empty
-// directory.
+// sideOn is the number of the side with the optimization. Side 0 is without it.
+const sideOn = 1
+
+// measureBoth calls measure for side 0, and then for sideOn. Each call gets an empty directory.
 func measureBoth(measure func(side int, dir string) (figures, error)) (both [2]figures, err error) {
 	for side := range both {
 		dir, err := os.MkdirTemp("", "tinykv-study")

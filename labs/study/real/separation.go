@@ -1,4 +1,6 @@
-// Key-value separation concerns only the engine, so this experiment uses pebble directly.
+// The experiment on key-value separation: the engine stores large values in separate files, so that
+// compactions need not rewrite them. That concerns only the engine, so the experiment uses pebble
+// directly.
 
 package main
 
@@ -22,8 +24,8 @@ const (
 	stored  study.Metric = "stored/live byte"  // at the end
 
 	valueBytes = 4 << 10
-	totalBytes = 128 << 20
-	keyCount   = totalBytes / valueBytes / 2
+	totalBytes = 128 << 20                   // the values of all puts together
+	keyCount   = totalBytes / valueBytes / 2 // so each key is written twice on average
 )
 
 func compareSeparation(ctx context.Context) (study.Comparison, error) {
@@ -32,7 +34,9 @@ func compareSeparation(ctx context.Context) (study.Comparison, error) {
 		Setting: fmt.Sprintf("%d MiB of puts to %d random keys, values of %d KiB; pebble alone",
 			totalBytes>>20, keyCount, valueBytes>>10),
 	}
-	both, err := measureBoth(func(side int, dir string) (figures, error) { return measureEngine(ctx, dir, side == 1) })
+	both, err := measureBoth(func(side int, dir string) (figures, error) {
+		return measureEngine(ctx, dir, side == sideOn)
+	})
 	c.Add(both, written, stored)
 	return c, err
 }
@@ -43,6 +47,8 @@ type quiet struct{ pebble.Logger }
 // Infof implements pebble.Logger.
 func (quiet) Infof(string, ...any) {}
 
+// measureEngine puts random values into a new engine in dir, and returns the metrics written and
+// stored. separate turns key-value separation on.
 func measureEngine(ctx context.Context, dir string, separate bool) (_ figures, err error) {
 	disk := &countingDisk{FS: vfs.Default}
 	// Small sizes give a tree of several levels with little data. Writes wait for compactions, so
@@ -70,20 +76,24 @@ func measureEngine(ctx context.Context, dir string, separate bool) (_ figures, e
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
+
 	random := rand.NewChaCha8([32]byte{})
 	value := make([]byte, valueBytes)
-	live := map[uint64]bool{}
+	live := map[uint64]bool{} // the numbers of the keys that have a value
 	for range totalBytes / valueBytes {
 		n := random.Uint64() % keyCount
 		live[n] = true
 		_, _ = random.Read(value) // never fails
-		if err := errors.Join(ctx.Err(), db.Set(key(0, n), value, pebble.NoSync)); err != nil {
+		cancelErr := ctx.Err()
+		setErr := db.Set(key(0, n), value, pebble.NoSync)
+		if err := errors.Join(cancelErr, setErr); err != nil {
 			return nil, err
 		}
 	}
 	if err := db.Flush(); err != nil {
 		return nil, err
 	}
+
 	m := db.Metrics()
 	storedBytes := uint64(m.Total().TablesSize) + m.BlobFiles.LiveSize
 	liveBytes := len(live) * valueBytes

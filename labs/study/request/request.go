@@ -1,5 +1,6 @@
 // Package request holds the options of "labs study". The command passes them to the program that it
-// builds. The package imports nothing of the product, so both can use it.
+// builds. The package imports nothing of the product, so the command can import it even when a
+// learner's code doesn't compile.
 package request
 
 import (
@@ -11,7 +12,7 @@ import (
 
 // Request says which experiments run, and in which form the results are wanted.
 type Request struct {
-	Names []string // none: all
+	Names []string // the experiments to run; empty means all
 	Setting
 
 	Real   bool   // processes instead of virtual time
@@ -20,7 +21,7 @@ type Request struct {
 	JSON, CSV bool   // instead of tables
 	SVG       string // a file for the chart
 	HTML      string // a file for the drawing of one operation
-	Off       bool   // draw it without the optimization
+	Off       bool   // for HTML: draw the operation without the optimization
 }
 
 // Setting replaces parts of an experiment's workload. Zero fields replace nothing.
@@ -40,6 +41,7 @@ const (
 // Check returns an error that says which flag to change. given reports whether the user has set a
 // flag.
 func (r *Request) Check(given func(flag string) bool) error {
+	needsVirtualTime := given("network") || given("disk") || r.HTML != ""
 	switch {
 	case given("network") && (r.Network < time.Microsecond || r.Network > maxNetwork):
 		return fmt.Errorf("--network %v: use 1us to %v", r.Network, maxNetwork)
@@ -52,7 +54,7 @@ func (r *Request) Check(given func(flag string) bool) error {
 			"name it, as in make study NAME=parallel-append FLAGS='--html put.html'")
 	case r.Off && r.HTML == "":
 		return errors.New("--off is about the drawing: set --html too")
-	case r.Real && (given("network") || given("disk") || r.HTML != ""):
+	case r.Real && needsVirtualTime:
 		return errors.New("--network, --disk and --html need virtual time: use them without --real")
 	case r.JSON && r.CSV:
 		return errors.New("use either --json or --csv")
@@ -68,8 +70,12 @@ func (r *Request) Encode() string {
 
 // Decode returns the request in the arguments of a program.
 func Decode(args []string) (r Request, err error) {
-	if len(args) != 1 || json.Unmarshal([]byte(args[0]), &r) != nil {
-		return r, errors.New("run this program with: make study")
+	const usage = "run this program with: make study"
+	if len(args) != 1 {
+		return r, errors.New(usage)
+	}
+	if err := json.Unmarshal([]byte(args[0]), &r); err != nil {
+		return r, errors.New(usage)
 	}
 	return r, nil
 }

@@ -18,7 +18,8 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// copyFiles copies the files of an engine, and returns the directory of the copy.
+// copyFiles copies the files of an engine, and returns the directory of the copy. The copy doesn't
+// have badger's lock file.
 func copyFiles(t *testing.T, dir string) string {
 	t.Helper()
 	copied := filepath.Join(t.TempDir(), "copy")
@@ -27,6 +28,8 @@ func copyFiles(t *testing.T, dir string) string {
 	return copied
 }
 
+// TestSyncedWritesSurviveACrash crashes the engine after each synced write. After a restart, the
+// engine must have everything that was written before the crash.
 func TestSyncedWritesSurviveACrash(t *testing.T) {
 	h := suite.Begin(t, enginetest.Durable)
 	model := enginetest.Model{}
@@ -53,7 +56,7 @@ func TestSyncedWritesSurviveACrash(t *testing.T) {
 			enginetest.Put(engine.Default, fmt.Sprint("key ", i), "v"),
 			enginetest.Put(engine.Lock, "last", fmt.Sprint(i)),
 		}
-		if i == 3 {
+		if i == 3 { // one batch also deletes "key 1" and "key 2"
 			ops = append(ops, enginetest.DeleteRange(engine.Default, "key 1", "key 3"))
 		}
 		h.WriteSynced(ops...)
@@ -82,7 +85,9 @@ func TestSyncedWritesSurviveACrash(t *testing.T) {
 	}
 }
 
-// TestTornBatchIsDropped tears the last batch in the engine's log, as a crash can.
+// TestTornBatchIsDropped writes two batches. Then it makes copies of the engine's files in which
+// only the beginning of the second batch has reached the log, as after a crash during the write.
+// Each copy must open, and have either all of the second batch or nothing of it.
 func TestTornBatchIsDropped(t *testing.T) {
 	h := suite.Begin(t, enginetest.BatchAtomic)
 	h.WriteSynced(enginetest.Put(engine.Default, "a", "1"), enginetest.Put(engine.Default, "z", "1"))
@@ -106,6 +111,7 @@ func TestTornBatchIsDropped(t *testing.T) {
 		t.Skip("the engine's log does not grow with a batch")
 	}
 
+	// The copies keep 0/6, 1/6, ..., 6/6 of these bytes.
 	const cuts = 6
 	var copies []*enginetest.Harness
 	for i := range int64(cuts + 1) {

@@ -26,7 +26,8 @@ type location struct {
 
 func (at location) String() string { return fmt.Sprintf("%v %q", at.cf, at.key) }
 
-// value returns the value that the tests write there. All values are different.
+// value returns the value that the tests write at this location. All values are different, so a
+// test can find a value in the engine's files by its bytes.
 func (at location) value() string { return fmt.Sprintf("<%-7s|%s|as it was written>", at.cf, at.key) }
 
 // damageKeys exist in each column family.
@@ -44,6 +45,7 @@ var damageCases = []struct {
 	{"write zeros", location{engine.Write, "key 3"}, func(value []byte) { clear(value) }},
 }
 
+// flipBit flips one bit inside a value. Any other bit would do as well.
 func flipBit(value []byte) { value[10] ^= 4 }
 
 // damagedEngine is an engine with one damaged value.
@@ -54,8 +56,9 @@ type damagedEngine struct {
 	damage   location
 }
 
-// eachDamage damages an engine as each of damageCases says, and calls check. check reports whether
-// it read the damaged value from the file.
+// eachDamage creates a damaged engine for each of damageCases, and calls check with it. check
+// reports whether the engine has read the damaged value from the file, and not from a cache. That
+// must happen in at least one case.
 func eachDamage(t *testing.T, check func(d *damagedEngine) bool) {
 	found := 0
 	for _, c := range damageCases {
@@ -71,7 +74,8 @@ func eachDamage(t *testing.T, check func(d *damagedEngine) bool) {
 		h.Step("in the files of the engine: %s in the value of %v", c.what, c.at)
 		changeFiles(t, h.Dir, []byte(c.at.value()), c.do)
 		s := h.Snapshot()
-		if check(&damagedEngine{t: t, h: h, snapshot: s, damage: c.at}) {
+		metDamage := check(&damagedEngine{t: t, h: h, snapshot: s, damage: c.at})
+		if metDamage {
 			found++
 		}
 		s.Close()
@@ -82,8 +86,8 @@ func eachDamage(t *testing.T, check func(d *damagedEngine) bool) {
 	}
 }
 
-// changeFiles changes a value wherever the engine stores it. It writes in place, so an engine that
-// maps the file sees it.
+// changeFiles changes a value in each file of the engine that contains it. It overwrites the bytes
+// in the existing file, so an engine that has mapped the file into memory sees the change.
 func changeFiles(t *testing.T, dir string, value []byte, change func(value []byte)) {
 	t.Helper()
 	changed := false
@@ -128,7 +132,7 @@ func TestDamagedValueIsErrCorrupt(t *testing.T) {
 				}
 				got, err := d.snapshot.Get(cf, key)
 				if err == nil && string(got) == at.value() {
-					continue // from a cache
+					continue // the engine had the undamaged value in a cache
 				}
 				found = true
 				if !errors.Is(err, engine.ErrCorrupt) {
@@ -144,7 +148,7 @@ func TestIteratorStopsAtDamage(t *testing.T) {
 	eachDamage(t, func(d *damagedEngine) (found bool) {
 		for _, cf := range engine.CFs {
 			for _, backward := range []bool{false, true} {
-				if d.walkUntilDamage(cf, backward) {
+				if stopped := d.walkUntilDamage(cf, backward); stopped {
 					found = true
 				}
 			}
@@ -155,6 +159,7 @@ func TestIteratorStopsAtDamage(t *testing.T) {
 		for _, key := range damageKeys {
 			model.Apply(enginetest.Put(cf, key, location{cf, key}.value()))
 		}
+		// The ranges ["", below) and [above, "") have all keys except the damaged one.
 		below, above := d.damage.key, d.damage.key+"\x00"
 		d.snapshot.WantPairs(cf, "", below, model.Pairs(cf, "", below)...)
 		d.snapshot.WantPairs(cf, above, "", model.Pairs(cf, above, "")...)
@@ -193,11 +198,12 @@ func (d *damagedEngine) wantStopped(w *enginetest.Iterator) {
 	d.t.Helper()
 	wantCorrupt := func(moved bool) {
 		d.t.Helper()
-		if moved || w.Raw.Valid() || w.Raw.Key() != nil || !errors.Is(w.Raw.Err(), engine.ErrCorrupt) {
+		onPair := moved || w.Raw.Valid() || w.Raw.Key() != nil
+		if onPair || !errors.Is(w.Raw.Err(), engine.ErrCorrupt) {
 			d.h.Fail("false, on no pair, and Err() is engine.ErrCorrupt", w.Describe(w.Raw.Valid()))
 		}
 	}
-	wantCorrupt(false)
+	wantCorrupt(false) // the result of the move that has met the damage
 	wantCorrupt(w.Next())
 	wantCorrupt(w.Prev())
 	w.Step("Close()")

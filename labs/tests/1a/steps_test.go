@@ -1,5 +1,5 @@
-// The tests of the first functions, which can't read a snapshot yet. Each test needs one function
-// more than the test before it.
+// Tests of the functions that a learner writes first. At that point snapshots can't be read yet, so
+// these tests read none. Each test needs one function more than the test before it.
 
 package stage1a_test
 
@@ -17,26 +17,35 @@ import (
 // sortedKeys are keys in ascending order.
 var sortedKeys = []string{"\x00", "a", "a\x00", "ab", "b", "cat", "\xff", "\xff\xff\xff"}
 
+// encodeCall returns a call of EncodeKey as text, for a failure message.
 func encodeCall(cf engine.CF, key string) string { return fmt.Sprintf("EncodeKey(%v, %q)", cf, key) }
 
+// TestEncodeKey encodes each of sortedKeys in each column family, and checks four properties of the
+// results.
 func TestEncodeKey(t *testing.T) {
-	calls := map[string]string{} // by their result
+	calls := map[string]string{} // maps each result so far to the call that has returned it
 	for _, cf := range engine.CFs {
 		var previous []byte
 		for _, key := range sortedKeys {
 			call := encodeCall(cf, key)
-			argument := append(make([]byte, 0, 16), key...)
+			argument := append(make([]byte, 0, 16), key...) // has spare capacity, which EncodeKey must not use
 			encoded := badger.EncodeKey(cf, argument)
 			want := string(encoded)
+
+			// The result is a prefix, followed by the key.
 			if len(encoded) <= len(key) || !bytes.HasSuffix(encoded, []byte(key)) {
 				enginetest.FamiliesIndependent.Broken(t, call, fmt.Sprintf("the prefix of %v, then %q", cf, key),
 					explain.Bytes(encoded))
 			}
+
+			// No two calls have the same result.
 			if other, taken := calls[want]; taken {
 				enginetest.FamiliesIndependent.Broken(t, other+"\n"+call, "two different results",
 					"both are "+explain.Bytes(encoded))
 			}
 			calls[want] = call
+
+			// Within a column family, the results have the order of the keys.
 			if bytes.Compare(previous, encoded) >= 0 {
 				enginetest.EncodingOrdered.Broken(t, calls[string(previous)]+"\n"+call,
 					"the second result is greater, as its key is",
@@ -44,6 +53,7 @@ func TestEncodeKey(t *testing.T) {
 			}
 			previous = bytes.Clone(encoded)
 
+			// The result shares no memory with the argument, or with the result of a later call.
 			clear(argument[:cap(argument)])
 			badger.EncodeKey(cf, []byte("x"))
 			if string(encoded) != want {
@@ -73,7 +83,8 @@ func checkRange(t *testing.T, cf engine.CF, start, end string) {
 		for _, key := range sortedKeys {
 			encoded := badger.EncodeKey(family, []byte(key))
 			inside := bytes.Compare(lower, encoded) <= 0 && bytes.Compare(encoded, upper) < 0
-			want := family == cf && start <= key && (key < end || end == "")
+			belowEnd := key < end || end == "" // an empty end is no bound
+			want := family == cf && start <= key && belowEnd
 			if inside == want {
 				continue
 			}
@@ -108,11 +119,12 @@ func wantStored(t *testing.T, h *enginetest.Harness, cf engine.CF, key string, w
 func TestWriteStoresPairs(t *testing.T) {
 	h := suite.Begin(t, enginetest.BatchInOrder)
 	h.Write(enginetest.Put(engine.Lock, "a", "1"), enginetest.Put(engine.Lock, "b", "2"))
-	wantStored(t, h, engine.Lock, "a", true)
-	wantStored(t, h, engine.Lock, "b", true)
+	const stored, missing = true, false
+	wantStored(t, h, engine.Lock, "a", stored)
+	wantStored(t, h, engine.Lock, "b", stored)
 	h.Write(enginetest.Delete(engine.Lock, "a"))
-	wantStored(t, h, engine.Lock, "a", false)
-	wantStored(t, h, engine.Lock, "b", true)
+	wantStored(t, h, engine.Lock, "a", missing)
+	wantStored(t, h, engine.Lock, "b", stored)
 }
 
 func TestSnapshotNeedsAnOpenEngine(t *testing.T) {
@@ -126,7 +138,9 @@ func TestSnapshotNeedsAnOpenEngine(t *testing.T) {
 	h = suite.Begin(t, enginetest.ReadsNewest)
 	h.Step("Snapshot()")
 	s, err := h.Engine.Snapshot()
-	h.Engine = nil // The engine stays open, because this test must not need snapshot.Close.
+	// Keep the harness from closing the engine. Close would wait until the snapshot is closed, and
+	// the learner may not have written snapshot.Close yet.
+	h.Engine = nil
 	if s == nil || err != nil {
 		h.Fail("a snapshot, and no error", fmt.Sprintf("%v, %s", s, explain.Error(err)))
 	}

@@ -14,7 +14,8 @@ import (
 	"tinykv/kv/engine/enginetest"
 )
 
-// The suite gives up a wait before the grader stops the test, so that the failure says more.
+// WaitLimit is shorter than the grader's time limit. So if the engine blocks, the suite fails the
+// test first, with a message that says more than the grader's timeout.
 var suite = enginetest.Suite{Stage: "1a", Open: openBadger, WaitLimit: 8 * time.Second}
 
 // openBadger skips the test if the engine can't be built. A skipped test earns no points.

@@ -1,4 +1,5 @@
-// What follows from badger's transactions: a limit for ranges, and old versions.
+// Tests of two consequences of badger's transactions. A deleted range must fit into one batch, and
+// an open transaction keeps old versions alive.
 
 package stage1a_test
 
@@ -21,7 +22,9 @@ func TestLargeDeleteRange(t *testing.T) {
 
 	h := suite.Begin(t, enginetest.BatchAtomic)
 	const batches, keysPerBatch = 2, 512
-	padding := strings.Repeat("k", engine.MaxKeySize-engine.OpOverhead) // without the overhead, the keys would fit
+	// The 1024 keys alone are just below engine.MaxBatchSize. With engine.OpOverhead for each key,
+	// they are just above it.
+	padding := strings.Repeat("k", engine.MaxKeySize-engine.OpOverhead)
 	key := func(i int) string { return fmt.Sprintf("%04d", i) + padding }
 	for batch := range batches {
 		var ops []engine.Op
@@ -47,6 +50,7 @@ func TestLargeDeleteRange(t *testing.T) {
 	if first == nil || last == nil {
 		h.Fail("the range is unchanged, because Write returned "+err.Error(), "some of its keys are deleted")
 	}
+	// The puts of "a" and "b" were not applied either.
 	s.WantPairs(engine.Write, "", "")
 }
 

@@ -1,10 +1,10 @@
-// Requests as values, for the tables of tests.
+// Requests as values, so that a test can list requests of different kinds in one table.
 
 package stage1b_test
 
 import "tinykv/proto/kvrpcpb"
 
-// call is a request of any kind.
+// call is a request of any kind, with a name for failure messages.
 type call struct {
 	name string
 	do   sender

@@ -68,6 +68,8 @@ func invalidRequests() []call {
 	}
 }
 
+// TestInvalidRequestsReturnErrors checks that each invalid request gets an error that the client
+// doesn't retry, and writes nothing.
 func TestInvalidRequestsReturnErrors(t *testing.T) {
 	h := newHarness(t, bounded)
 	h.put("a", "1")
@@ -93,6 +95,7 @@ func TestInvalidRequestsReturnErrors(t *testing.T) {
 	}
 	h.requireValue("", "a", "1") // the service continues
 
+	// A key of exactly the maximum size is valid, and so is a scan bound that is one byte longer.
 	longest := strings.Repeat("k", raw.MaxKeySize)
 	h.put(longest, "the longest key")
 	h.requireValue("", longest, "the longest key")
@@ -130,13 +133,15 @@ func requests() (reads, writes []call) {
 	return reads, writes
 }
 
+// TestReadErrorsAreReported sends each kind of read while the storage fails in one of three ways. A
+// request that has met a fault must return an error, and must write nothing.
 func TestReadErrorsAreReported(t *testing.T) {
 	h := newHarness(t, reported)
 	reads, _ := requests()
 	for _, fault := range []struct {
 		name          string
-		getErr, itErr error
-		breakAt       int
+		getErr, itErr error // returned by the snapshot's Get and Iterator
+		breakAt       int   // the move at which an iterator fails; 0 means never
 	}{
 		{name: "every read of a snapshot fails", getErr: errDisk, itErr: errDisk},
 		{
@@ -155,11 +160,12 @@ func TestReadErrorsAreReported(t *testing.T) {
 			h.store.breakAt = fault.breakAt
 			h.step("%s, while %s", c.name, fault.name)
 			r, err := c.do(h)
-			n, _ := h.store.counted()
+			count, _ := h.store.counted()
 			h.store.clearFaults()
 
 			failed := failureOf(r, err)
-			if n.faults > 0 && !failed.any() {
+			metFault := count.faults > 0
+			if metFault && !failed.any() {
 				h.fail("an error", "a result: "+oneLine(r))
 			}
 			got, isGet := r.(*kvrpcpb.RawGetResponse)
@@ -168,8 +174,8 @@ func TestReadErrorsAreReported(t *testing.T) {
 					h.fail("only an error: the service does not know whether the key has a value", fmt.Sprint(got))
 				}
 			}
-			if n.faults > 0 && n.writes > 0 {
-				h.fail("nothing is written: the current value is unknown", fmt.Sprintf("%d batches", n.writes))
+			if metFault && count.writes > 0 {
+				h.fail("nothing is written: the current value is unknown", fmt.Sprintf("%d batches", count.writes))
 			}
 			h.requireAllClosed()
 		}
@@ -177,7 +183,8 @@ func TestReadErrorsAreReported(t *testing.T) {
 	h.batchPut(pair{"a", "1"})
 	h.requireValue("", "a", "1") // the service continues
 
-	// The stored bytes are not a valid value.
+	// Now the storage works, but holds no bytes under "a". A valid stored value has at least one
+	// byte, for its flags. So each request that reads "a" must fail.
 	h.steps = nil
 	h.step(`the storage has an invalid value under "a"`)
 	var b engine.Batch
@@ -225,6 +232,8 @@ func TestFailedWritesAreNotAcknowledged(t *testing.T) {
 	}
 }
 
+// TestRegionErrorsAreReported makes the storage return the errors of package region. The service
+// must put each of them into the matching field of the response's region_error.
 func TestRegionErrorsAreReported(t *testing.T) {
 	h := newHarness(t, reported)
 	reads, writes := requests()
@@ -323,7 +332,8 @@ func TestRegionErrorsAreReported(t *testing.T) {
 	}
 }
 
-// A failed read returns no bytes. Decoding them would report a failed disk as a damaged value.
+// A failed read returns no bytes. A service that decodes them anyway reports a damaged value,
+// instead of the error of the disk.
 func TestReadErrorIsNotReplaced(t *testing.T) {
 	h := newHarness(t, reported)
 	h.store.getErr, h.store.itErr = errDisk, errDisk

@@ -29,6 +29,8 @@ func (h *harness) withSnapshot(f func(snap engine.Snapshot)) {
 // secondZero is the time at which TestExpiredPairsAreNotFound writes its pairs.
 const secondZero = 1_000_000
 
+// TestExpiredPairsAreNotFound writes pairs that expire at the seconds 5, 10 and 20. It reads them
+// one second before each of these times, and exactly at these times.
 func TestExpiredPairsAreNotFound(t *testing.T) {
 	h := newHarness(t, expires)
 	writeExpiringPairs(h)
@@ -163,14 +165,14 @@ func checkSwapsOfExpiredPairs(h *harness, snap engine.Snapshot) {
 			h.fail(fmt.Sprintf("succeed %v", c.succeed),
 				fmt.Sprintf("succeed %v, a batch %v, error %v", r.Succeed, hasBatch, err))
 		}
-		existed := c.second < 10
+		existed := c.second < 10 // a expires at second 10, and d is only tried after it has expired
 		if r.Existed != existed {
 			h.fail(fmt.Sprintf("existed %v", existed), fmt.Sprintf("existed %v", r.Existed))
 		}
 	}
 }
 
-// names returns the keys of pairs, joined.
+// names returns the keys of pairs, joined into one string. It fails the test if err is not nil.
 func names(h *harness, pairs []raw.Pair, err error) string {
 	h.t.Helper()
 	if err != nil {
@@ -191,6 +193,8 @@ func reversed(s string) string {
 	return out
 }
 
+// TestTTL sets times to live through the service, with each kind of request that has one. Then it
+// moves the service's clock, and checks which pairs are left.
 func TestTTL(t *testing.T) {
 	h := newHarness(t, expires)
 	h.step(`RawPut("k", "v", ttl 1000)`)
@@ -211,6 +215,7 @@ func TestTTL(t *testing.T) {
 		h.fail("succeed true", "succeed false")
 	}
 
+	// RawGetKeyTTL returns the time that is left, or 0 for a pair that never expires.
 	for key, most := range map[string]uint64{"k": 1000, "l": 2000, "m": 0, "n": 500, "o": 500, "p": 700} {
 		h.step("RawGetKeyTTL(%q)", key)
 		r, err := h.kv.RawGetKeyTTL(h.ctx(), &kvrpcpb.RawGetKeyTTLRequest{Key: []byte(key)})
@@ -228,6 +233,7 @@ func TestTTL(t *testing.T) {
 		h.fail("not_found true", "not_found false")
 	}
 
+	// After 600 seconds n and o have expired, and after 1200 seconds also k and p.
 	k := pair{"k", "v"}
 	l := pair{"l", "v"}
 	m := pair{"m", "v"}
@@ -248,6 +254,8 @@ func TestTTL(t *testing.T) {
 	h.requireOK(failed)
 	h.requirePairs([]pair{l, m}, got)
 
+	// A successful swap sets a new time to live. A swap that expects the value of an expired pair
+	// fails.
 	s, failed = h.swap(swap{key: "l", previous: "v", value: "v", ttl: 9000})
 	h.requireOK(failed)
 	h.step(`RawGetKeyTTL("l")`)
@@ -264,6 +272,8 @@ func TestTTL(t *testing.T) {
 	h.requireAllClosed()
 }
 
+// TestChecksum checks RawChecksum for several lists of ranges. The checksum is the XOR of the
+// CRC-64 of each pair's key and value.
 func TestChecksum(t *testing.T) {
 	h := newHarness(t, roundTrip)
 	all := []pair{{"a", "1"}, {"b", ""}, {"c", "three"}, {"d", "4"}}
@@ -271,9 +281,9 @@ func TestChecksum(t *testing.T) {
 	table := crc64.MakeTable(crc64.ECMA)
 	for _, c := range []struct {
 		ranges []*kvrpcpb.KeyRange
-		keys   string
+		keys   string // the keys in these ranges
 	}{
-		{[]*kvrpcpb.KeyRange{{}}, "abcd"},
+		{[]*kvrpcpb.KeyRange{{}}, "abcd"}, // one range without bounds
 		{[]*kvrpcpb.KeyRange{{StartKey: []byte("b"), EndKey: []byte("d")}}, "bc"},
 		{[]*kvrpcpb.KeyRange{{StartKey: []byte("d")}, {StartKey: []byte("a"), EndKey: []byte("b")}}, "ad"},
 		{nil, ""},

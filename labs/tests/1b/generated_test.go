@@ -1,5 +1,8 @@
-// Generated requests, valid or not, while time passes and the storage fails now and then. They are
-// compared with maps.
+// This test sends random requests, valid or not, while time passes and the storage fails now and
+// then. It compares each response with a model, which keeps the pairs in maps.
+//
+// Most cases are small. In a few large cases, Case.Scale(0, n) returns a number up to n instead of
+// 0. These cases have long lists and long values, to find fixed limits in the service.
 
 package stage1b_test
 
@@ -16,13 +19,14 @@ import (
 )
 
 func TestGeneratedRequests(t *testing.T) {
-	explain.Generate(t, "1b", 40, func(c *explain.Case) {
+	const seeds, requestsPerCase = 40, 70
+	explain.Generate(t, "1b", seeds, func(c *explain.Case) {
 		g := &generator{
 			harness: newHarness(c, roundTrip),
 			c:       c,
 			model:   map[string]map[string]entry{"": {}, "lock": {}, "write": {}},
 		}
-		for range c.Steps(70) {
+		for range c.Steps(requestsPerCase) {
 			if c.OneIn(6) {
 				second := g.clockOffset.Add(1)
 				g.step("second %d", second)
@@ -37,6 +41,7 @@ func TestGeneratedRequests(t *testing.T) {
 			sendRequest()
 		}
 
+		// At the end, each column family must have exactly the live pairs of the model.
 		g.store.heal()
 		for _, cf := range slices.Sorted(maps.Keys(g.model)) {
 			g.cf = cf
@@ -48,7 +53,8 @@ func TestGeneratedRequests(t *testing.T) {
 	})
 }
 
-// generator makes requests of any kind.
+// generator makes random requests. Its methods put, get, scan and so on each draw the arguments of
+// one request, send it, check the response, and update the model.
 type generator struct {
 	*harness
 	c     *explain.Case
@@ -59,9 +65,10 @@ type generator struct {
 	invalid bool // one of the request's arguments is invalid
 }
 
+// entry is the value of a key in the model.
 type entry struct {
 	value   string
-	expires int64 // 0: never
+	expires int64 // the value of clockOffset at which the pair expires; 0 means never
 }
 
 // live returns the model's entry for a key, unless the key is missing or has expired.
@@ -74,6 +81,7 @@ func (g *generator) live(key string) (entry, bool) {
 	return e, true
 }
 
+// set writes a pair to the model.
 func (g *generator) set(key, value string, ttl uint64) {
 	e := entry{value: value}
 	if ttl != raw.NoTTL {
@@ -84,6 +92,7 @@ func (g *generator) set(key, value string, ttl uint64) {
 
 var generatedKeys = []string{"a", "b", "a\x00", "ab", "\x00", "\xff", strings.Repeat("k", raw.MaxKeySize)}
 
+// key draws a key. Rarely the key is invalid, and key then sets g.invalid.
 func (g *generator) key() string {
 	if g.c.OneIn(40) {
 		g.invalid = true
@@ -92,6 +101,7 @@ func (g *generator) key() string {
 	return explain.Pick(g.c, generatedKeys...)
 }
 
+// keys draws one to four keys. In a large case, up to 1100 further keys come before them.
 func (g *generator) keys() (keys []string) {
 	for i := range g.c.Scale(0, 1100) {
 		keys = append(keys, fmt.Sprintf("a-%04d", i))
@@ -118,7 +128,7 @@ func (g *generator) repeatedKeys() (keys []string) {
 	return keys
 }
 
-// bounds returns a range, which is seldom inverted.
+// bounds draws a range. Rarely the range is inverted, and bounds then sets g.invalid.
 func (g *generator) bounds() (lower, upper string) {
 	lower = g.bound()
 	upper = g.bound()
@@ -138,7 +148,8 @@ func (g *generator) bound() string {
 	return explain.Pick(g.c, "", key)
 }
 
-// value returns one of few values. Some look like the end of the stored form.
+// value draws one of a few values. The last two look like the suffix that the service appends to a
+// stored value: the flags alone, and an expiry time with the flags.
 func (g *generator) value() string {
 	return explain.Pick(g.c, "1", "", "12", "\x00", "\x00\x00\x00\x00\x00\x00\x00\x01\x01")
 }
@@ -146,6 +157,7 @@ func (g *generator) value() string {
 // anyValue is like value, but may be long in a large case.
 func (g *generator) anyValue() string { return strings.Repeat("v", g.c.Scale(0, 70_000)) + g.value() }
 
+// timeToLive draws a time to live. Rarely it is too long, and timeToLive then sets g.invalid.
 func (g *generator) timeToLive() uint64 {
 	if g.c.OneIn(40) {
 		g.invalid = true
@@ -173,7 +185,9 @@ func (g *generator) injectFault() {
 	}
 }
 
-// succeeded checks what all requests have in common, and reports whether this one has a result.
+// succeeded checks what all requests have in common, and reports whether the request has succeeded.
+// A request must fail if and only if it is invalid or the storage has failed. rule is the rule
+// about the request's result; later failures cite it.
 func (g *generator) succeeded(f failure, rule explain.Rule) bool {
 	count, _ := g.store.counted()
 	check := func(rule explain.Rule, ok bool, want string, got any) {
@@ -218,12 +232,14 @@ func (g *generator) batchPut() {
 		request.Pairs = append(request.Pairs, &kvrpcpb.KvPair{Key: []byte(key), Value: []byte(g.value())})
 	}
 
-	// A valid request has no time to live, one for all pairs, or one for each pair.
+	// A valid request has no time to live, one for all pairs, or one for each pair. The counts 2
+	// and n+1 are usually invalid.
 	n := len(request.Pairs)
 	count := explain.Pick(g.c, 0, 0, 1, 1, n, n, n, 2, n+1)
 	for i := range count {
-		// Only the last five are drawn. If all were drawn, a long list would almost always contain
-		// an invalid one.
+		// Only the last five times to live are drawn. If all were drawn, a long list would almost
+		// always contain an invalid one. The others are 1 second for the first half of the pairs,
+		// and 2 seconds for the second half.
 		if i < count-5 {
 			half := n / 2
 			request.Ttls = append(request.Ttls, uint64(1+i/half))
@@ -245,7 +261,7 @@ func (g *generator) batchPut() {
 		ttls = []uint64{raw.NoTTL}
 	}
 	for i, p := range plain(request.Pairs) {
-		g.set(p.k, p.v, ttls[i%len(ttls)])
+		g.set(p.k, p.v, ttls[i%len(ttls)]) // a single time to live holds for all pairs
 	}
 }
 
@@ -295,7 +311,7 @@ func (g *generator) get() {
 func (g *generator) ttl() {
 	key := g.key()
 	e, has := g.live(key)
-	want := uint64(max(0, e.expires-g.clockOffset.Load()))
+	want := uint64(max(0, e.expires-g.clockOffset.Load())) // 0 if the pair is missing or never expires
 	g.step("RawGetKeyTTL(%s%s)", inCF(g.cf), q(key))
 	r, err := g.kv.RawGetKeyTTL(g.ctx(), &kvrpcpb.RawGetKeyTTLRequest{Cf: g.cf, Key: []byte(key)})
 	if !g.succeeded(failureOf(r, err), expires) {
@@ -352,7 +368,7 @@ func (g *generator) pairs(s query) (result []pair, visited int) {
 	if len(result) > int(s.limit) {
 		return result[:s.limit], visited
 	}
-	return result, visited + 1 // the end of the range
+	return result, visited + 1 // one more move finds the end of the range
 }
 
 func (g *generator) scan() {
@@ -383,7 +399,7 @@ func (g *generator) scan() {
 
 func (g *generator) swap() {
 	s := swap{key: g.key(), value: g.anyValue(), ttl: g.timeToLive(), absent: g.c.OneIn(3)}
-	g.cf = ""
+	g.cf = "" // the type swap has no field for the column family
 	e, _ := g.live(s.key)
 	s.previous = explain.Pick(g.c, e.value, g.value())
 	g.checkSwap(s)
@@ -396,9 +412,10 @@ func (g *generator) swap() {
 	}
 }
 
+// checkSwap sends a compare-and-swap, compares the response with the model, and updates the model.
 func (g *generator) checkSwap(s swap) {
 	e, has := g.live(s.key)
-	holds := has && e.value == s.previous
+	holds := has && e.value == s.previous // whether the condition of the swap is true
 	if s.absent {
 		holds = !has
 	}

@@ -71,7 +71,7 @@ type harness struct {
 	sweep       func(context.Context, *kvrpcpb.Context) (int, error) // deletes expired pairs
 	kv          tikvpb.TikvClient
 	clockOffset atomic.Int64 // seconds by which the clock of the service has moved
-	steps       []string
+	steps       []string     // the calls so far, as text for a failure message
 }
 
 // newHarness starts the service with an empty storage, and connects to it by gRPC within the
@@ -79,8 +79,10 @@ type harness struct {
 func newHarness(t testing.TB, rule explain.Rule) *harness {
 	t.Helper()
 	h := &harness{t: t, rule: rule, store: newSpy()}
-	lis := bufconn.Listen(1 << 20)
-	clock := func() time.Time { return time.Unix(1_800_000_000+h.clockOffset.Load(), 0) }
+	const bufferBytes = 1 << 20
+	lis := bufconn.Listen(bufferBytes)
+	const startTime = 1_800_000_000 // seconds since 1970; the clock moves only when a test moves it
+	clock := func() time.Time { return time.Unix(startTime+h.clockOffset.Load(), 0) }
 	service := newService(h.store, clock)
 	h.sweep = service.SweepExpired
 	g := grpc.NewServer(service.GRPCOptions()...)
@@ -111,11 +113,12 @@ func (h *harness) step(format string, args ...any) {
 // fail ends the test: the last call broke the rule.
 func (h *harness) fail(want, got string, notes ...string) {
 	h.t.Helper()
-	const last = 14
+	const shown = 14 // the message has only the last steps
 	steps := h.steps
-	if n := len(steps); n > last {
-		steps = append([]string{fmt.Sprintf("(%d steps before these)", n-last)}, steps[n-last:]...)
+	if omitted := len(steps) - shown; omitted > 0 {
+		steps = append([]string{fmt.Sprintf("(%d steps before these)", omitted)}, steps[omitted:]...)
 	}
+	// When an iterator of the spy moves, it overwrites its previous key and value with "?".
 	if strings.Contains(got, `"?`) && !strings.Contains(want, `"?`) {
 		notes = append(notes,
 			"? stands for memory that an iterator has used again: results must be copies ("+copies.ID+")")
@@ -186,7 +189,7 @@ func failureOf(r anyResponse, err error) failure {
 	return f
 }
 
-// ctx is the context of one call.
+// ctx returns the context for one call.
 func (h *harness) ctx() context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	h.t.Cleanup(cancel)
@@ -213,12 +216,15 @@ func (h *harness) put(key, value string) {
 	h.requireOK(h.tryPut("", key, value))
 }
 
+// tryPut writes one pair, and returns the error of the request. Here and in all other helpers, the
+// column family "" is the default one.
 func (h *harness) tryPut(cf, key, value string) failure {
 	h.step("RawPut(%s%s, %s)", inCF(cf), q(key), q(value))
 	r, err := h.kv.RawPut(h.ctx(), &kvrpcpb.RawPutRequest{Cf: cf, Key: []byte(key), Value: []byte(value)})
 	return failureOf(r, err)
 }
 
+// inCF formats a column family as the first argument of a recorded call.
 func inCF(cf string) string {
 	if cf == "" {
 		return ""
@@ -366,11 +372,12 @@ func plain(kvs []*kvrpcpb.KvPair) []pair {
 	return out
 }
 
-// list formats pairs.
+// list formats pairs. It shortens a long list.
 func list(pairs []pair) string {
+	const most = 10 // items in the result, "…" included
 	var out []string
 	for i, p := range pairs {
-		if i == 9 && len(pairs) > 10 {
+		if i == most-1 && len(pairs) > most {
 			out = append(out, "…")
 			break
 		}

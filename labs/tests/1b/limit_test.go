@@ -84,7 +84,7 @@ func checkSlowWrite(h *harness, cas call) {
 	calls := 0
 	h.store.onContext = func(ctx context.Context) error {
 		calls++
-		if calls == 1 {
+		if calls == 1 { // the call of Snapshot
 			return nil
 		}
 		return untilDone(ctx)
@@ -97,7 +97,7 @@ func checkSlowWrite(h *harness, cas call) {
 // checkSlowIterator gives a long scan its snapshot at once, but delays a move of its iterator.
 func checkSlowIterator(h *harness, scan call) {
 	h.t.Helper()
-	const many, slowAt = 3000, 10
+	const many, slowAt = 3000, 10 // the number of pairs, and the move that lasts until the deadline
 	var pairs []pair
 	for i := range many {
 		pairs = append(pairs, pair{fmt.Sprintf("k%04d", i), ""})
@@ -139,7 +139,7 @@ func checkCancellation(h *harness) {
 	} {
 		h.step("%s; the client cancels it while the storage is busy", c.name)
 		ctx, cancel := context.WithCancel(h.ctx())
-		ended := make(chan error, 1)
+		ended := make(chan error, 1) // gets the error of the storage's context, or nil if it doesn't end
 		h.store.onContext = func(ctx context.Context) error {
 			cancel()
 			err := untilDone(ctx)
@@ -165,8 +165,8 @@ func checkWaitForLatch(h *harness, first, second call) {
 	h.t.Helper()
 	h.put("k", "old")
 	h.store.reset()
-	reached := make(chan struct{})
-	release := make(chan struct{})
+	reached := make(chan struct{}) // closed when the first request begins its write
+	release := make(chan struct{}) // closed to let that write continue
 	h.store.onWrite = func(n int) {
 		if n == 1 {
 			close(reached)
@@ -194,10 +194,11 @@ func checkWaitForLatch(h *harness, first, second call) {
 // TestResultSizeLimit reads as much as one request may return, and more.
 func TestResultSizeLimit(t *testing.T) {
 	h := newHarness(t, bounded)
-	const most = raw.MaxResultSize / raw.MaxValueSize // whole values
+	const most = raw.MaxResultSize / raw.MaxValueSize // how many of the largest values fit into a result
 	value := []byte(strings.Repeat("v", raw.MaxValueSize))
+	const now = 0 // no pair expires, so the time doesn't matter
 	for i := range most + 1 {
-		b, err := raw.Put(engine.Default, fmt.Appendf(nil, "%d", i), value, raw.NoTTL, 0)
+		b, err := raw.Put(engine.Default, fmt.Appendf(nil, "%d", i), value, raw.NoTTL, now)
 		if err != nil {
 			h.fail("a batch", err.Error())
 		}
@@ -224,13 +225,13 @@ func TestResultSizeLimit(t *testing.T) {
 			for i := range n {
 				keys = append(keys, fmt.Appendf(nil, "%d", i))
 			}
-			pairs, err := raw.BatchGet(snap, engine.Default, keys, 0)
+			pairs, err := raw.BatchGet(snap, engine.Default, keys, now)
 			check("raw.BatchGet", n, pairs, err)
-			pairs, err = raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: uint32(n)}, 0)
+			pairs, err = raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: uint32(n)}, now)
 			check("raw.Scan", n, pairs, err)
 		}
 		h.step("raw.Scan of the keys only")
-		pairs, err := raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: most + 1, KeyOnly: true}, 0)
+		pairs, err := raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: most + 1, KeyOnly: true}, now)
 		if err != nil || len(pairs) != most+1 {
 			h.fail(fmt.Sprintf("%d pairs: values that are not returned don't count toward the size", most+1),
 				fmt.Sprintf("%d pairs, error %v", len(pairs), err))

@@ -31,6 +31,7 @@ func TestPutGetDelete(t *testing.T) {
 	h.requireAllClosed()
 }
 
+// Each kind of read must return a key with an empty value, and must leave out a missing key.
 func TestMissingKeyIsNotAnEmptyValue(t *testing.T) {
 	h := newHarness(t, notEmpty)
 	h.requireNotFound("", "a")
@@ -56,6 +57,8 @@ func TestMissingKeyIsNotAnEmptyValue(t *testing.T) {
 	h.requireScan(query{limit: 10, reverse: true}, pair{"c", "3"}, pair{"b", ""})
 }
 
+// TestColumnFamilies writes the key "k" to all three column families. Then each kind of request
+// must read or change only the column family that it names.
 func TestColumnFamilies(t *testing.T) {
 	h := newHarness(t, roundTrip)
 	for _, cf := range []string{"", "lock", "write"} {
@@ -133,6 +136,8 @@ func TestBatchGetKeepsRequestOrder(t *testing.T) {
 	h.requireAllClosed()
 }
 
+// TestRequestReadsOneSnapshot changes all keys while a request runs. At any moment all keys have
+// the same number as their value. So a result with two different numbers comes from two snapshots.
 func TestRequestReadsOneSnapshot(t *testing.T) {
 	for _, hook := range []string{"snapshot", "read"} {
 		h := newHarness(t, oneSnapshot)
@@ -156,6 +161,7 @@ func TestRequestReadsOneSnapshot(t *testing.T) {
 		} else {
 			h.store.onRead = bump
 		}
+		// check checks that a result has n pairs, all with the same number.
 		check := func(n int, got []pair, failed failure) {
 			t.Helper()
 			h.requireOK(failed)
@@ -172,9 +178,9 @@ func TestRequestReadsOneSnapshot(t *testing.T) {
 			}
 		}
 		got, failed := h.batchGet("", keys...)
-		check(6, got, failed)
+		check(len(keys), got, failed)
 		got, failed = h.scan(query{limit: 10})
-		check(6, got, failed)
+		check(len(keys), got, failed)
 		got, failed = h.scan(query{limit: 4, reverse: true})
 		check(4, got, failed)
 		h.store.onSnap, h.store.onRead = nil, nil
@@ -182,7 +188,8 @@ func TestRequestReadsOneSnapshot(t *testing.T) {
 	}
 }
 
-// encoded returns the stored form of a value, as the service encodes it.
+// encoded returns the stored form of a value. It lets the service write the value to a column
+// family that the test doesn't read, and takes the bytes from the storage.
 func (h *harness) encoded(value string) []byte {
 	r, err := h.kv.RawPut(h.ctx(), &kvrpcpb.RawPutRequest{Cf: "write", Key: []byte("probe"), Value: []byte(value)})
 	if failed := failureOf(r, err); failed.any() {
@@ -191,6 +198,8 @@ func (h *harness) encoded(value string) []byte {
 	return []byte(h.stored(engine.RawWrite)["probe"])
 }
 
+// The iterators of the test's storage overwrite their key and value at each move. So a service that
+// returns these bytes without copying them returns wrong pairs.
 func TestResultsAreCopies(t *testing.T) {
 	h := newHarness(t, copies)
 	want := []pair{{"a", "first"}, {"b", "2"}, {"c", "the third"}, {"dd", ""}, {"e", "5th"}}
