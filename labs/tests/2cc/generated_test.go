@@ -1,4 +1,5 @@
-// Generated scripts. Each effect of a store is compared with a model of the committed logs.
+// A test that runs generated scripts. Package storemodel compares each effect of a store with a
+// model of the committed logs.
 
 package stage2cc_test
 
@@ -19,9 +20,12 @@ func TestGeneratedEffects(t *testing.T) {
 			oneInstallation, installingServesNothing, onlyRegionChanges, logContinues, crashIsSafe, writesAreAnswered,
 			clusterKeepsWrites,
 		},
+
+		// An event that is listed several times is more likely.
 		Events: []m.Event{
 			m.Write, m.Snapshot, m.Snapshot, m.Snapshot, m.Slow, m.Slow, m.ReplacePeer, m.Split, m.Merge, m.Read,
 		},
+		// The logs are short, so a follower that misses a few entries needs a snapshot.
 		Config: func(cfg *store.Config) {
 			cfg.Limits.CompactEntries = 3
 			cfg.Limits.MaxLagEntries = 3

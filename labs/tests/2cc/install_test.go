@@ -1,4 +1,7 @@
 // A peer during an installation and right after it.
+//
+// Unless a test says otherwise, store 1 is the leader, and s is store 3, which has fallen behind
+// and gets a snapshot. The helpers that start such clusters are in rules_test.go.
 
 package stage2cc_test
 
@@ -18,32 +21,39 @@ import (
 // and this store are a quorum.
 func TestInstallingPeerServesNothing(t *testing.T) {
 	c, leader, s, install := installingCluster(t, installingServesNothing, storetest.Options{})
-	in := install.Effect.(store.Install)
+	effect := install.Effect.(store.Install)
 	before := s.Applied()
 	c.Check(s.View().Installing && s.View().Installs == 1, "the view of store 3 shows its first installation",
 		"%+v", s.View())
+
+	// Without store 2, a write commits only if store 3 acknowledges it. Each round of the loop
+	// checks a write and a read, and then lets the installation write one more batch.
 	c.Isolate(c.Store(2))
 	for step := 0; ; step++ {
 		c.Check(step < 100, "the installation ends after a few batches", "%d batches, and another one", step)
-		w := leader.Put("meanwhile", fmt.Sprint(step))
+		put := leader.Put("meanwhile", fmt.Sprint(step))
 		c.Run()
-		c.Check(w.OK(), "store 3 acknowledges entries during the installation, so the write commits", "%s", w)
-		r := s.Read("a")
+		c.Check(put.OK(), "store 3 acknowledges entries during the installation, so the write commits", "%s", put)
+
+		read := s.Read("a")
 		c.Tick(1)
-		_, busy := storetest.ErrorAs[*region.BusyError](r)
-		c.Check(busy, "store 3 answers a read with BusyError during the installation", "%s", r)
+		_, busy := storetest.ErrorAs[*region.BusyError](read)
+		c.Check(busy, "store 3 answers a read with BusyError during the installation", "%s", read)
 		c.Check(s.View().Installing && s.View().Applied == before,
 			fmt.Sprintf("the view has Installing true and the applied index %d", before.Index),
 			"Installing %v, applied index %d", s.View().Installing, s.View().Applied.Index)
 		c.Check(s.Get("meanwhile") == storetest.NoValue, "store 3 applies no later entries during the installation",
 			"meanwhile=%s", s.Get("meanwhile"))
-		if s.Applied() == in.Header.Position {
+
+		if s.Applied() == effect.Header.Position {
 			break // the last batch is written, but not synced
 		}
 		c.Check(s.Applied() == before, fmt.Sprintf("the applied index stays %d until the last batch", before.Index),
 			"%d", s.Applied().Index)
-		c.Check(!install.Step(), "the last batch contains the applied position", "the installation ended without it")
+		ended := install.Step()
+		c.Check(!ended, "the last batch contains the applied position", "the installation ended without it")
 	}
+
 	install.Finish()
 	c.Run()
 	waitUntilEqual(c, leader, s)
@@ -66,25 +76,27 @@ func TestInstallingPeerVotes(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// Concurrent readers rely on View.Installs. It counts each installation, and is published before
-// the data changes.
+// Concurrent readers rely on View.Installs. The field counts the installations, and the store
+// publishes the new count before the data changes.
 func TestViewShowsInstallationBeforeItStarts(t *testing.T) {
 	c, leader, s := laggingCluster(t, installingServesNothing, storetest.Options{})
-	next := c.Before
+	previousHook := c.Before
 	started := 0
-	c.Before = func(o *storetest.Store, e store.Effect) {
-		if _, ok := e.(store.Install); ok && o == s {
+	c.Before = func(actor *storetest.Store, e store.Effect) {
+		if _, ok := e.(store.Install); ok && actor == s {
 			started++
-			c.Check(o.View().Installing && o.View().Installs == uint64(started),
+			c.Check(actor.View().Installing && actor.View().Installs == uint64(started),
 				fmt.Sprintf("the published view has Installing true and Installs %d before installation %d starts",
 					started, started),
-				"Installing %v, Installs %d", o.View().Installing, o.View().Installs)
+				"Installing %v, Installs %d", actor.View().Installing, actor.View().Installs)
 		}
-		next(o, e)
+		previousHook(actor, e)
 	}
 	waitUntilEqual(c, leader, s)
 	c.Check(started == 1 && s.View().Installs == 1, "store 3 starts one installation, and Installs is 1",
 		"%d installations, Installs %d", started, s.View().Installs)
+
+	// Store 3 falls behind again, and needs a second snapshot.
 	fallBehind(c, leader, s)
 	c.Heal()
 	waitUntilEqual(c, leader, s)
@@ -96,40 +108,47 @@ func TestViewShowsInstallationBeforeItStarts(t *testing.T) {
 // that arrived meanwhile, clears the install record and deletes the file.
 func TestEntriesAreAppliedAfterInstallation(t *testing.T) {
 	c, leader, s, install := installingCluster(t, logContinues, storetest.Options{})
-	in := install.Effect.(store.Install)
+	effect := install.Effect.(store.Install)
 	leader.MustPut("meanwhile", "1")
 	leader.MustPut("k0", "newer")
 	c.Tick(1)
+
+	// The installation writes all its batches, but doesn't sync them yet.
 	c.Isolate(leader) // no other event reaches store 3
-	for s.Applied() != in.Header.Position {
-		c.Check(!install.Step(), "the last batch contains the applied position", "the installation ended without it")
+	for s.Applied() != effect.Header.Position {
+		ended := install.Step()
+		c.Check(!ended, "the last batch contains the applied position", "the installation ended without it")
 	}
 	c.Run()
 	c.Check(s.View().Installing && s.LogState().Install != nil, "the installation lasts until the data is durable",
 		"%s", s)
-	next := c.Before
+
+	// The installation ends. The hook counts how often store 3 deletes the file.
+	previousHook := c.Before
 	discards := 0
-	c.Before = func(o *storetest.Store, e store.Effect) {
-		if discard, ok := e.(store.Discard); ok && o == s && discard.File == in.File {
+	c.Before = func(actor *storetest.Store, e store.Effect) {
+		if discard, ok := e.(store.Discard); ok && actor == s && discard.File == effect.File {
 			discards++
-			c.Check(durableState(o).Install == nil, "store 3 clears the install record before it deletes the file",
-				"the record exists: %+v", durableState(o).Install)
+			c.Check(durableState(actor).Install == nil, "store 3 clears the install record before it deletes the file",
+				"the record exists: %+v", durableState(actor).Install)
 		}
-		next(o, e)
+		previousHook(actor, e)
 	}
 	install.Finish()
 	c.Run()
 	c.Check(s.Get("meanwhile") == "1" && s.Get("k0") == "newer",
 		"store 3 applies the entries that were committed meanwhile: meanwhile=1, k0=newer",
 		"meanwhile=%s, k0=%s", s.Get("meanwhile"), s.Get("k0"))
+
 	v := s.View()
-	c.Check(!v.Installing && v.Applied == s.Applied() && v.Applied.Index > in.Header.Position.Index,
+	c.Check(!v.Installing && v.Applied == s.Applied() && v.Applied.Index > effect.Header.Position.Index,
 		"the view has Installing false and the applied position "+storetest.FormatPosition(s.Applied()),
 		"Installing %v, applied %s", v.Installing, storetest.FormatPosition(v.Applied))
 	c.Tick(1)
 	c.Check(discards > 0 && s.LogState().Install == nil && len(s.SnapshotFiles()) == 0,
 		"store 3 clears the install record and deletes the file",
 		"install record %+v, files %v", s.LogState().Install, s.SnapshotFiles())
+
 	c.Heal()
 	c.Tick(12)
 	c.Check(discards == 1, "store 3 deletes the file once", "%d times", discards)
@@ -139,30 +158,31 @@ func TestEntriesAreAppliedAfterInstallation(t *testing.T) {
 // A store ignores the end of an installation that it doesn't run.
 func TestEndOfOtherInstallationIsIgnored(t *testing.T) {
 	c, leader, s, install := installingCluster(t, logContinues, storetest.Options{})
-	in := install.Effect.(store.Install)
+	effect := install.Effect.(store.Install)
 	before := s.View()
 	others := []store.InstallEnded{
-		{RegionID: 1, File: in.File + "x"},
-		{RegionID: 1},
-		{RegionID: 9, File: in.File},
+		{RegionID: 1, File: effect.File + "x"}, // another file
+		{RegionID: 1},                          // no file
+		{RegionID: 9, File: effect.File},       // another region
 	}
 	for _, e := range others {
 		c.Logf("store 3 receives InstallEnded for file %q of region %d", e.File, e.RegionID)
 		s.Deliver(e)
 		c.Run()
 		v := s.View()
-		c.Check(v.Installing && v.Applied == before.Applied, "store 3 still installs "+in.File,
+		c.Check(v.Installing && v.Applied == before.Applied, "store 3 still installs "+effect.File,
 			"Installing %v, applied %s", v.Installing, storetest.FormatPosition(v.Applied))
-		c.Check(slices.Contains(s.SnapshotFiles(), in.File) && s.LogState().Install != nil,
+		c.Check(slices.Contains(s.SnapshotFiles(), effect.File) && s.LogState().Install != nil,
 			"store 3 keeps the file and the install record",
 			"files %v, install record %+v", s.SnapshotFiles(), s.LogState().Install)
 	}
 
+	// The real installation ends, and then its end is reported a second time.
 	install.Finish()
 	waitUntilEqual(c, leader, s)
 	at := s.Applied()
-	c.Logf("store 3 receives InstallEnded for file %q of region 1 again", in.File)
-	s.Deliver(store.InstallEnded{RegionID: 1, File: in.File})
+	c.Logf("store 3 receives InstallEnded for file %q of region 1 again", effect.File)
+	s.Deliver(store.InstallEnded{RegionID: 1, File: effect.File})
 	leader.MustPut("a", "2")
 	c.Tick(2)
 	c.Check(s.Get("a") == "2" && s.Applied().Index > at.Index && s.View().Installs == 1,
@@ -175,12 +195,15 @@ func TestEndOfOtherInstallationIsIgnored(t *testing.T) {
 func TestInstallationChangesOneRegion(t *testing.T) {
 	c := newCluster(t, onlyRegionChanges, storetest.Options{Regions: 3})
 	leader, s := c.Elect(1), c.Store(3)
+	// Keys that start with a, b and c belong to the regions 1, 2 and 3.
 	for i := range 3 {
 		for _, key := range []string{"a", "b", "c"} {
 			leader.MustPut(fmt.Sprint(key, i), "before")
 		}
 	}
 	c.Tick(2)
+
+	// Store 3 misses many entries of region 2, but only one write to region 3 and none to region 1.
 	c.Isolate(s)
 	for i := range 20 {
 		leader.MustPut(fmt.Sprint("b", i%7), fmt.Sprint("new", i))
@@ -194,6 +217,7 @@ func TestInstallationChangesOneRegion(t *testing.T) {
 	c.MustSucceed(r)
 	waitUntil(c, "store 1 no longer has the next entry of region 2 for store 3",
 		func() bool { return leader.LogState(2).Truncated.Index > s.LogState(2).Last.Index })
+
 	c.Heal()
 	sent := recordStreams(c, leader)
 	waitUntil(c, "store 3 has the data of store 1: "+leader.Pairs(), func() bool { return s.Pairs() == leader.Pairs() })
@@ -209,10 +233,13 @@ func TestInstallationChangesOneRegion(t *testing.T) {
 
 // A store installs several regions at the same time, independently of each other.
 func TestRegionsInstallIndependently(t *testing.T) {
-	c, leader, s := laggingRegions(t, 3, 4)
+	const regions, maxSnapshots = 3, 4
+	c, leader, s := laggingRegions(t, regions, maxSnapshots)
 	c.Rule = oneInstallation
 	s.HoldJobs = isEffect[store.Install]
-	waitUntil(c, "store 3 installs three regions", func() bool { return len(jobs[store.Install](s)) == 3 })
+	waitUntil(c, "store 3 installs three regions", func() bool { return len(jobs[store.Install](s)) == regions })
+
+	// The installations end one after the other.
 	for i, j := range jobs[store.Install](s) {
 		id := j.Effect.(store.Install).RegionID
 		j.Finish()
@@ -222,7 +249,8 @@ func TestRegionsInstallIndependently(t *testing.T) {
 			c.Check(s.View(other).Installing, fmt.Sprintf("store 3 still installs region %d", other),
 				"%+v", s.View(other))
 		}
-		c.Check(!s.View(id).Installing && len(jobs[store.Install](s)) == 2-i,
+		remaining := regions - (i + 1)
+		c.Check(!s.View(id).Installing && len(jobs[store.Install](s)) == remaining,
 			fmt.Sprintf("the installation of region %d has ended", id),
 			"%+v", s.View(id))
 	}

@@ -1,4 +1,8 @@
-// Installer: the batches that replace a region's data.
+// Tests of snapshot.Installer, which turns a snapshot file into the batches that replace a region's
+// data. The fixture is in snapshots_test.go.
+//
+// "The records" are the store's own metadata, which mark the snapshot as the applied state. In
+// these tests they are the single pair recordKey=42 in engine.Meta.
 
 package stage2cc_test
 
@@ -29,7 +33,8 @@ func TestRegionIsReplaced(t *testing.T) {
 		f := newFixture(t, onlyRegionChanges)
 		f.logf("a snapshot with the range %v is installed in an engine with old data", keys)
 		h := headerOf(keys)
-		chunks := f.chunks(f.engineWith(fresh...), h, 50)
+		const chunkBytes = 50
+		chunks := f.chunks(f.engineWith(fresh...), h, chunkBytes)
 		old := pairsAround("old")
 		e := f.engineWith(old...)
 		_, err := f.install(e, h, joined(chunks))
@@ -49,7 +54,8 @@ func TestEmptyRegionsAreInstalled(t *testing.T) {
 			f.logf("a snapshot of %d pairs replaces %d old ones", len(fresh), len(inside(old, testRange)))
 			h := headerOf(testRange)
 			e := f.engineWith(old...)
-			_, err := f.install(e, h, joined(f.chunks(f.engineWith(fresh...), h, 0)))
+			file := f.fileOf(h, fresh)
+			_, err := f.install(e, h, file)
 			f.must("installing the snapshot", err)
 			f.samePairs("inside the region", inside(f.pairsOf(e), testRange), slices.Clone(fresh))
 			f.check(hasRecords(f.pairsOf(e)), "the installation writes the records", "the records are missing")
@@ -57,8 +63,9 @@ func TestEmptyRegionsAreInstalled(t *testing.T) {
 	}
 }
 
-// largeRegion returns pairs with large keys and pairs with large values, enough for several
-// batches.
+// largeRegion returns pairs inside testRange that are large enough for several batches. keys is the
+// number of pairs with a key of about 9 KB, and values is the number of pairs with a value of about
+// 700 KiB. Each value starts with mark.
 func largeRegion(mark string, keys, values int) (all []pair) {
 	for i := range keys {
 		all = append(all, pair{engine.CFs[i%3], fmt.Sprintf("e%05d%s", i, strings.Repeat("k", 9000)), mark})
@@ -73,10 +80,12 @@ func largeRegion(mark string, keys, values int) (all []pair) {
 func TestBatchesAreBounded(t *testing.T) {
 	f := newFixture(t, onlyRegionChanges)
 	h := headerOf(testRange)
-	fresh := largeRegion("new", 100, 14)
-	file := joined(f.chunks(f.engineWith(fresh...), h, 0))
-	e := f.engineWith(append(largeRegion("old", 100, 2), pairsAround("around")...)...)
-	installer := snapshot.NewInstaller(bytes.NewReader(file), h, records(), 0)
+	fresh := largeRegion("new", 100, 14) // about 10 MiB
+	file := f.fileOf(h, fresh)
+	old := append(largeRegion("old", 100, 2), pairsAround("around")...)
+	e := f.engineWith(old...)
+
+	installer := snapshot.NewInstaller(bytes.NewReader(file), h, records(), defaultSize)
 	batches := 0
 	for {
 		batch, err := installer.Next()
@@ -99,7 +108,7 @@ func TestBatchesAreBounded(t *testing.T) {
 func TestRecordsComeWithTheLastBatch(t *testing.T) {
 	f := newFixture(t, onlyRegionChanges)
 	h := headerOf(testRange)
-	file := joined(f.chunks(f.engineWith(largeRegion("new", 10, 14)...), h, 0))
+	file := f.fileOf(h, largeRegion("new", 10, 14))
 	e := f.engineWith(pairsAround("old")...)
 	in := f.startInstall(e, h, file)
 	for batches := 0; ; batches++ {
@@ -122,6 +131,8 @@ func TestDamagedFileIsNotInstalled(t *testing.T) {
 	f := newFixture(t, onlyRegionChanges)
 	h, chunks := f.stream()
 	file := joined(chunks)
+
+	// try checks that installing the file bad fails with one of the errors in kinds.
 	try := func(what string, bad []byte, kinds ...error) {
 		f.t.Helper()
 		e := f.engineWith(pairsAround("old")...)
@@ -131,12 +142,14 @@ func TestDamagedFileIsNotInstalled(t *testing.T) {
 		f.check(!hasRecords(f.pairsOf(e)), fmt.Sprintf("the installer doesn't return the records for a file %s", what),
 			"they are written")
 	}
+
 	for at := range file {
 		bad := slices.Clone(file)
 		bad[at] ^= 1 << (at % 8)
 		try(fmt.Sprintf("with a flipped bit in byte %d", at), bad, allRefusals...)
 	}
-	for _, size := range []int{0, 1, len(file) / 2, len(file) - len(chunks[len(chunks)-1]), len(file) - 1} {
+	withoutLastChunk := len(file) - len(chunks[len(chunks)-1])
+	for _, size := range []int{0, 1, len(file) / 2, withoutLastChunk, len(file) - 1} {
 		try(fmt.Sprintf("that is truncated after %d of %d bytes", size, len(file)), file[:size], snapshot.ErrCorrupt)
 	}
 	try("with a byte after its end", append(slices.Clone(file), 0), allRefusals...)
@@ -168,29 +181,33 @@ func TestFileOfOtherSnapshotIsNotInstalled(t *testing.T) {
 	}
 }
 
-// A crash after any batch keeps any part of the unsynced writes. A new installation on what is left
-// leads to the same state, and the records never exist without the whole snapshot.
+// The store crashes after 0, 1, 2, ... batches, and the disk keeps a random part of the unsynced
+// writes. If the records have survived, the whole snapshot must be there. Otherwise the test
+// installs the snapshot again, which must give the same result as an installation without a crash.
 func TestInstallationCanStartAgain(t *testing.T) {
 	fresh := largeRegion("new", 10, 8)
 	old := append(largeRegion("old", 550, 1), pairsAround("around")...)
-	old = append(old, pair{engine.Default, "ghost", "old"})
+	old = append(old, pair{engine.Default, "ghost", "old"}) // in the region, but not in the snapshot
 	f := newFixture(t, crashIsSafe)
 	h := headerOf(testRange)
-	file := joined(f.chunks(f.engineWith(fresh...), h, 0))
+	file := f.fileOf(h, fresh)
 	want := inside(fresh, testRange)
 	around := outside(old, testRange)
+
 	finished := false
-	for stop := 0; !finished; stop++ {
+	for batchesBeforeCrash := 0; !finished; batchesBeforeCrash++ {
 		f.steps = nil
-		disk := mem.NewDisk(rand.New(rand.NewPCG(uint64(stop), 3)), mem.Options{})
+		rng := rand.New(rand.NewPCG(uint64(batchesBeforeCrash), 3))
+		disk := mem.NewDisk(rng, mem.Options{})
 		e := f.mount(disk)
 		batch := new(engine.Batch)
 		for _, p := range old {
 			batch.Put(p.cf, []byte(p.key), []byte(p.value))
 		}
 		f.must("writing the old data", e.Write(batch, engine.Synced))
+
 		in := f.startInstall(e, h, file)
-		for range stop {
+		for range batchesBeforeCrash {
 			more, err := in.step()
 			f.must("writing the next batch", err)
 			if !more {
@@ -198,7 +215,8 @@ func TestInstallationCanStartAgain(t *testing.T) {
 				break
 			}
 		}
-		f.logf("the store crashes after %d batches", stop)
+
+		f.logf("the store crashes after %d batches", batchesBeforeCrash)
 		disk.Crash()
 		e = f.mount(disk)
 		got := f.pairsOf(e)
@@ -206,6 +224,7 @@ func TestInstallationCanStartAgain(t *testing.T) {
 			f.samePairs("inside the region, if the records exist", inside(got, testRange), want)
 			continue
 		}
+
 		_, err := f.install(e, h, file)
 		f.must("installing the snapshot again", err)
 		got = f.pairsOf(e)

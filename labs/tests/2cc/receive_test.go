@@ -1,5 +1,8 @@
 // Receiving: which snapshots a store refuses, which of several it accepts, and the write that
 // accepts one.
+//
+// Many tests make up a snapshot with newHeader(c, index, term). Index 50 is far beyond the end of
+// the logs, and 6 is the term of the first elected leader. Peer 13 is region 1's peer on store 3.
 
 package stage2cc_test
 
@@ -32,7 +35,7 @@ func stateOf(s *storetest.Store) storeState {
 	v := s.View()
 	state := s.LogState()
 	state.Hard.Commit = 0 // the commit index is not compared
-	return storeState{state, s.Pairs(), s.Applied(), v.Region, v.Term}
+	return storeState{log: state, pairs: s.Pairs(), applied: s.Applied(), region: v.Region, term: v.Term}
 }
 
 // refusals returns how many messages and snapshots a store has refused for a reason.
@@ -87,12 +90,12 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 		tt.change(&h)
 		c.Logf("store 3 receives a snapshot %s", tt.name)
 		discards := 0
-		next := c.Before
+		previousHook := c.Before
 		c.Before = func(o *storetest.Store, e store.Effect) {
 			if _, ok := e.(store.Discard); ok {
 				discards++
 			}
-			next(o, e)
+			previousHook(o, e)
 		}
 		s.ReceiveSnapshot(h, storetest.PutBatch("a", "wrong"))
 		c.Run()
@@ -105,6 +108,8 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 			"%v", s.Core.Stats().Refused)
 		c.Check(len(jobs[store.Install](s)) == 0, "store 3 installs nothing",
 			"%d installations", len(jobs[store.Install](s)))
+
+		// Store 3 still works.
 		c.Heal()
 		leader.MustPut("a", "2")
 		c.Tick(2)
@@ -122,6 +127,9 @@ func TestSnapshotOfEarlierTermIsIgnored(t *testing.T) {
 	c.Tick(2)
 	s := c.Store(3)
 	c.Isolate(s)
+
+	// Store 2 asks for a vote. With Force, store 3 votes although it has just heard from its
+	// leader.
 	last := s.LogState().Last
 	c.Deliver(storetest.Message(2, 3, raft.Message{
 		Type:    raft.MsgVote,
@@ -133,6 +141,7 @@ func TestSnapshotOfEarlierTermIsIgnored(t *testing.T) {
 	c.Run()
 	before := stateOf(s)
 	c.Check(s.LogState().Hard.Term == 9, "store 3 votes in term 9", "%s", storetest.FormatHard(s.LogState().Hard))
+
 	s.ReceiveSnapshot(newHeader(c, 50, 6), storetest.PutBatch("a", "of an earlier term"))
 	c.Run()
 	if got := stateOf(s); !reflect.DeepEqual(got, before) {
@@ -143,6 +152,7 @@ func TestSnapshotOfEarlierTermIsIgnored(t *testing.T) {
 		"%d installations", len(jobs[store.Install](s)))
 	c.Tick(1)
 	c.Check(len(s.SnapshotFiles()) == 0, "store 3 deletes the file", "files: %v", s.SnapshotFiles())
+
 	checkDeposedLeader(t)
 }
 
@@ -155,12 +165,15 @@ func checkDeposedLeader(t *testing.T) {
 	old.MustPut("a", "1")
 	c.Tick(2)
 	h := newHeader(c, 50, 6)
+
+	// Store 2 becomes the leader before the snapshot of store 1 arrives.
 	c.Isolate(old)
 	next := c.Elect(2)
 	next.MustPut("a", "2")
 	c.Tick(2)
 	before := stateOf(s)
 	c.Check(before.term > h.Term, fmt.Sprintf("store 3 is in a later term than %d", h.Term), "term %d", before.term)
+
 	s.ReceiveSnapshot(h, storetest.PutBatch("a", "of a deposed leader"))
 	c.Run()
 	if got := stateOf(s); !reflect.DeepEqual(got, before) {
@@ -169,6 +182,8 @@ func checkDeposedLeader(t *testing.T) {
 	}
 	c.Check(len(jobs[store.Install](s)) == 0, "store 3 installs nothing",
 		"%d installations", len(jobs[store.Install](s)))
+
+	// All stores still work.
 	next.MustPut("a", "3")
 	c.Heal()
 	c.Tick(3)
@@ -187,6 +202,8 @@ func TestOldSnapshotIsIgnored(t *testing.T) {
 	h := sent.list[0].Header
 	putMany(c, leader, 3)
 	c.Tick(1)
+
+	// A snapshot with the same header arrives again, three writes later.
 	before := stateOf(away)
 	c.Sent = nil
 	name := away.ReceiveSnapshot(h, storetest.PutBatch("a", "late"))
@@ -216,6 +233,7 @@ func TestOneOfTwoSnapshotsIsAccepted(t *testing.T) {
 		s := c.Store(3)
 		c.Isolate(s)
 		s.HoldJobs = isEffect[store.Install]
+
 		older, newer := newHeader(c, 50, 6), newHeader(c, 60, 6)
 		var olderFile, newerFile string
 		if newerFirst {
@@ -226,6 +244,7 @@ func TestOneOfTwoSnapshotsIsAccepted(t *testing.T) {
 			newerFile = s.ReceiveSnapshot(newer, storetest.PutBatch("a", "newer"))
 		}
 		c.Run()
+
 		running := jobs[store.Install](s)
 		c.Check(len(running) == 1, "store 3 installs one of the two snapshots", "%d installations", len(running))
 		in := running[0].Effect.(store.Install)
@@ -237,6 +256,7 @@ func TestOneOfTwoSnapshotsIsAccepted(t *testing.T) {
 			"files: %v", s.SnapshotFiles())
 		c.Check(s.LogState().Truncated == newer.Position, "the log is truncated up to 60/6",
 			"up to %s", storetest.FormatPosition(s.LogState().Truncated))
+
 		running[0].Finish()
 		c.Run()
 		c.Check(s.Get("a") == "newer" && s.Applied() == newer.Position, "a=newer, applied 60/6",
@@ -291,18 +311,21 @@ func TestSnapshotDuringInstallationIsRefused(t *testing.T) {
 func TestSnapshotIsAcceptedByOneSyncedWrite(t *testing.T) {
 	c, _, away := laggingCluster(t, acceptedByOneWrite, storetest.Options{})
 	old := away.LogState()
-	next := c.Before
+
+	// The two hooks record in order when store 3 writes, acknowledges and installs.
+	previousHook := c.Before
 	var order []string
 	var install store.Install
 	c.Before = func(s *storetest.Store, e store.Effect) {
-		next(s, e)
+		previousHook(s, e)
 		if s != away {
 			return
 		}
 		switch e := e.(type) {
 		case store.Send:
 			for _, m := range e.Messages {
-				if m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject && m.Raft.Index > old.Last.Index {
+				isAck := m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject
+				if isAck && m.Raft.Index > old.Last.Index {
 					in := durableState(s).Install
 					c.Check(in != nil, "the install record is in the log before store 3 acknowledges the snapshot",
 						"store 3 acknowledges index %d without an install record", m.Raft.Index)
@@ -316,7 +339,10 @@ func TestSnapshotIsAcceptedByOneSyncedWrite(t *testing.T) {
 	}
 	c.After = func(s *storetest.Store, e store.Effect) {
 		w, writesLog := e.(store.WriteLog)
-		if writesLog && s == away && s.LogState().Install != nil && len(order) == 0 {
+		if !writesLog || s != away {
+			return
+		}
+		if s.LogState().Install != nil && len(order) == 0 {
 			order = append(order, "write")
 			c.Check(w.Durability == engine.Synced, "the log write that accepts the snapshot is synced",
 				"it is buffered")
@@ -325,11 +351,12 @@ func TestSnapshotIsAcceptedByOneSyncedWrite(t *testing.T) {
 
 	away.HoldJobs = isEffect[store.Install]
 	waitUntil(c, "store 3 accepts a snapshot", func() bool { return len(jobs[store.Install](away)) > 0 })
-	c.Before, c.After = next, nil
+	c.Before, c.After = previousHook, nil
 	c.Check(slices.Equal(order, []string{"write", "acknowledge", "install"}),
 		"store 3 writes, then acknowledges, then installs",
 		"%v", order)
 
+	// The log on the disk has everything that a restart needs.
 	state := durableState(away)
 	at := install.Header.Position
 	c.Check(state.Truncated == at && state.Last == at,
@@ -347,6 +374,7 @@ func TestSnapshotIsAcceptedByOneSyncedWrite(t *testing.T) {
 	c.Must("decoding the header in the install record", err)
 	c.Check(h.Position == at && h.To == install.Header.To, "the install record contains the snapshot's header",
 		"%+v", h)
+
 	v := away.View()
 	c.Check(v.Installing && v.Truncated == at,
 		"the view has Installing true and Truncated "+storetest.FormatPosition(at),
@@ -363,37 +391,44 @@ func durableState(s *storetest.Store) raftlog.State {
 }
 
 // An isolated leader has pending proposals when it receives a snapshot. It answers them as soon as
-// it accepts the snapshot.
+// it accepts the snapshot. The snapshot doesn't show which entries it contains, so the outcome of a
+// write up to the snapshot's index is unknown.
 func TestAcceptedSnapshotDecidesPendingWrites(t *testing.T) {
 	c := newCluster(t, writesAreAnswered, storetest.Options{})
 	old := c.Elect(1)
 	c.Isolate(old)
+
+	// The old leader proposes more writes than the next leader, so the snapshot ends among them.
+	const writes = 60
 	var all []*storetest.Request
-	var indexes []uint64
-	for i := range 60 {
+	var indexes []uint64 // indexes[i] is the log index of all[i]
+	for i := range writes {
 		all = append(all, old.Put("a", fmt.Sprint(i)))
 		c.Run()
 		indexes = append(indexes, old.LogState().Last.Index)
 	}
+
 	next := c.Elect(2)
 	putMany(c, next, 20)
 	c.Heal()
 	install := awaitInstall(c, old)
 	at := install.Effect.(store.Install).Header.Position
-	c.Check(at.Index > indexes[0] && at.Index < indexes[59],
-		fmt.Sprintf("the snapshot's index lies between the proposals %d and %d", indexes[0], indexes[59]),
+	firstIndex, lastIndex := indexes[0], indexes[writes-1]
+	c.Check(at.Index > firstIndex && at.Index < lastIndex,
+		fmt.Sprintf("the snapshot's index lies between the proposals %d and %d", firstIndex, lastIndex),
 		"%d", at.Index)
+
 	for i, r := range all {
 		_, undetermined := storetest.ErrorAs[*region.UndeterminedError](r)
 		_, stale := storetest.ErrorAs[*region.StaleCommandError](r)
-		right := stale
+		hasExpectedError := stale
 		if indexes[i] <= at.Index {
-			right = undetermined
+			hasExpectedError = undetermined
 		}
 		want := fmt.Sprintf("store 1 accepts a snapshot at %s and answers the write at %d: "+
 			"up to the snapshot's index with UndeterminedError, after it with StaleCommandError",
 			storetest.FormatPosition(at), indexes[i])
-		c.Check(right, want, "%s", r)
+		c.Check(hasExpectedError, want, "%s", r)
 	}
 	install.Finish()
 	waitUntilEqual(c, next, old)
@@ -426,11 +461,14 @@ func TestSnapshotCreatesPeer(t *testing.T) {
 	c.Elect(1)
 	s := c.Store(4)
 	c.Isolate(s)
+
+	// The snapshot describes the region after a peer on store 4 was added.
 	h := newHeader(c, 50, 6)
 	h.To = storetest.Peer(1, 4)
 	h.Region.Peers = append(slices.Clone(h.Region.Peers), h.To)
 	h.Region.Epoch.ConfVer++
 	h.ConfState.Voters = append(slices.Clone(h.ConfState.Voters), h.To.ID)
+
 	s.ReceiveSnapshot(h, storetest.PutBatch("a", "first"))
 	c.Run()
 	s.Restart(storetest.LoseUnsynced)
@@ -442,8 +480,9 @@ func TestSnapshotCreatesPeer(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// A peer without a region knows only the peers that sent it messages. It still answers the leader
-// of an earlier term, which then steps down.
+// A peer that has no data yet doesn't know the region's members, only the peers that have sent it
+// messages. It must still answer a snapshot from the leader of an earlier term, so that this leader
+// steps down.
 func TestSnapshotSenderGetsResponse(t *testing.T) {
 	c := newCluster(t, wrongSnapshotIsRefused, storetest.Options{Spares: 1})
 	c.Elect(1)
@@ -452,6 +491,8 @@ func TestSnapshotSenderGetsResponse(t *testing.T) {
 	c.Logf("store 4 creates its peer for a vote request of term 9")
 	c.Deliver(candidate)
 	c.Run()
+
+	// Store 1 sends a snapshot of term 6.
 	h := newHeader(c, 50, 6)
 	h.To = storetest.Peer(1, 4)
 	h.Region.Peers = append(slices.Clone(h.Region.Peers), h.To)
@@ -465,6 +506,8 @@ func TestSnapshotSenderGetsResponse(t *testing.T) {
 		"%d messages", len(sent))
 }
 
+// A snapshot for peer 13 arrives after that peer was removed. The snapshot has the current epoch,
+// so the epoch is no reason to refuse it.
 func TestRemovedPeerRefusesSnapshot(t *testing.T) {
 	c := newCluster(t, wrongSnapshotIsRefused, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)

@@ -1,4 +1,6 @@
-// Receiver: which chunks it refuses, and which files it keeps.
+// Tests of snapshot.Receiver: which chunks it refuses, and which files it keeps. The fixture is in
+// snapshots_test.go. The first chunk of f.stream() is the header, the last chunk is the end with
+// the totals, and the chunks between them hold pairs.
 
 package stage2cc_test
 
@@ -20,10 +22,10 @@ import (
 func TestFileExistsWhenComplete(t *testing.T) {
 	f := newFixture(t, badStreamIsRefused)
 	_, chunks := f.stream()
-	for n := range len(chunks) + 1 {
+	for chunksBeforeCrash := range len(chunks) + 1 {
 		storage := f.newStorage()
 		r := snapshot.NewReceiver(storage, expected)
-		for i, c := range chunks[:n] {
+		for i, c := range chunks[:chunksBeforeCrash] {
 			complete, err := r.Accept(slices.Clone(c))
 			f.must(fmt.Sprintf("accepting chunk %d", i), err)
 			isLast := i == len(chunks)-1
@@ -34,11 +36,12 @@ func TestFileExistsWhenComplete(t *testing.T) {
 			f.check(exists == complete, "the file exists when the stream is complete, and not before",
 				"files after chunk %d: %v", i, names)
 		}
+
 		storage.Crash()
 		names, _ := storage.List()
-		if n < len(chunks) {
+		if chunksBeforeCrash < len(chunks) {
 			f.check(len(names) == 0 && storage.Used() == 0,
-				fmt.Sprintf("no file is left by a crash after %d chunks", n),
+				fmt.Sprintf("no file is left by a crash after %d chunks", chunksBeforeCrash),
 				"%v, %d bytes", names, storage.Used())
 		} else {
 			f.check(slices.Equal(names, []string{r.Name()}), "a complete file survives a crash", "files: %v", names)
@@ -48,6 +51,7 @@ func TestFileExistsWhenComplete(t *testing.T) {
 		}
 	}
 
+	// Without a crash: the receiver is closed in the middle of the stream.
 	storage := f.newStorage()
 	r := snapshot.NewReceiver(storage, expected)
 	for _, c := range chunks[:3] {
@@ -121,6 +125,7 @@ func TestChunksOutOfOrderAreRefused(t *testing.T) {
 			snapshot.ErrOutOfOrder)
 	}
 
+	// More chunks arrive after a complete stream.
 	storage := f.newStorage()
 	r := snapshot.NewReceiver(storage, expected)
 	for _, c := range chunks {
@@ -139,10 +144,12 @@ func TestChunksOutOfOrderAreRefused(t *testing.T) {
 // renumbered returns a chunk with another number and a valid checksum, as a faulty sender would
 // send it. The format is in kv/raftstore/snapshot/chunk.go.
 func renumbered(c snapshot.Chunk, number int) snapshot.Chunk {
+	const numberOffset, checksumBytes = 2, 4
+	checksumOffset := len(c) - checksumBytes
 	c = slices.Clone(c)
-	binary.LittleEndian.PutUint32(c[2:], uint32(number))
-	sum := crc32.Checksum(c[:len(c)-4], crc32.MakeTable(crc32.Castagnoli))
-	binary.LittleEndian.PutUint32(c[len(c)-4:], sum)
+	binary.LittleEndian.PutUint32(c[numberOffset:], uint32(number))
+	sum := crc32.Checksum(c[:checksumOffset], crc32.MakeTable(crc32.Castagnoli))
+	binary.LittleEndian.PutUint32(c[checksumOffset:], sum)
 	return c
 }
 
@@ -159,6 +166,7 @@ func TestMixedStreamsAreRefused(t *testing.T) {
 		}
 		f.checkRefused(fmt.Sprintf("a stream without chunk %d, with renumbered chunks after it", i), expected, without,
 			snapshot.ErrCorrupt)
+
 		repeated := slices.Clone(chunks[:i+1])
 		for j := i; j <= last; j++ {
 			repeated = append(repeated, renumbered(chunks[j], j+1))
@@ -170,8 +178,8 @@ func TestMixedStreamsAreRefused(t *testing.T) {
 
 	changed := slices.Clone(chunks)
 	changed[2] = slices.Clone(chunks[2])
-	changed[2][len(changed[2])-5] ^= 1 // the last byte of a value
-	changed[2] = renumbered(changed[2], 2)
+	changed[2][len(changed[2])-5] ^= 1     // the last byte of a value, before the 4 bytes of the checksum
+	changed[2] = renumbered(changed[2], 2) // only repairs the checksum
 	f.checkRefused("a stream with a chunk of another stream, in which one value differs", expected, changed,
 		snapshot.ErrCorrupt)
 	f.checkRefused("a stream with a second header", expected,
@@ -179,7 +187,8 @@ func TestMixedStreamsAreRefused(t *testing.T) {
 		snapshot.ErrOutOfOrder)
 }
 
-// Keys outside of the region's range would overwrite data of another region.
+// Keys outside of the region's range would overwrite data of another region. The stream has the
+// keys e00 to e11, and the test gives it the header chunk of a smaller range.
 func TestKeysOutsideAreRefused(t *testing.T) {
 	for _, keys := range []region.Range{
 		{Start: []byte("f"), End: []byte("m")},
@@ -189,10 +198,11 @@ func TestKeysOutsideAreRefused(t *testing.T) {
 		_, chunks := f.stream()
 		h := headerOf(keys)
 		f.logf("the header says that the region has the range %v", keys)
-		small := f.chunks(f.engineWith(), h, 0)
+		emptySnapshot := f.chunks(f.engineWith(), h, defaultSize)
 		mixed := slices.Clone(chunks)
-		mixed[0] = small[0]
+		mixed[0] = emptySnapshot[0]
 		f.checkRefused("a stream with keys outside of the region", expected, mixed, snapshot.ErrKeyNotInRange)
+
 		e := f.engineWith(pairsAround("old")...)
 		_, err := f.install(e, h, joined(mixed))
 		f.check(errors.Is(err, snapshot.ErrKeyNotInRange), "the installer refuses the same file with ErrKeyNotInRange",
@@ -201,18 +211,19 @@ func TestKeysOutsideAreRefused(t *testing.T) {
 	}
 }
 
-// A stream for another cluster, store, region or peer.
+// The stream is for cluster 7, store 3, region 1 and peer 13. A receiver that expects anything else
+// refuses the stream, already at its header chunk.
 func TestStreamForOtherStoreIsRefused(t *testing.T) {
 	f := newFixture(t, badStreamIsRefused)
 	_, chunks := f.stream()
-	for name, w := range map[string]snapshot.Expected{
+	for name, expect := range map[string]snapshot.Expected{
 		"of another cluster": {ClusterID: 8, StoreID: 3},
 		"for another store":  {ClusterID: 7, StoreID: 2},
 		"of another region":  {ClusterID: 7, StoreID: 3, RegionID: 2},
 		"for another peer":   {ClusterID: 7, StoreID: 3, PeerID: 12},
 	} {
-		f.checkRefused("a stream "+name, w, chunks[:1], snapshot.ErrMismatch)
-		f.checkRefused("a stream "+name, w, chunks, snapshot.ErrMismatch)
+		f.checkRefused("a stream "+name, expect, chunks[:1], snapshot.ErrMismatch)
+		f.checkRefused("a stream "+name, expect, chunks, snapshot.ErrMismatch)
 	}
 	_, complete, err := receive(f.newStorage(),
 		snapshot.Expected{ClusterID: 7, StoreID: 3, RegionID: 1, PeerID: 13}, chunks...)
@@ -220,7 +231,8 @@ func TestStreamForOtherStoreIsRefused(t *testing.T) {
 		"complete %v, %s", complete, explain.Error(err))
 }
 
-// A faulty sender must not fill the disk.
+// A faulty sender must not fill the disk. The test sets Expected.MaxBytes to limits around the
+// size of the stream.
 func TestLargeStreamIsRefused(t *testing.T) {
 	f := newFixture(t, badStreamIsRefused)
 	_, chunks := f.stream()
@@ -235,22 +247,23 @@ func TestLargeStreamIsRefused(t *testing.T) {
 		{most: size / 2, fits: false},
 		{most: 1, fits: false},
 	} {
-		w := expected
-		w.MaxBytes = tt.most
+		expect := expected
+		expect.MaxBytes = tt.most
 		if tt.fits {
-			_, complete, err := receive(f.newStorage(), w, chunks...)
+			_, complete, err := receive(f.newStorage(), expect, chunks...)
 			f.check(complete && err == nil,
 				fmt.Sprintf("the receiver accepts %d bytes with a limit of %d", size, tt.most),
 				"%s", explain.Error(err))
 			continue
 		}
+
 		storage := f.newStorage()
-		r := snapshot.NewReceiver(storage, w)
+		r := snapshot.NewReceiver(storage, expect)
 		var err error
 		for _, chunk := range chunks {
 			if uint64(storage.Used())+uint64(len(chunk)) > tt.most {
 				chunk = slices.Clone(chunk)
-				chunk[len(chunk)/2] ^= 1 // the size is checked first
+				chunk[len(chunk)/2] ^= 1 // damage too: the receiver must check the size first
 			}
 			if _, err = r.Accept(slices.Clone(chunk)); err != nil {
 				break
@@ -277,12 +290,12 @@ func TestReceiverStopsAfterRefusal(t *testing.T) {
 		}
 		bad := slices.Clone(chunks[i])
 		bad[len(bad)/2] ^= 1
-		_, first := r.Accept(bad)
-		f.check(first != nil, fmt.Sprintf("the receiver refuses chunk %d with a flipped bit", i),
+		_, firstErr := r.Accept(bad)
+		f.check(firstErr != nil, fmt.Sprintf("the receiver refuses chunk %d with a flipped bit", i),
 			"it accepts the chunk")
 		for _, c := range chunks[i:] {
 			complete, err := r.Accept(slices.Clone(c))
-			f.check(!complete && err != nil && err.Error() == first.Error(),
+			f.check(!complete && err != nil && err.Error() == firstErr.Error(),
 				"Accept returns the first error for each further chunk",
 				"complete %v, %s", complete, explain.Error(err))
 		}
@@ -339,11 +352,13 @@ func TestSameSnapshotTwiceIsTwoFiles(t *testing.T) {
 	f.check(first != second && len(names) == 2, "the two snapshots have two files", "files: %v", names)
 }
 
+// The test changes the kind of a chunk, which also breaks its checksum. Then renumbered repairs the
+// checksum, so that only the kind is wrong.
 func TestWrongChecksumOrKindIsErrCorrupt(t *testing.T) {
 	f := newFixture(t, badStreamIsRefused)
 	_, chunks := f.stream()
 	bad := slices.Clone(chunks[1])
-	bad[1] = 9 // the kind
+	bad[1] = 9 // byte 1 of a chunk is its kind
 	f.checkRefused("a chunk with a wrong checksum", expected, []snapshot.Chunk{chunks[0], bad}, snapshot.ErrCorrupt)
 	f.checkRefused("a chunk of the unknown kind 9", expected, []snapshot.Chunk{chunks[0], renumbered(bad, 1)},
 		snapshot.ErrCorrupt)

@@ -67,7 +67,8 @@ func shortLogs(cfg *store.Config) {
 	cfg.Limits.MaxLagEntries = 4
 }
 
-// newCluster starts a cluster with short logs and checks every snapshot.
+// newCluster starts a cluster with short logs. It sets Cluster.Before to checkEffects, so a test
+// that sets its own hook must also call the previous one.
 func newCluster(t *testing.T, rule explain.Rule, o storetest.Options) *storetest.Cluster {
 	t.Helper()
 	change := o.Config
@@ -133,6 +134,7 @@ func checkHeader(c *storetest.Cluster, s *storetest.Store, e *store.Stream) {
 		"cluster %d, sender %v, receiver %v", h.ClusterID, h.From, h.To)
 }
 
+// sameRegion reports whether a header and a record have the same region, voters and learners.
 func sameRegion(h *snapshot.Header, rec *replica.Record) bool {
 	a, b := &h.Region, &rec.Region
 	sameDescription := a.ID == b.ID && a.Epoch == b.Epoch && a.Range.Equal(b.Range) && slices.Equal(a.Peers, b.Peers)
@@ -162,8 +164,8 @@ func jobs[E store.Effect](s *storetest.Store) []*storetest.Job {
 	return found
 }
 
-// isEffect reports whether an effect has type E. As HoldJobs, it lets the test control the jobs of
-// that type.
+// isEffect reports whether an effect has type E. A test sets Store.HoldJobs to isEffect[E] to
+// control the background jobs of that type step by step.
 func isEffect[E store.Effect](e store.Effect) bool {
 	_, ok := e.(E)
 	return ok
@@ -190,6 +192,7 @@ func fallBehind(c *storetest.Cluster, leader, away *storetest.Store) {
 		leader.MustPut(key, "before")
 	}
 	c.Tick(2)
+
 	c.Isolate(away)
 	putMany(c, leader, 20)
 	b := new(engine.Batch)
@@ -200,6 +203,7 @@ func fallBehind(c *storetest.Cluster, leader, away *storetest.Store) {
 	r := leader.Write(b)
 	c.Run()
 	c.MustSucceed(r)
+
 	waitUntil(c, "the leader's log no longer has the next entry of the isolated store", func() bool {
 		return leader.LogState().Truncated.Index > away.LogState().Last.Index
 	})
@@ -207,7 +211,8 @@ func fallBehind(c *storetest.Cluster, leader, away *storetest.Store) {
 		away.LogState().Last.Index, leader.ID, leader.LogState().Truncated.Index)
 }
 
-// putMany writes n pairs to region 1, with a tick after each.
+// putMany writes n pairs to region 1, with a tick after each. The values contain the time, so a
+// second call overwrites the keys with other values.
 func putMany(c *storetest.Cluster, leader *storetest.Store, n int) {
 	c.T.Helper()
 	for i := range n {
@@ -216,8 +221,8 @@ func putMany(c *storetest.Cluster, leader *storetest.Store, n int) {
 	}
 }
 
-// laggingCluster starts a cluster in which store 1 leads, and store 3 is connected again and needs
-// a snapshot.
+// laggingCluster starts a cluster in which store 1 leads and store 3 (away) needs a snapshot. Store
+// 3 has fallen behind while it was isolated, and is connected again.
 func laggingCluster(
 	t *testing.T, rule explain.Rule, o storetest.Options,
 ) (c *storetest.Cluster, leader, away *storetest.Store) {
@@ -291,17 +296,17 @@ type streamLog struct{ list []store.Stream }
 
 // recordStreams records all streams that a store starts from now on.
 func recordStreams(c *storetest.Cluster, s *storetest.Store) *streamLog {
-	list := new(streamLog)
-	next := c.Before
-	c.Before = func(o *storetest.Store, e store.Effect) {
-		if stream, ok := e.(store.Stream); ok && o == s {
-			list.list = append(list.list, stream)
+	streams := new(streamLog)
+	previousHook := c.Before
+	c.Before = func(actor *storetest.Store, e store.Effect) {
+		if stream, ok := e.(store.Stream); ok && actor == s {
+			streams.list = append(streams.list, stream)
 		}
-		if next != nil {
-			next(o, e)
+		if previousHook != nil {
+			previousHook(actor, e)
 		}
 	}
-	return list
+	return streams
 }
 
 // newHeader returns the header of a snapshot of region 1 at a position, sent by store 1 to store 3.

@@ -1,4 +1,7 @@
 // Sending snapshots: open engine snapshots, complete and broken streams, and reports to raft.
+//
+// Unless a test says otherwise, store 1 is the leader, and away is store 3, which has fallen behind
+// and needs a snapshot. The helpers that start such clusters are in rules_test.go.
 
 package stage2cc_test
 
@@ -44,10 +47,11 @@ func eagerAppend(cfg *store.Config) { cfg.Raft.EagerAppend = true }
 // in memory is ahead of the data store.
 func proposeDuringTurn(c *storetest.Cluster, leader *storetest.Store) {
 	c.T.Helper()
-	next := c.Before
+	previousHook := c.Before
 	done := false
 	c.Before = func(s *storetest.Store, e store.Effect) {
-		if _, writes := e.(store.WriteData); writes && s == leader && !done {
+		_, writesData := e.(store.WriteData)
+		if writesData && s == leader && !done {
 			done = true
 			c.Logf("before store %d writes its data, it receives the held messages and a proposal:", s.ID)
 			c.Network = nil
@@ -55,7 +59,7 @@ func proposeDuringTurn(c *storetest.Cluster, leader *storetest.Store) {
 			s.Put("meanwhile", "1")
 			s.HandleInbox()
 		}
-		next(s, e)
+		previousHook(s, e)
 	}
 }
 
@@ -118,8 +122,9 @@ func TestSnapshotMembersMatchItsData(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// A new leader sends a snapshot before it has applied an entry of its own term. The receiver would
-// ignore a snapshot that carries the term of the applied position.
+// A new leader sends a snapshot before it has applied an entry of its own term. Header.Term must be
+// the leader's term. The term of the applied position is older, so the receiver would ignore a
+// snapshot with that term.
 func TestSnapshotCarriesLeadersTerm(t *testing.T) {
 	c, old, away := laggingCluster(t, headerMatchesData, storetest.Options{})
 	next := c.Store(2)
@@ -136,8 +141,8 @@ func TestSnapshotCarriesLeadersTerm(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// laggingRegions starts a cluster in which store 3 needs snapshots of several regions. A store
-// sends at most limit at a time.
+// laggingRegions starts a cluster in which store 3 needs a snapshot of each region. limit is the
+// number of snapshots that a store may send at the same time.
 func laggingRegions(t *testing.T, regions, limit int) (c *storetest.Cluster, leader, away *storetest.Store) {
 	t.Helper()
 	c = newCluster(t, snapshotsAreClosed, storetest.Options{Regions: regions,
@@ -145,8 +150,8 @@ func laggingRegions(t *testing.T, regions, limit int) (c *storetest.Cluster, lea
 	leader, away = c.Elect(1), c.Store(3)
 	c.Isolate(away)
 	for i := range 20 {
-		for id := range regions {
-			key := string(rune('a' + id))
+		for offset := range regions {
+			key := string(rune('a' + offset)) // "a" is in region 1, "b" in region 2, and so on
 			leader.MustPut(fmt.Sprint(key, i), fmt.Sprint(key, i))
 		}
 		c.Tick(1)
@@ -169,6 +174,8 @@ func TestOutgoingSnapshotsAreBounded(t *testing.T) {
 	const regions, limit = 5, 2
 	c, leader, away := laggingRegions(t, regions, limit)
 	leader.HoldJobs = isEffect[store.Stream]
+
+	// Each round lets one stream end. sent holds the ids of the regions whose stream has ended.
 	sent := map[uint64]bool{}
 	for range 20 {
 		c.Tick(4)
@@ -201,7 +208,9 @@ func TestFailedStreamIsRepeated(t *testing.T) {
 	c, leader, away := laggingCluster(t, streamIsReported,
 		storetest.Options{Config: func(cfg *store.Config) { cfg.Limits.MaxSnapshots = limit }})
 	sent := recordStreams(c, leader)
-	next := c.Before
+
+	// The hook checks that no append to store 3 starts after the end of that store's log.
+	previousHook := c.Before
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if send, ok := e.(store.Send); ok && s == leader && len(sent.list) > 0 {
 			for i := range send.Messages {
@@ -213,8 +222,10 @@ func TestFailedStreamIsRepeated(t *testing.T) {
 				}
 			}
 		}
-		next(s, e)
+		previousHook(s, e)
 	}
+
+	// Every stream fails.
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.Raft.Type == raft.MsgSnap {
 			return storetest.Drop
@@ -230,7 +241,9 @@ func TestFailedStreamIsRepeated(t *testing.T) {
 		"store 1 closes the engine snapshots of failed streams",
 		"%d engine snapshots are open, %d streams are running",
 		leader.Data.OpenSnapshots, len(jobs[store.Stream](leader)))
-	c.Before = next
+
+	// The network works again.
+	c.Before = previousHook
 	c.Network = nil
 	waitUntilEqual(c, leader, away)
 	checkNothingLeft(c)
@@ -268,8 +281,10 @@ func TestEntriesFollowTheSnapshot(t *testing.T) {
 	c, leader, away := laggingCluster(t, streamIsReported, storetest.Options{})
 	leader.HoldJobs = isEffect[store.Stream]
 	waitUntil(c, "store 1 starts a stream", func() bool { return len(jobs[store.Stream](leader)) > 0 })
-	j := jobs[store.Stream](leader)[0]
-	at := j.Effect.(store.Stream).Header.Position
+	stream := jobs[store.Stream](leader)[0]
+	at := stream.Effect.(store.Stream).Header.Position
+
+	// The leader writes while the stream is held.
 	c.Sent = nil
 	for i := range 3 {
 		leader.MustPut(fmt.Sprint("meanwhile", i), "1")
@@ -279,8 +294,10 @@ func TestEntriesFollowTheSnapshot(t *testing.T) {
 		c.Check(m.To.StoreID != away.ID, "store 1 sends no entries to store 3 while it sends a snapshot",
 			"%s", storetest.FormatMessage(&m))
 	}
+
+	// The stream ends.
 	c.Sent = nil
-	j.Finish()
+	stream.Finish()
 	leader.HoldJobs = nil
 	c.Tick(2)
 	for _, m := range c.SentBy(leader, raft.MsgApp) {
@@ -324,27 +341,35 @@ func TestInstallingPeerSendsNoSnapshot(t *testing.T) {
 	c := newCluster(t, installingServesNothing, storetest.Options{Stores: 5})
 	leader := c.Elect(1)
 	s := c.Store(3)
-	third := c.Store(5)
+	lagging := c.Store(5)
 	leader.MustPut("a", "before")
 	c.Tick(2)
-	c.Isolate(s, third)
+
+	// Stores 3 and 5 fall behind. Then only store 3 is connected again, and accepts a snapshot.
+	c.Isolate(s, lagging)
 	putMany(c, leader, 20)
-	c.Isolate(third)
+	c.Isolate(lagging)
 	install := awaitInstall(c, s)
-	c.Isolate(third, leader)
+
+	// Store 3 is elected during its installation. Then store 5 returns, and needs a snapshot from
+	// it.
+	c.Isolate(lagging, leader)
 	next := c.Campaign(s.ID)
 	sent := recordStreams(c, next)
-	c.Isolate()
+	c.Isolate() // ends the isolation
 	c.Tick(20)
 	c.Check(next.Leads() && next.View().Installing, "store 3 leads while it installs a snapshot", "%s", next)
 	c.Check(len(sent.list) == 0, "store 3 sends no snapshot during its own installation", "%d streams", len(sent.list))
+
 	install.Finish()
-	waitUntilEqual(c, next, third)
+	waitUntilEqual(c, next, lagging)
 	checkNothingLeft(c)
 }
 
-// Raft has a learner that is not in the region's record. The leader learned its store from a
-// message, but has removed it from the peer cache before it can send the snapshot.
+// The leader makes a snapshot that it can't send, and must close the engine snapshot. Raft has a
+// learner that is not among the region's peers, so the leader knows the learner's store only from
+// its peer cache. The cache holds the last eight such senders. The test pushes the learner out of
+// the cache before the leader can send the snapshot.
 func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 	const limit = 2
 	c := newCluster(t, snapshotsAreClosed,
@@ -359,7 +384,9 @@ func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 	s.Restart(storetest.KeepAll)
 	leader := c.Elect(1)
 	putMany(c, leader, 20)
+
 	learner := region.Peer{ID: 14, StoreID: 2}
+	// send delivers a message to the leader.
 	send := func(from region.Peer, m raft.Message) {
 		m.From = from.ID
 		m.To = storetest.Peer(1, 1).ID
@@ -372,10 +399,13 @@ func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 			Raft:     m,
 		})
 	}
+
+	// There are more rounds than the limit allows open engine snapshots.
 	for range 3 * limit {
 		c.Logf("store 1 receives messages from learner 14, then from eight other peers, " +
 			"which replace 14 in the peer cache")
-		made := leader.Data.Snapshots
+		snapshotsBefore := leader.Data.Snapshots
+		// The learner rejects the leader's log back to index 5, so it needs a snapshot.
 		send(learner, raft.Message{Type: raft.MsgHeartbeatResp})
 		send(learner, raft.Message{Type: raft.MsgAppResp, Index: leader.LogState().Last.Index, Reject: true, Hint: 5})
 		for id := range uint64(8) {
@@ -383,7 +413,8 @@ func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 		}
 		c.Run()
 		c.Tick(1)
-		c.Check(leader.Data.Snapshots > made, "store 1 makes a snapshot for learner 14", "no engine snapshot")
+		c.Check(leader.Data.Snapshots > snapshotsBefore, "store 1 makes a snapshot for learner 14",
+			"no engine snapshot")
 		c.Check(leader.Data.OpenSnapshots == 0, "store 1 closes the engine snapshot, because it can't send it",
 			"%d are open", leader.Data.OpenSnapshots)
 	}
@@ -391,21 +422,27 @@ func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 }
 
 // Store 2 is elected while its removal is in the log, and leads for a while after applying the
-// removal.
+// removal. It must send no snapshot to store 5, which has fallen behind.
 func TestRemovedPeerSendsNoSnapshot(t *testing.T) {
 	c := newCluster(t, headerMatchesData, storetest.Options{Stores: 5})
 	old, away := c.Elect(1), c.Store(5)
 	fallBehind(c, old, away)
 	c.Tick(3)
+
+	// The removal reaches the followers, but store 1 can't commit it.
 	c.Network = storetest.DropTypes(raft.MsgAppResp)
 	old.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 2))
 	c.Run()
+
+	// Store 2 is elected and commits the removal. It can't transfer leadership, because the network
+	// drops MsgTimeoutNow.
 	c.Isolate(old, away)
 	s := c.Campaign(2)
 	c.Network = storetest.DropTypes(raft.MsgTimeoutNow)
 	c.Tick(2)
+
 	sent := recordStreams(c, s)
-	c.Isolate()
+	c.Isolate() // ends the isolation
 	c.Tick(3)
 	c.Check(s.View().Removed, "store 2 applies its own removal", "%s", s)
 	c.Check(len(sent.list) == 0, "store 2 sends no snapshot, because its peer was removed",

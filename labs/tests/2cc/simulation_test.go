@@ -9,7 +9,8 @@ import (
 	"tinykv/kv/sim"
 )
 
-// rules maps the simulator's invariants to the rules of this stage.
+// rules maps the simulator's invariants to the rules of this stage. When an invariant fails, the
+// report begins with its rule.
 var rules = map[string]string{
 	"snapshot":             badStreamIsRefused.Headline(),
 	"range":                onlyRegionChanges.Headline(),
@@ -39,6 +40,7 @@ var rules = map[string]string{
 	"rest":                 clusterKeepsWrites.Headline(),
 }
 
+// Stores fall behind and catch up by snapshots, while streams break and stores crash.
 func TestStoresFallBehindAndCatchUp(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds:     20,

@@ -28,7 +28,7 @@ type fixture struct {
 	t     *testing.T
 	rule  explain.Rule
 	steps []string
-	disk  uint64
+	disk  uint64 // counts the disks of engineWith; the count is each new disk's seed
 }
 
 func newFixture(t *testing.T, rule explain.Rule) *fixture { return &fixture{t: t, rule: rule} }
@@ -66,7 +66,8 @@ func (f *fixture) must(what string, err error) {
 // testRange is the region's range.
 var testRange = region.Range{Start: []byte("d"), End: []byte("m")}
 
-// headerOf returns the header of a snapshot for store 3, of a region with these keys.
+// headerOf returns the header of a snapshot that store 1 sends to store 3. keys is the range of the
+// region.
 func headerOf(keys region.Range) snapshot.Header {
 	peers := []region.Peer{storetest.Peer(1, 1), storetest.Peer(1, 2), storetest.Peer(1, 3)}
 	return snapshot.Header{
@@ -166,7 +167,11 @@ func pairsAround(mark string) (all []pair) {
 	return all
 }
 
-// chunks returns all chunks of a snapshot of an engine.
+// defaultSize, as the size of chunks or batches, selects the default of package snapshot.
+const defaultSize = 0
+
+// chunks returns all chunks of a snapshot of an engine. chunkBytes is the limit on the size of a
+// chunk, or defaultSize.
 func (f *fixture) chunks(e engine.Engine, h snapshot.Header, chunkBytes int) []snapshot.Chunk {
 	f.t.Helper()
 	snap, err := e.Snapshot()
@@ -189,7 +194,8 @@ func (f *fixture) chunks(e engine.Engine, h snapshot.Header, chunkBytes int) []s
 	return nil
 }
 
-// stream returns a small region in many chunks.
+// stream returns the header and the chunks of a small snapshot: 12 keys in each of three column
+// families. The chunks are so small that each column family needs several.
 func (f *fixture) stream() (snapshot.Header, []snapshot.Chunk) {
 	f.t.Helper()
 	var all []pair
@@ -199,7 +205,9 @@ func (f *fixture) stream() (snapshot.Header, []snapshot.Chunk) {
 		}
 	}
 	h := headerOf(testRange)
-	chunks := f.chunks(f.engineWith(all...), h, 80)
+	const chunkBytes = 80
+	chunks := f.chunks(f.engineWith(all...), h, chunkBytes)
+	// The minimum is a header, two chunks for each column family, and an end.
 	if len(chunks) < 8 {
 		f.rule = streamIsComplete
 		f.check(false, "a header, several chunks for each of three column families, and an end",
@@ -208,8 +216,8 @@ func (f *fixture) stream() (snapshot.Header, []snapshot.Chunk) {
 	return h, chunks
 }
 
-// testStorage checks the contract of snapshot.Writer: its user ends it once, by Commit or by
-// Discard.
+// testStorage keeps snapshot files in memory. It checks the contract of snapshot.Writer: the
+// receiver must end each file once, by Commit or by Discard.
 type testStorage struct {
 	*snapshot.Memory
 	f          *fixture
@@ -228,12 +236,14 @@ func (s *testStorage) Create(name string) (snapshot.Writer, error) {
 	return &testWriter{Writer: w, storage: s}, nil
 }
 
+// testWriter is a file of a testStorage.
 type testWriter struct {
 	snapshot.Writer
 	storage *testStorage
 	ended   bool
 }
 
+// end notes a call of Commit or Discard, and ends the test if it is the second one.
 func (w *testWriter) end() {
 	w.storage.f.t.Helper()
 	w.storage.f.check(!w.ended, "the receiver calls Commit or Discard once for each file", "a second call")
@@ -254,11 +264,12 @@ func (w *testWriter) Discard() error {
 	return w.Writer.Discard()
 }
 
-// receive passes chunks to a receiver until it refuses one, and closes it.
+// receive passes chunks to a new Receiver until the Receiver refuses a chunk, and then closes the
+// Receiver. It returns the name of the file, and whether the stream was complete.
 func receive(
-	storage snapshot.Storage, w snapshot.Expected, chunks ...snapshot.Chunk,
+	storage snapshot.Storage, expect snapshot.Expected, chunks ...snapshot.Chunk,
 ) (name string, complete bool, err error) {
-	r := snapshot.NewReceiver(storage, w)
+	r := snapshot.NewReceiver(storage, expect)
 	defer r.Close()
 	for _, c := range chunks {
 		if complete, err = r.Accept(slices.Clone(c)); err != nil {
@@ -270,10 +281,10 @@ func receive(
 
 // checkRefused ends the test unless a receiver refuses the chunks with one of these errors and
 // keeps nothing.
-func (f *fixture) checkRefused(what string, w snapshot.Expected, chunks []snapshot.Chunk, want ...error) {
+func (f *fixture) checkRefused(what string, expect snapshot.Expected, chunks []snapshot.Chunk, want ...error) {
 	f.t.Helper()
 	storage := f.newStorage()
-	_, complete, err := receive(storage, w, chunks...)
+	_, complete, err := receive(storage, expect, chunks...)
 	f.check(!complete, "the receiver refuses "+what, "it accepts the whole stream")
 	for _, kind := range want {
 		if errors.Is(err, kind) {
@@ -295,10 +306,18 @@ func joined(chunks []snapshot.Chunk) []byte {
 	return all
 }
 
+// fileOf returns a snapshot file with this header and these pairs, in chunks of the default size.
+func (f *fixture) fileOf(h snapshot.Header, pairs []pair) []byte {
+	f.t.Helper()
+	source := f.engineWith(pairs...)
+	return joined(f.chunks(source, h, defaultSize))
+}
+
 // recordKey is the key that the last batch of an installation writes in these tests.
 const recordKey = "record"
 
-// records returns the records that complete an installation.
+// records returns the records that complete an installation. They stand for the metadata with which
+// a real store marks the snapshot as its applied state.
 func records() *engine.Batch {
 	b := new(engine.Batch)
 	b.Put(engine.Meta, []byte(recordKey), []byte("42"))
@@ -314,7 +333,8 @@ type installation struct {
 
 // startInstall starts to install a file.
 func (f *fixture) startInstall(e *simstore.Engine, h snapshot.Header, file []byte) *installation {
-	return &installation{f, e, snapshot.NewInstaller(bytes.NewReader(file), h, records(), 0)}
+	installer := snapshot.NewInstaller(bytes.NewReader(file), h, records(), defaultSize)
+	return &installation{f: f, e: e, installer: installer}
 }
 
 // step writes the next batch. It returns false after the last one.
@@ -349,7 +369,7 @@ func hasRecords(all []pair) bool {
 	return slices.ContainsFunc(all, func(p pair) bool { return p.cf == engine.Meta && p.key == recordKey })
 }
 
-// samePairs ends the test unless two lists of pairs are equal.
+// samePairs ends the test unless two lists have the same pairs. It sorts both lists in place.
 func (f *fixture) samePairs(what string, got, want []pair) {
 	f.t.Helper()
 	slices.SortFunc(got, comparePairs)

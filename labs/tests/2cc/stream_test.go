@@ -1,4 +1,5 @@
-// Source: a region's data as a stream of chunks.
+// Tests of snapshot.Source, which turns a region's data into a stream of chunks. To see what a
+// stream contains, the tests install it in another engine. The fixture is in snapshots_test.go.
 
 package stage2cc_test
 
@@ -28,7 +29,7 @@ func TestStreamHoldsTheRegion(t *testing.T) {
 		{Start: []byte("f"), End: []byte("g")},
 	}
 	for _, keys := range ranges {
-		for _, chunkBytes := range []int{1, 40, 100, 0} {
+		for _, chunkBytes := range []int{1, 40, 100, defaultSize} {
 			f := newFixture(t, streamIsComplete)
 			f.logf("a source streams a region with the range %v, in chunks of %d bytes (0: the default)",
 				keys, chunkBytes)
@@ -40,13 +41,15 @@ func TestStreamHoldsTheRegion(t *testing.T) {
 			f.must("installing the stream", err)
 			got := f.pairsOf(to)
 			f.check(hasRecords(got), "the installation writes the records", "the records are missing")
+			// The empty range means all keys, so a pair outside of the region would show here.
 			f.samePairs("the installed region", inside(got, region.Range{}), inside(all, keys))
 		}
 	}
 }
 
 // A source reads one state, whatever is written meanwhile, and has no iterator open between two
-// chunks. The engine overwrites the bytes that an iterator returned when the iterator moves.
+// chunks. The source must also copy keys and values, because the test's engine overwrites the bytes
+// that an iterator has returned when that iterator moves.
 func TestStreamIsConsistent(t *testing.T) {
 	f := newFixture(t, streamIsComplete)
 	all := pairsAround("old")
@@ -54,7 +57,9 @@ func TestStreamIsConsistent(t *testing.T) {
 	snap, err := e.Snapshot()
 	f.must("taking an engine snapshot", err)
 	h := headerOf(testRange)
-	source := snapshot.NewSource(snap, h, 1)
+	const chunkBytes = 1 // each pair gets a chunk of its own
+	source := snapshot.NewSource(snap, h, chunkBytes)
+
 	var file []byte
 	for n := 0; ; n++ {
 		c, err := source.Next()
@@ -66,84 +71,101 @@ func TestStreamIsConsistent(t *testing.T) {
 		file = append(file, c...)
 		f.check(e.OpenIterators == 0, "no iterator is open between two chunks",
 			"%d iterators are open", e.OpenIterators)
+
 		later := new(engine.Batch)
 		later.DeleteRange(engine.Lock, []byte("d"), []byte("m"))
 		later.Put(engine.Default, fmt.Appendf(nil, "k%d", n), []byte("later"))
 		f.must("writing between two chunks", e.Write(later, engine.Buffered))
 	}
 	f.must("closing the engine snapshot", snap.Close())
+
 	to := f.engineWith()
 	_, err = f.install(to, h, file)
 	f.must("installing the stream", err)
 	f.samePairs("the installed region", inside(f.pairsOf(to), testRange), inside(all, testRange))
 }
 
-// Chunks are limited in size, because both sides hold one in memory, and well filled, because each
-// has a cost.
+// Chunks must be limited in size, because sender and receiver each hold a chunk in memory. Chunks
+// must also be well filled, because each chunk has a cost.
 func TestChunksAreBounded(t *testing.T) {
-	const most = 4096
+	const chunkLimit = 4096
 	f := newFixture(t, streamIsComplete)
+
+	// The region has 300 pairs of various sizes below the limit, and one pair of ten times the
+	// limit.
 	var all []pair
 	total := 0
 	for i := range 300 {
 		p := pair{engine.CFs[i%3], fmt.Sprintf("e%03d", i), strings.Repeat("v", 37*(i%23))}
 		all = append(all, p)
-		total += len(p.key) + len(p.value) + 3
+		total += len(p.key) + len(p.value) + 3 // the two encoded lengths take up to 3 bytes
 	}
-	all = append(all, pair{engine.Lock, "e100+", strings.Repeat("large", 2*most)})
+	all = append(all, pair{engine.Lock, "e100+", strings.Repeat("large", 2*chunkLimit)})
 	e := f.engineWith(all...)
-	chunks := f.chunks(e, headerOf(testRange), most)
+	chunks := f.chunks(e, headerOf(testRange), chunkLimit)
+
 	larger := 0
 	for i, c := range chunks {
-		if len(c) > most {
+		if len(c) > chunkLimit {
 			larger++
-			f.check(strings.Contains(string(c), "large"), fmt.Sprintf("chunk %d has at most %d bytes", i, most),
+			f.check(strings.Contains(string(c), "large"),
+				fmt.Sprintf("chunk %d has at most %d bytes", i, chunkLimit),
 				"%d bytes", len(c))
-			f.check(len(c) < 10*most+200, "a pair that is larger than the limit has a chunk of its own",
+			f.check(len(c) < 10*chunkLimit+200, "a pair that is larger than the limit has a chunk of its own",
 				"a chunk of %d bytes", len(c))
 		}
 	}
 	f.check(larger == 1, "one chunk exceeds the limit, because its pair does", "%d chunks exceed it", larger)
-	mostChunks := 3*total/most + 12
+
+	// On average a chunk must be a third full. 12 more chunks are allowed, for example for the
+	// header, the end and the large pair.
+	mostChunks := 3*total/chunkLimit + 12
 	f.check(len(chunks) <= mostChunks, fmt.Sprintf("the chunks are well filled: at most %d chunks", mostChunks),
 		"%d chunks", len(chunks))
+
 	to := f.engineWith()
 	_, err := f.install(to, headerOf(testRange), joined(chunks))
 	f.must("installing the stream", err)
 	f.samePairs("the installed region", inside(f.pairsOf(to), testRange), inside(all, testRange))
 }
 
-// A disk error must not look like the end of the region.
+// A disk error must not look like the end of the region. The disk fails after each number of chunks
+// in turn.
 func TestEngineErrorEndsStream(t *testing.T) {
 	diskErr := errors.New("disk failure")
 	f := newFixture(t, streamIsComplete)
 	e := f.engineWith(pairsAround("new")...)
-	clean := len(f.chunks(e, headerOf(testRange), 1))
-	want := 1 + len(inside(pairsAround("new"), testRange)) + 1
-	f.check(clean == want, fmt.Sprintf("a header, a chunk for each pair, and an end: %d chunks", want),
-		"%d chunks", clean)
-	for at := 1; at < clean-1; at++ {
+	const chunkBytes = 1 // each pair gets a chunk of its own
+	allChunks := len(f.chunks(e, headerOf(testRange), chunkBytes))
+	pairs := inside(pairsAround("new"), testRange)
+	want := 1 + len(pairs) + 1
+	f.check(allChunks == want, fmt.Sprintf("a header, a chunk for each pair, and an end: %d chunks", want),
+		"%d chunks", allChunks)
+
+	for chunksRead := 1; chunksRead < allChunks-1; chunksRead++ {
 		snap, err := e.Snapshot()
 		f.must("taking an engine snapshot", err)
-		source := snapshot.NewSource(snap, headerOf(testRange), 1)
-		for range at {
+		source := snapshot.NewSource(snap, headerOf(testRange), chunkBytes)
+		for range chunksRead {
 			_, err := source.Next()
 			f.must("reading the next chunk", err)
 		}
-		f.logf("the disk fails after %d of %d chunks", at, clean)
+
+		f.logf("the disk fails after %d of %d chunks", chunksRead, allChunks)
 		e.FailRead = diskErr
-		if at%2 == 0 {
+		if chunksRead%2 == 0 {
 			f.logf("Iterator itself returns the error")
 			e.FailIterator = diskErr
 		}
-		var failed error
-		for range clean {
-			if _, failed = source.Next(); failed != nil {
+
+		var nextErr error
+		for range allChunks {
+			if _, nextErr = source.Next(); nextErr != nil {
 				break
 			}
 		}
 		e.FailRead, e.FailIterator = nil, nil
-		f.check(errors.Is(failed, diskErr), "Next returns the disk's error", "%s", explain.Error(failed))
+		f.check(errors.Is(nextErr, diskErr), "Next returns the disk's error", "%s", explain.Error(nextErr))
 		f.check(e.OpenIterators == 0, "the source has closed its iterators", "%d are open", e.OpenIterators)
 		f.must("closing the engine snapshot", snap.Close())
 	}
@@ -162,10 +184,12 @@ func TestRandomRegionsArrive(t *testing.T) {
 		// four times as long each time, and have the largest size at seed 59.
 		middle := ""
 		if seed%10 == 9 {
-			const longest = engine.MaxKeySize - 3
+			const longest = engine.MaxKeySize - 3 // a key has one letter before middle, and up to two digits after it
 			quarterings := 5 - seed/10
 			middle = strings.Repeat("-", longest>>(2*quarterings))
 		}
+
+		// random returns up to n random pairs, with different keys within each column family.
 		random := func(n int) (all []pair) {
 			seen := map[string]bool{}
 			for range n {
@@ -194,11 +218,11 @@ func TestRandomRegionsArrive(t *testing.T) {
 		f.check(complete, "Accept returns true for the last chunk", "false")
 		file, err := storage.Open(name)
 		f.must("opening the snapshot file", err)
-		bytes, err := io.ReadAll(file)
+		content, err := io.ReadAll(file)
 		f.must("reading the snapshot file", err)
 
 		to := f.engineWith(old...)
-		_, err = f.install(to, h, bytes)
+		_, err = f.install(to, h, content)
 		f.must("installing the file", err)
 		got := f.pairsOf(to)
 		f.samePairs("inside the region", inside(got, keys), inside(sent, keys))
@@ -207,11 +231,18 @@ func TestRandomRegionsArrive(t *testing.T) {
 	}
 }
 
+// The limit is one byte too small for a chunk with both pairs. A source that doesn't count the
+// checksum would put both pairs into one chunk.
 func TestChunkLimitIncludesTheChecksum(t *testing.T) {
 	f := newFixture(t, streamIsComplete)
 	value := strings.Repeat("v", 100)
 	e := f.engineWith(pair{engine.Default, "e1", value}, pair{engine.Default, "e2", value})
-	const both = 11 + 2*104 + 4 // prefix and column family, two pairs, checksum
+	const (
+		prefixBytes   = 11              // the fields before the first pair, the column family included
+		pairBytes     = 1 + 1 + 2 + 100 // the two lengths, the key and the value
+		checksumBytes = 4
+		both          = prefixBytes + 2*pairBytes + checksumBytes
+	)
 	for i, c := range f.chunks(e, headerOf(testRange), both-1) {
 		f.check(len(c) < both, fmt.Sprintf("chunk %d has at most %d bytes, with its checksum", i, both-1),
 			"%d bytes", len(c))

@@ -1,5 +1,5 @@
-// Generated scripts. After each call, all that a node shows is compared with a model of the
-// contracts.
+// A test that runs generated scripts. After each call of a node, package raftharness compares
+// everything that the node exposes with a model of the contracts.
 
 package stage3aa_test
 
@@ -18,6 +18,7 @@ func TestGeneratedCalls(t *testing.T) {
 			electsTarget, wholeLog, noProposals, timesOut, latestRequest, targets, forwards, obeysLeader, overrides,
 			lease, successor, safety,
 		},
+		// An event that is listed several times is more likely.
 		Events: []h.Event{
 			h.Transfer, h.Transfer, h.Transfer, h.Transfer, h.Transfer, h.Reconfigure, h.Reconfigure, h.Read,
 			h.SlowDisk,

@@ -1,4 +1,7 @@
 // Leases during transfers, and the successor of a removed leader.
+//
+// The election timeout is 10 ticks and a lease lasts 8. A transfer is aborted after an election
+// timeout, so after c.Tick(12) a transfer has either succeeded or been aborted.
 
 package stage3aa_test
 
@@ -22,6 +25,7 @@ func newLeaseCluster(t *testing.T) (*cluster, *node) {
 }
 
 // readsAlone requests a read and reports whether the node serves it without responses from others.
+// id is the id of the read request.
 func readsAlone(n *node, id uint64) bool {
 	n.Cluster.T.Helper()
 	n.Must(fmt.Sprintf("ReadIndex(%d)", id), n.ReadIndex(id))
@@ -30,7 +34,8 @@ func readsAlone(n *node, id uint64) bool {
 	return len(n.Reads) > before
 }
 
-// A lease lasts LeaseTicks from the round that a quorum answered.
+// A lease lasts LeaseTicks, counted from the start of the last round of heartbeats that a quorum
+// has answered.
 func TestLeaseExpires(t *testing.T) {
 	c, leader := newLeaseCluster(t)
 	c.Check(readsAlone(leader, 1), "during the lease a read is served at once", "it waits")
@@ -50,7 +55,8 @@ func TestNoLeaseWithoutLeaseMode(t *testing.T) {
 	newLeaseCluster(t) // the same steps give a lease in the other mode
 }
 
-// A new configuration needs a quorum of its own.
+// A membership change ends the lease. The leader gets a new lease only from a quorum of the new
+// configuration.
 func TestNewConfigurationEndsLease(t *testing.T) {
 	c, leader := newLeaseCluster(t)
 	leader.MustChange(add(4))
@@ -78,6 +84,7 @@ func TestNoLeaseDuringTransfer(t *testing.T) {
 func TestTimeoutNowRevokesLease(t *testing.T) {
 	c, leader := newLeaseCluster(t)
 	term := leader.Term()
+	// The network holds back each TimeoutNow until the leader has aborted the transfer.
 	var late []raft.Message
 	c.Drop = func(m raft.Message) bool {
 		if m.Type == raft.MsgTimeoutNow {
@@ -91,6 +98,7 @@ func TestTimeoutNowRevokesLease(t *testing.T) {
 	c.Check(len(late) > 0, "the leader sends TimeoutNow", "it doesn't")
 	c.Check(!leader.InLease() && !readsAlone(leader, 1), "no lease in this term, even after the transfer was aborted",
 		"InLease is %v", leader.InLease())
+
 	c.Drop = nil
 	c.Isolate(1) // the old leader is isolated, and the delayed TimeoutNow arrives
 	c.Node(3).Receive(late[0])
@@ -98,7 +106,8 @@ func TestTimeoutNowRevokesLease(t *testing.T) {
 	c.Check(!leader.InLease(), "no lease: the old leader may be deposed", "InLease is true")
 }
 
-// Another transfer doesn't restore the lease, because the first target has received TimeoutNow.
+// Another transfer doesn't restore the lease. The leader has sent TimeoutNow to the first target,
+// and can't know that the network has lost it.
 func TestRevokedLeaseIsNotRestoredByNextTransfer(t *testing.T) {
 	c, leader := newLeaseCluster(t)
 	c.Isolate(2)
@@ -168,20 +177,22 @@ func TestSuccessorHasWholeLog(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(3))
 	leader := c.Elect(1)
 	leader.MustChange(removal(1))
-	removed := leader.LastIndex()
+	removalIndex := leader.LastIndex()
 	leader.MustPropose("tail")
 	checkTimeoutNow(leader, c, 2)
-	ms := leader.Drain()
+	messages := leader.Drain()
+
 	c.Logf("nodes 2 and 3 receive the change, but not the last entry")
-	for _, m := range find(ms, raft.MsgApp) {
-		if len(m.Entries) > 0 && m.Index < removed {
-			m.Entries = m.Entries[:removed-m.Index]
+	for _, m := range find(messages, raft.MsgApp) {
+		if len(m.Entries) > 0 && m.Index < removalIndex {
+			m.Entries = m.Entries[:removalIndex-m.Index] // cuts off the entries after the removal
 			for _, answer := range c.Node(m.To).Receive(m) {
 				leader.Receive(answer)
 			}
 		}
 	}
 	dropsProposals(leader) // there is no successor yet
+
 	c.Run()
 	c.Tick(30)
 	lead := c.Node(2).Lead()
@@ -226,12 +237,12 @@ func TestSuccessorIsActiveVoter(t *testing.T) {
 	}
 }
 
-// A successor that no longer responds when the transfer ends is not chosen again, although it has
-// the whole log.
+// The removed leader chooses a successor, which then stops responding. After that transfer has
+// timed out, the leader must choose another voter, although the first successor has the whole log.
 func TestSilentSuccessorIsReplaced(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(4))
 	leader := c.Elect(1)
-	first := raft.None
+	first := raft.None // the first successor: the receiver of the first TimeoutNow
 	c.Drop = func(m raft.Message) bool {
 		if m.Type == raft.MsgTimeoutNow && first == raft.None {
 			first = m.To
@@ -247,7 +258,8 @@ func TestSilentSuccessorIsReplaced(t *testing.T) {
 	c.Check(lead > 1 && lead != first, "another voter leads", "the leader is %d", lead)
 }
 
-// Two candidates would split the votes.
+// A removed leader sends TimeoutNow to one voter only, because two candidates would split the
+// votes.
 func TestRemovedLeaderHasOneSuccessor(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(3))
 	leader := c.Elect(1)
@@ -284,11 +296,13 @@ func TestVotingLeaderDoesNotTransfer(t *testing.T) {
 	c.Check(len(c.SentOf(raft.MsgTimeoutNow)) > 0, "a TimeoutNow, now that the leader has no vote", "none")
 }
 
+// rules makes the simulator cite the rule safety for every broken safety invariant. The key ""
+// stands for all of them.
 var rules = map[string]string{"": safety.Headline()}
 
 // Continuous transfers while nodes crash and the network fails.
 func TestTransfersUnderFaults(t *testing.T) {
-	for _, w := range []rafttest.Scenario{
+	for _, scenario := range []rafttest.Scenario{
 		{
 			Name:      "quorum",
 			Options:   rafttest.Options{Bias: rafttest.BiasTransfers},
@@ -309,7 +323,7 @@ func TestTransfersUnderFaults(t *testing.T) {
 			MustCover: []string{"leadership handed over"},
 		},
 	} {
-		w.Seeds, w.Rules = 30, rules
-		rafttest.RunSeeds(t, w)
+		scenario.Seeds, scenario.Rules = 30, rules
+		rafttest.RunSeeds(t, scenario)
 	}
 }

@@ -15,6 +15,7 @@ type (
 	node    = raftharness.Node
 )
 
+// Short names for the functions of the test harness.
 var (
 	bootstrap, with    = raftharness.Bootstrap, raftharness.With
 	voters, votersUpTo = raftharness.Voters, raftharness.VotersUpTo

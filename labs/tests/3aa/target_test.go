@@ -1,4 +1,7 @@
-// The target's side of a transfer.
+// The target's side of a transfer: when a node obeys TimeoutNow, and how it campaigns.
+//
+// Most tests send hand-made messages to one node. In these messages node 2 is the leader of term 5.
+// A bootstrapped log ends at index 1 with term 1.
 
 package stage3aa_test
 
@@ -43,9 +46,9 @@ func TestTimeoutNowNeedsCurrentLeader(t *testing.T) {
 	call := raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: 5}
 	for _, tt := range []struct {
 		name string
-		id   uint64
+		id   uint64 // the receiver
 		call raft.Message
-		want bool
+		want bool // whether the node campaigns
 	}{
 		{"from the leader", 1, call, true},
 		{"from a leader of an earlier term", 1, raft.Message{Type: call.Type, From: 2, Term: 4}, false},
@@ -65,6 +68,7 @@ func TestTimeoutNowNeedsCurrentLeader(t *testing.T) {
 
 // A candidate, or a node that doesn't know the leader, ignores TimeoutNow.
 func TestTimeoutNowNeedsFollower(t *testing.T) {
+	// Node 1 is a candidate.
 	c := bootstrap(t, obeysLeader, votersUpTo(3), with(raft.Config{DisablePreVote: true}))
 	n := c.Node(1)
 	n.Must("Campaign()", n.Campaign())
@@ -74,6 +78,7 @@ func TestTimeoutNowNeedsFollower(t *testing.T) {
 	c.Check(len(asked) == 0 && n.Term() == term, fmt.Sprintf("still a candidate of term %d", term),
 		"%d vote requests, term %d", len(asked), n.Term())
 
+	// Node 1 learns term 5 from a vote request, so it is a follower without a known leader.
 	c = bootstrap(t, obeysLeader, votersUpTo(3))
 	n = c.Node(1)
 	n.Receive(raft.Message{Type: raft.MsgVote, From: 3, Term: 5, Index: 1, LogTerm: 1})
@@ -96,8 +101,9 @@ func TestTimeoutNowNeedsVoter(t *testing.T) {
 	obeys(c, 1)
 }
 
-// The change that the node has to apply first may take away its vote. It may campaign later, if the
-// others need it.
+// Node 1 gets TimeoutNow while it still has to apply a committed change, and that change removes
+// node 1. So node 1 ignores the TimeoutNow. It may still campaign later, if the other nodes need
+// it.
 func TestRemovedNodeIgnoresTimeoutNow(t *testing.T) {
 	c := bootstrap(t, obeysLeader, votersUpTo(3))
 	n := follower(c, 1, 5)
@@ -116,7 +122,7 @@ func TestRemovedNodeIgnoresTimeoutNow(t *testing.T) {
 // A node with a committed configuration change to apply has an outdated configuration. It campaigns
 // after applying the change, if the term is still the same.
 func TestTimeoutNowWaitsForConfChange(t *testing.T) {
-	for _, overtaken := range []bool{false, true} {
+	for _, newerLeader := range []bool{false, true} {
 		c := bootstrap(t, obeysLeader, votersUpTo(3))
 		n := follower(c, 1, 5)
 		e := raft.Entry{Term: 5, Index: 2, Type: raft.EntryConfChange, Data: change(add(4)).Encode()}
@@ -124,21 +130,24 @@ func TestTimeoutNowWaitsForConfChange(t *testing.T) {
 			{Type: raft.MsgApp, From: 2, To: 1, Term: 5, Index: 1, LogTerm: 1, Commit: 2, Entries: []raft.Entry{e}},
 			{Type: raft.MsgTimeoutNow, From: 2, To: 1, Term: 5},
 		}
-		if overtaken {
+		if newerLeader {
 			calls = append(calls, raft.Message{Type: raft.MsgHeartbeat, From: 3, To: 1, Term: 6})
 		}
 		c.Logf("node 1 receives a committed change and, before applying it, TimeoutNow; "+
 			"then a heartbeat of a higher term: %v",
-			overtaken)
+			newerLeader)
+
+		// Step alone applies nothing. The change is applied in Drain below.
 		for _, m := range calls {
 			if err := n.Step(m); err != nil {
 				c.Logf("  rejected: %v", err)
 			}
 		}
-		early := n.Role()
-		c.Check(early == raft.StateFollower, "no campaign before the change is applied", "it is a %v", early)
+		roleBeforeApply := n.Role()
+		c.Check(roleBeforeApply == raft.StateFollower, "no campaign before the change is applied",
+			"it is a %v", roleBeforeApply)
 		asked := find(n.Drain(), raft.MsgVote)
-		if overtaken {
+		if newerLeader {
 			c.Check(len(asked) == 0 && n.Term() == 6, "node 1 follows node 3 in term 6",
 				"%d vote requests, term %d", len(asked), n.Term())
 			continue
@@ -163,7 +172,8 @@ func TestTimeoutNowExpiresWithItsTerm(t *testing.T) {
 }
 
 // obeys checks that a node campaigns once node 2, as the leader of a later term, sends it
-// TimeoutNow. A node that ignores every TimeoutNow would pass the tests of when to ignore one.
+// TimeoutNow. A node that ignores every TimeoutNow would pass the tests of when to ignore one. So
+// each of those tests ends with this check.
 func obeys(c *cluster, id uint64) {
 	c.T.Helper()
 	n := follower(c, id, c.Node(id).Term()+1)

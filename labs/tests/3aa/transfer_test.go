@@ -1,4 +1,7 @@
 // The leader's side of a transfer.
+//
+// The election timeout is 10 ticks, unless a test sets another. It is also the timeout of a
+// transfer.
 
 package stage3aa_test
 
@@ -91,17 +94,17 @@ func TestLaggingTargetCatchesUpFirst(t *testing.T) {
 	c.Check(len(got) == 5, "the new leader has all five entries", "it applied %q", got)
 }
 
-// checkTimeoutNow watches the network from now on: only a node that has the whole present log of
-// the leader n may receive TimeoutNow.
-func checkTimeoutNow(n *node, c *cluster, target uint64) {
-	lost := c.Drop
-	last := n.LastIndex()
+// checkTimeoutNow watches the network from now on. It fails the test if a TimeoutNow goes to a node
+// whose log is shorter than the leader's log is now. target only appears in the failure message.
+func checkTimeoutNow(leader *node, c *cluster, target uint64) {
+	previousDrop := c.Drop
+	last := leader.LastIndex()
 	c.Drop = func(m raft.Message) bool {
 		if m.Type == raft.MsgTimeoutNow && c.Node(m.To).LastIndex() < last {
 			c.Broken(fmt.Sprintf("no TimeoutNow before node %d has the log up to %d", target, last),
 				fmt.Sprintf("TimeoutNow to node %d, whose log ends at %d", m.To, c.Node(m.To).LastIndex()))
 		}
-		return lost != nil && lost(m)
+		return previousDrop != nil && previousDrop(m)
 	}
 }
 
@@ -118,9 +121,10 @@ func TestTimeoutNowWaitsForLastAck(t *testing.T) {
 	ms := leader.Drain()
 	c.Check(len(find(ms, raft.MsgTimeoutNow)) == 0, "no TimeoutNow before node 3 has acknowledged the log",
 		"%s", raftharness.FormatMessages(ms))
+
 	for _, step := range []struct {
-		from, index uint64
-		want        int
+		from, index uint64 // the sender of an acknowledgement, and the index that it acknowledges
+		want        int    // how many TimeoutNow the leader then sends
 	}{
 		{from: 3, index: last - 1, want: 0},
 		{from: 2, index: last, want: 0},
@@ -200,7 +204,7 @@ func TestTransferTimesOut(t *testing.T) {
 	}
 }
 
-// The second transfer has a full timeout too.
+// The first transfer times out. The second transfer then lasts a full election timeout too.
 func TestEachTransferHasItsOwnTimeout(t *testing.T) {
 	c := bootstrap(t, timesOut, votersUpTo(5))
 	leader := c.Elect(1)
@@ -257,9 +261,11 @@ func TestTransferToLeaderCancelsTransfer(t *testing.T) {
 	c := bootstrap(t, latestRequest, votersUpTo(3))
 	leader := c.Elect(1)
 	term := leader.Term()
-	transfer(leader, 1)
+	transfer(leader, 1) // there is nothing to cancel, and proposals go on
 	leader.MustPropose("a")
 	c.Run()
+
+	// The transfer to node 3 can't finish, and the next request cancels it.
 	c.Isolate(3)
 	leader.MustPropose("makes node 3 lag")
 	c.Run()
@@ -286,6 +292,7 @@ func TestTransferTargetMustBeVoter(t *testing.T) {
 		leader.MustPropose("goes on")
 	}
 	c.Run()
+
 	c.Isolate(3)
 	transfer(leader, 3)
 	_ = leader.TransferLeader(4)
@@ -294,7 +301,8 @@ func TestTransferTargetMustBeVoter(t *testing.T) {
 		"the target is %d", leader.Status().Transferee)
 }
 
-// Without a known leader the request fails.
+// A follower that can't forward the request returns ErrNoLeader: either it knows no leader, or
+// forwarding is disabled.
 func TestTransferNeedsLeader(t *testing.T) {
 	c := bootstrap(t, targets, votersUpTo(3))
 	err := c.Node(2).TransferLeader(3)

@@ -1,4 +1,6 @@
-// The configuration that results from a change.
+// Tests of the configuration that results from a change. They call ApplyConfChange on a single
+// node. In the tables, add(id) makes a node a voter, learner(id) makes it a learner, and
+// removal(id) removes it.
 
 package stage3ab_test
 
@@ -22,6 +24,7 @@ func alone(t testing.TB, rule explain.Rule, conf raft.ConfState, options ...raft
 	return c.StartEmpty(1, conf)
 }
 
+// same reports whether two configurations are equal.
 func same(a, b raft.ConfState) bool {
 	return slices.Equal(a.Voters, b.Voters) && slices.Equal(a.VotersOutgoing, b.VotersOutgoing) &&
 		slices.Equal(a.Learners, b.Learners) && slices.Equal(a.LearnersNext, b.LearnersNext) &&
@@ -38,13 +41,16 @@ const (
 	rejected = true
 )
 
-// leadsTo checks the configuration after a change, or that the node rejects the change.
-func leadsTo(t *testing.T, rule explain.Rule, from raft.ConfState, cc raft.ConfChange, want raft.ConfState, bad bool) {
+// leadsTo applies cc to a node with the configuration from, and checks that the configuration is
+// then want. If mustReject is true, ApplyConfChange must also return ErrBadConfChange.
+func leadsTo(
+	t *testing.T, rule explain.Rule, from raft.ConfState, cc raft.ConfChange, want raft.ConfState, mustReject bool,
+) {
 	t.Helper()
 	n := alone(t, rule, from)
 	n.Cluster.Logf("from %s\nApplyConfChange(%v, transition %d)", show(from), cc.Changes, cc.Transition)
 	got, err := n.ApplyConfChange(cc)
-	if bad {
+	if mustReject {
 		n.Cluster.Check(errors.Is(err, raft.ErrBadConfChange), "ErrBadConfChange", "%s", explain.Error(err))
 	} else {
 		n.Cluster.Check(err == nil, "no error", "%s", explain.Error(err))
@@ -56,6 +62,7 @@ func leadsTo(t *testing.T, rule explain.Rule, from raft.ConfState, cc raft.ConfC
 
 func ids(list ...uint64) []uint64 { return list }
 
+// base is the configuration to which most tests apply their changes.
 var base = raft.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}
 
 // Simple changes: at most one voter is added or removed.
@@ -83,7 +90,7 @@ func TestSimpleChanges(t *testing.T) {
 
 // Larger changes, or an explicit Transition, enter a joint configuration.
 func TestEnterJoint(t *testing.T) {
-	trans := func(tr raft.ConfChangeTransition, cs ...raft.ConfChangeSingle) raft.ConfChange {
+	changeWith := func(tr raft.ConfChangeTransition, cs ...raft.ConfChangeSingle) raft.ConfChange {
 		return raft.ConfChange{Transition: tr, Changes: cs}
 	}
 	old := ids(1, 2, 3)
@@ -118,11 +125,11 @@ func TestEnterJoint(t *testing.T) {
 			},
 		},
 		{
-			trans(raft.ConfChangeJointImplicit, add(5)),
+			changeWith(raft.ConfChangeJointImplicit, add(5)),
 			raft.ConfState{Voters: ids(1, 2, 3, 5), VotersOutgoing: old, Learners: ids(4), AutoLeave: true},
 		},
 		{
-			trans(raft.ConfChangeJointExplicit, learner(3), learner(6)),
+			changeWith(raft.ConfChangeJointExplicit, learner(3), learner(6)),
 			raft.ConfState{Voters: ids(1, 2), VotersOutgoing: old, Learners: ids(4, 6), LearnersNext: ids(3)},
 		},
 	} {
@@ -151,13 +158,16 @@ func TestInvalidChanges(t *testing.T) {
 	leadsTo(t, arithmetic, base, change(removal(1), removal(2), removal(3)), base, rejected)
 	leadsTo(t, arithmetic, base, change(add(raft.None)), base, rejected)
 	leadsTo(t, arithmetic, base, change(removal(raft.None)), base, rejected)
-	leadsTo(t, arithmetic, base, change(add(5), raft.ConfChangeSingle{Type: 9, NodeID: 6}), base, rejected)
+	unknownType := raft.ConfChangeSingle{Type: 9, NodeID: 6}
+	leadsTo(t, arithmetic, base, change(add(5), unknownType), base, rejected)
 	leadsTo(t, arithmetic, raft.ConfState{}, change(add(1)), raft.ConfState{}, rejected)
 }
 
-// model is a configuration of sets.
+// model is a configuration as sets of node ids. The fields stand for Voters, VotersOutgoing,
+// Learners and LearnersNext of raft.ConfState.
 type model struct{ voters, outgoing, learners, next map[uint64]bool }
 
+// keys returns the ids of a set in ascending order.
 func keys(m map[uint64]bool) []uint64 {
 	var out []uint64
 	for id := range m {
@@ -170,31 +180,36 @@ func keys(m map[uint64]bool) []uint64 {
 // Random changes have the same result as in the model, and returned configurations never change.
 func TestRandomChangesMatchModel(t *testing.T) {
 	explain.Generate(t, "3ab", 60, func(c *explain.Case) {
-		nodes := 7 + explain.Grows(c, 20, 270)
+		nodes := 7 + explain.Grows(c, 20, 270) // 7 node ids, and more in a large case
 		n := alone(c, arithmetic, voters(1, 2, 3))
-		now := raft.ConfState{Voters: []uint64{1, 2, 3}}
-		var shown, kept []raft.ConfState
+		current := raft.ConfState{Voters: []uint64{1, 2, 3}}
+		var returned, wanted []raft.ConfState // the results of the node and of the model, step by step
 		for range c.Steps(40) {
+			// Draw one of the three transitions, and up to three single changes (more in a large
+			// case).
 			cc := raft.ConfChange{Transition: raft.ConfChangeTransition(c.IntN(3))}
 			count := c.Scale(c.IntN(4), nodes)
 			for range count {
-				kind := raft.ConfChangeType(1 + c.IntN(3))
+				kind := raft.ConfChangeType(1 + c.IntN(3)) // add a voter, add a learner, or remove a node
 				id := uint64(1 + c.IntN(nodes))
 				cc.Changes = append(cc.Changes, raft.ConfChangeSingle{Type: kind, NodeID: id})
 			}
-			want, ok := expect(now, cc)
+
+			want, ok := expect(current, cc)
 			n.Cluster.Logf("ApplyConfChange(%v, transition %d)", cc.Changes, cc.Transition)
 			got, err := n.ApplyConfChange(cc)
 			succeeded := err == nil
 			n.Cluster.Check(succeeded == ok, fmt.Sprintf("valid: %v", ok), "%s", explain.Error(err))
 			n.Cluster.Check(same(got, want), show(want), "%s", show(got))
-			now = want
-			shown = append(shown, got)
-			kept = append(kept, want)
+			current = want
+			returned = append(returned, got)
+			wanted = append(wanted, want)
 		}
+
+		// Later changes must not have modified a configuration that the node returned earlier.
 		n.Cluster.Rule = frozen
-		for i := range shown {
-			n.Cluster.Check(same(shown[i], kept[i]), show(kept[i])+", unchanged", "%s", show(shown[i]))
+		for i := range returned {
+			n.Cluster.Check(same(returned[i], wanted[i]), show(wanted[i])+", unchanged", "%s", show(returned[i]))
 		}
 	})
 }
@@ -209,7 +224,12 @@ func set(ids []uint64) map[uint64]bool {
 
 // expect returns the model's result of a change, and reports whether the change is valid.
 func expect(conf raft.ConfState, cc raft.ConfChange) (raft.ConfState, bool) {
-	m := model{set(conf.Voters), set(conf.VotersOutgoing), set(conf.Learners), set(conf.LearnersNext)}
+	m := model{
+		voters:   set(conf.Voters),
+		outgoing: set(conf.VotersOutgoing),
+		learners: set(conf.Learners),
+		next:     set(conf.LearnersNext),
+	}
 
 	// An empty change is valid only in a joint configuration, and any other change only outside
 	// one.
@@ -219,10 +239,8 @@ func expect(conf raft.ConfState, cc raft.ConfChange) (raft.ConfState, bool) {
 		return conf, false
 	}
 	if joint {
-		return raft.ConfState{
-			Voters:   conf.Voters,
-			Learners: keys(set(slices.Concat(conf.Learners, conf.LearnersNext))),
-		}, true
+		learners := set(slices.Concat(conf.Learners, conf.LearnersNext))
+		return raft.ConfState{Voters: conf.Voters, Learners: keys(learners)}, true
 	}
 
 	for _, s := range cc.Changes {
@@ -242,7 +260,8 @@ func expect(conf raft.ConfState, cc raft.ConfChange) (raft.ConfState, bool) {
 
 	// The change is simple if at most one voter differs.
 	differ := 0
-	for _, id := range keys(set(slices.Concat(conf.Voters, next.Voters))) {
+	oldAndNewVoters := set(slices.Concat(conf.Voters, next.Voters))
+	for _, id := range keys(oldAndNewVoters) {
 		if slices.Contains(conf.Voters, id) != slices.Contains(next.Voters, id) {
 			differ++
 		}
@@ -251,7 +270,8 @@ func expect(conf raft.ConfState, cc raft.ConfChange) (raft.ConfState, bool) {
 		return next, true
 	}
 
-	// The change enters a joint configuration. An old voter becomes a learner only at its end.
+	// The change enters a joint configuration. An old voter that is to become a learner waits in
+	// LearnersNext until the joint configuration is left.
 	next.VotersOutgoing = conf.Voters
 	next.AutoLeave = cc.Transition != raft.ConfChangeJointExplicit
 	next.LearnersNext = slices.DeleteFunc(slices.Clone(next.Learners), func(id uint64) bool {

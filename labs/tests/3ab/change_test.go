@@ -1,4 +1,7 @@
 // Configuration changes in a cluster, and their consequences.
+//
+// add(id) makes a node a voter, learner(id) makes it a learner, and removal(id) removes it. The
+// election timeout is 10 ticks.
 
 package stage3ab_test
 
@@ -78,6 +81,7 @@ func TestChangeTakesEffectWhenApplied(t *testing.T) {
 		"committed %d of %d", committed(leader), index)
 	checkConf(c, voters(1, 2, 3, 4), 1)
 
+	// A removal that is only proposed has no effect either.
 	c = bootstrap(t, whenApplied, votersUpTo(3))
 	leader = c.Elect(1)
 	leader.MustChange(removal(3))
@@ -88,7 +92,8 @@ func TestChangeTakesEffectWhenApplied(t *testing.T) {
 		"applied %q", leader.Payloads())
 }
 
-// After the change 2 of 4 nodes are not a majority.
+// After the change 2 of 4 nodes are not a majority. Node 4 is added but never started, and node 3
+// is isolated.
 func TestAppliedChangeNeedsNewMajority(t *testing.T) {
 	c := bootstrap(t, whenApplied, votersUpTo(3))
 	leader := c.Elect(1)
@@ -133,6 +138,8 @@ func TestNewLeaderWaitsForPendingChange(t *testing.T) {
 	c.Start(1, leader.Disk)
 	c.Drop = func(m raft.Message) bool { return m.Type == raft.MsgAppResp }
 	c.Tick(20)
+
+	// Any node may have won the election. It can't commit, because the acknowledgements are lost.
 	leader = nil
 	for _, n := range c.Nodes {
 		if n.Role() == raft.StateLeader {
@@ -143,6 +150,7 @@ func TestNewLeaderWaitsForPendingChange(t *testing.T) {
 		leader = c.Elect(2)
 	}
 	refuses(leader, raft.ErrConfChangePending, change(removal(2)))
+
 	c.Heal()
 	c.Tick(3)
 	c.Check(leader.Role() != raft.StateLeader || same(conf(leader), voters(1, 2)),
@@ -174,7 +182,8 @@ func TestInvalidChangeIsNotAppended(t *testing.T) {
 	leader.MustChange(add(2)) // the rejected changes are not pending
 }
 
-// With fewer voters, pending entries may have a quorum.
+// A removal makes the quorum smaller. The leader at once commits the entries that have the new
+// quorum.
 func TestRemovalCommitsPendingEntries(t *testing.T) {
 	c := bootstrap(t, follows, votersUpTo(2))
 	leader := c.Elect(1)
@@ -188,7 +197,7 @@ func TestRemovalCommitsPendingEntries(t *testing.T) {
 		"applied %q", leader.Payloads())
 }
 
-// With fewer voters, pending reads may have a quorum.
+// A removal makes the quorum smaller. The leader at once serves the reads that have the new quorum.
 func TestRemovalConfirmsPendingReads(t *testing.T) {
 	c := bootstrap(t, follows, votersUpTo(2))
 	leader := c.Elect(1)
@@ -202,8 +211,8 @@ func TestRemovalConfirmsPendingReads(t *testing.T) {
 	c.Check(len(leader.Reads) == 1, "the read is served: node 1 is the only voter", "it still waits")
 }
 
-// With fewer voters, a candidate may have a quorum. A candidate that loses its vote becomes a
-// follower.
+// A removal makes the quorum smaller, so a candidate may already have enough votes. A candidate
+// that is itself removed becomes a follower.
 func TestRemovalDecidesElection(t *testing.T) {
 	n := alone(t, follows, voters(1, 2))
 	n.Must("Campaign()", n.Campaign())
@@ -224,13 +233,15 @@ func TestRemovalDecidesElection(t *testing.T) {
 	n.Cluster.Check(errors.Is(err, raft.ErrNotPromotable), "ErrNotPromotable", "%s", explain.Error(err))
 }
 
+// joint is a configuration in which the voters 4 and 5 replace the voters 2 and 3. Node 1 is both
+// an old and a new voter.
 var joint = raft.ConfState{Voters: []uint64{1, 4, 5}, VotersOutgoing: []uint64{1, 2, 3}}
 
 // An election needs both majorities (§6).
 func TestJointElection(t *testing.T) {
 	for _, tt := range []struct {
-		from []uint64
-		want bool
+		from []uint64 // the nodes that vote for node 1
+		want bool     // whether node 1 is elected
 	}{
 		{from: []uint64{2, 3}, want: false},
 		{from: []uint64{4, 5}, want: false},
@@ -252,8 +263,8 @@ func TestJointElection(t *testing.T) {
 // A commit needs both majorities (§6).
 func TestJointCommit(t *testing.T) {
 	for _, tt := range []struct {
-		cut  []uint64
-		want bool
+		cut  []uint64 // the isolated nodes
+		want bool     // whether the leader commits
 	}{
 		{cut: []uint64{2, 3}, want: false},
 		{cut: []uint64{4, 5}, want: false},
@@ -272,7 +283,8 @@ func TestJointCommit(t *testing.T) {
 	}
 }
 
-// countLeaves returns the number of empty changes that the node has applied.
+// countLeaves returns the number of empty changes that the node has applied. An empty change leaves
+// the joint configuration.
 func countLeaves(n *node) int {
 	leaves := 0
 	for _, e := range n.Applied {
@@ -310,7 +322,8 @@ func TestNextLeaderLeavesJoint(t *testing.T) {
 	c.Check(countLeaves(leader) == 1, "the joint configuration is left once", "%d times", countLeaves(leader))
 }
 
-// The leader doesn't leave the joint configuration again while the first attempt is pending.
+// The leader proposes the empty change that leaves the joint configuration, and the network keeps
+// it from being committed. The leader must not propose a second empty change meanwhile.
 func TestJointIsLeftOnce(t *testing.T) {
 	conf := raft.ConfState{Voters: []uint64{1, 2, 4}, VotersOutgoing: []uint64{1, 2, 3}, AutoLeave: true}
 	c := bootstrap(t, leaves, conf)
@@ -338,7 +351,7 @@ func TestExplicitJointNeedsExplicitLeave(t *testing.T) {
 	c.Tick(5)
 	want := raft.ConfState{Voters: []uint64{1, 2}, VotersOutgoing: []uint64{1, 2, 3}, LearnersNext: []uint64{3}}
 	checkConf(c, want, 1, 2, 3)
-	leader.MustChange()
+	leader.MustChange() // the empty change
 	c.Tick(2)
 	checkConf(c, raft.ConfState{Voters: []uint64{1, 2}, Learners: []uint64{3}}, 1, 2, 3)
 }
@@ -350,6 +363,7 @@ func TestLearner(t *testing.T) {
 	join(c, 4)
 	leader.MustChange(learner(4))
 	c.Tick(2)
+
 	c.Isolate(2, 3)
 	leader.MustPropose("x")
 	c.Tick(1)
@@ -360,6 +374,8 @@ func TestLearner(t *testing.T) {
 	err := c.Node(4).Campaign()
 	c.Check(errors.Is(err, raft.ErrNotPromotable), "ErrNotPromotable: a learner may not campaign",
 		"%s", explain.Error(err))
+
+	// The learner is promoted.
 	c.Heal()
 	c.Tick(2)
 	leader.MustChange(add(4))
@@ -404,8 +420,8 @@ func TestChangeKeepsProgressOfOthers(t *testing.T) {
 	c.Check(len(after) == 4 && slices.Equal(after[:3], before), fmt.Sprintf("%+v and one more", before), "%+v", after)
 	c.Check(after[3].ID == 4 && after[3].Match == 0, "match 0 for node 4", "%+v", after[3])
 
-	// The progress also says that a member is silent. No change may hide that from the quorum
-	// check.
+	// The progress also records whether a member has responded recently. A change must keep that
+	// flag, or an isolated leader that applies changes would never step down.
 	c = bootstrap(t, outside, votersUpTo(3))
 	leader = c.Elect(1)
 	c.Isolate(1)
@@ -430,7 +446,7 @@ func TestNewMemberCountsAsActiveAtFirst(t *testing.T) {
 	leader := c.Elect(1)
 	c.Tick(5)
 	leader.MustChange(add(2))
-	c.Tick(8)
+	c.Tick(8) // the leader checks its quorum in this time, and node 2 never responds
 	c.Check(leader.Role() == raft.StateLeader, "node 1 stays the leader while node 2 starts",
 		"it is a %v", leader.Role())
 }
@@ -465,8 +481,8 @@ func TestLeaderRemovesItself(t *testing.T) {
 
 // Continuous changes while nodes crash and the network fails.
 func TestChangesUnderFaults(t *testing.T) {
-	rules := map[string]string{"": safety.Headline()}
-	for _, w := range []rafttest.Scenario{
+	rules := map[string]string{"": safety.Headline()} // the key "" stands for all safety invariants
+	for _, scenario := range []rafttest.Scenario{
 		{
 			Name:      "changing",
 			Options:   rafttest.Options{Spares: 3, Ticks: 800},
@@ -483,11 +499,12 @@ func TestChangesUnderFaults(t *testing.T) {
 			MustCover: []string{"configuration changed"},
 		},
 	} {
-		w.Seeds, w.Rules = 40, rules
-		rafttest.RunSeeds(t, w)
+		scenario.Seeds, scenario.Rules = 40, rules
+		rafttest.RunSeeds(t, scenario)
 	}
 }
 
+// The leader applies the removal of node 5 during a transfer to node 3. The transfer goes on.
 func TestTransferToVoterContinuesAfterChange(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(5))
 	leader := c.Elect(1)
@@ -502,7 +519,8 @@ func TestTransferToVoterContinuesAfterChange(t *testing.T) {
 		"%s", c.Describe())
 }
 
-// The others may not know that the removal is committed, and may need the entries of this node.
+// Node 1 has applied its own removal, and has an uncommitted entry after it. It still campaigns:
+// the other nodes may not know that the removal is committed, and may need the entries of node 1.
 func TestRemovedNodeWithUncommittedEntriesCampaigns(t *testing.T) {
 	n := alone(t, whenApplied, votersUpTo(3))
 	change := raft.ConfChange{Changes: []raft.ConfChangeSingle{removal(1)}}
@@ -510,9 +528,11 @@ func TestRemovedNodeWithUncommittedEntriesCampaigns(t *testing.T) {
 		{Index: 1, Term: 1, Type: raft.EntryConfChange, Data: change.Encode()},
 		{Index: 2, Term: 1},
 	}
-	n.Receive(raftharness.App(2, 1, 0, 0, 1, list...))
+	const leader, term, prevIndex, prevTerm, commit = 2, 1, 0, 0, 1
+	n.Receive(raftharness.App(leader, term, prevIndex, prevTerm, commit, list...))
 	checkConf(n.Cluster, voters(2, 3), 1)
-	n.Cluster.Check(len(n.TickN(20)) > 0,
+	sent := n.TickN(20) // two election timeouts
+	n.Cluster.Check(len(sent) > 0,
 		"node 1 campaigns: it has lost its vote (removed), and its entry 2/1 is not committed",
 		"no campaign")
 }

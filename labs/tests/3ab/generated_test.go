@@ -1,5 +1,5 @@
-// Generated scripts. After each call, all that a node shows is compared with a model of the
-// contracts.
+// A test that runs generated scripts. After each call of a node, package raftharness compares
+// everything that the node exposes with a model of the contracts.
 
 package stage3ab_test
 
@@ -17,6 +17,7 @@ func TestGeneratedCalls(t *testing.T) {
 		Rules: []explain.Rule{
 			arithmetic, whenApplied, oneAtATime, refused, both, leaves, follows, outside, frozen, safety,
 		},
+		// An event that is listed several times is more likely.
 		Events: []h.Event{
 			h.Reconfigure, h.Reconfigure, h.Reconfigure, h.Reconfigure, h.Reconfigure, h.Reconfigure, h.SlowDisk,
 			h.SlowDisk, h.Transfer, h.Read, h.Compact,

@@ -1,4 +1,8 @@
 // Changes of the members: proposing and applying them.
+//
+// storetest.Peer(r, s) is the peer of region r on store s, and has the id 10*r+s: peer 14 is region
+// 1's peer on store 4. An epoch is written ConfVer/Version, and a log position index/term. A
+// bootstrapped region has epoch 1/1, and its log ends at 5/5.
 
 package stage3ba_test
 
@@ -17,6 +21,8 @@ import (
 	"tinykv/raft"
 )
 
+// The leader refuses each of these changes before it proposes anything. The region has the peers
+// 11, 12 and 13, and peer 11 leads.
 func TestImpossibleChangesAreRefused(t *testing.T) {
 	c := newCluster(t, possible, storetest.Options{})
 	leader := c.Elect(1)
@@ -47,12 +53,13 @@ func TestImpossibleChangesAreRefused(t *testing.T) {
 	}
 }
 
-// Each change applies to the result of the one before.
+// The test makes five changes, one after the other. After each change, every member must publish
+// and record the same region.
 func TestChangesReachAllReplicas(t *testing.T) {
 	c := newCluster(t, sameEverywhere, storetest.Options{Spares: 2})
 	leader := c.Elect(1)
 	leader.MustPut("k", "v")
-	again := region.Peer{ID: 99, StoreID: 2}
+	newOnStore2 := region.Peer{ID: 99, StoreID: 2}
 	for i, tt := range []struct {
 		name             string
 		kind             raft.ConfChangeType
@@ -71,13 +78,16 @@ func TestChangesReachAllReplicas(t *testing.T) {
 			[]uint64{11, 12, 14}, []uint64{13}},
 		{"a voter is removed", removeNode, storetest.Peer(1, 2), "11 on store 1, 13 on store 3, 14 on store 4",
 			[]uint64{11, 14}, []uint64{13}},
-		{"store 2 gets another peer", addNode, again, "11 on store 1, 13 on store 3, 14 on store 4, 99 on store 2",
+		{"store 2 gets another peer", addNode, newOnStore2,
+			"11 on store 1, 13 on store 3, 14 on store 4, 99 on store 2",
 			[]uint64{11, 14, 99}, []uint64{13}},
 	} {
 		c.Logf("%s", tt.name)
 		change(leader, tt.kind, tt.peer)
 		c.Tick(destroyTicks)
-		epoch := region.Epoch{ConfVer: uint64(i) + 2, Version: 1}
+
+		changesSoFar := uint64(i) + 1
+		epoch := region.Epoch{ConfVer: 1 + changesSoFar, Version: 1}
 		r := leader.View().Region
 		c.Check(members(r) == tt.members, "the members are "+tt.members, "%s", members(r))
 		for _, p := range r.Peers {
@@ -98,7 +108,8 @@ func TestChangesReachAllReplicas(t *testing.T) {
 	}
 }
 
-// Views, records and messages share the slice with the members.
+// Views, records and messages share the slice Region.Peers. So a change must build a new slice, and
+// not modify the old one.
 func TestPublishedRegionNeverChanges(t *testing.T) {
 	c := newCluster(t, sameEverywhere, storetest.Options{})
 	leader := c.Elect(1)
@@ -136,13 +147,13 @@ func TestChangeAndPositionAreOneBatch(t *testing.T) {
 	afterCrash := func(c *storetest.Cluster, s *storetest.Store) {
 		index := changeEntry(c.Store(1)).Index
 		check := func() {
-			has := record(s).Region.Epoch.ConfVer == 2
+			changeRecorded := record(s).Region.Epoch.ConfVer == 2
 			applied := s.Applied().Index
-			c.Check(has == (applied >= index),
+			c.Check(changeRecorded == (applied >= index),
 				fmt.Sprintf("store 2 has recorded the change exactly if it has applied entry %d", index),
 				"it has applied %d, and its record has epoch %v", applied, record(s).Region.Epoch)
 			hasLearner := slices.Equal(record(s).ConfState.Learners, []uint64{14})
-			c.Check(hasLearner == has,
+			c.Check(hasLearner == changeRecorded,
 				"region and configuration are recorded together",
 				"%+v", record(s))
 		}
@@ -178,7 +189,8 @@ func changeData(t *testing.T, kind raft.ConfChangeType, peer region.Peer) []byte
 }
 
 // deliverEntries delivers an append of store 1, the leader of term 6, to a follower that has the
-// log up to 5/5.
+// log up to 5/5. The append has the leader's empty entry at index 6, and then one entry for each
+// change, from index 7 on. All entries are committed.
 func deliverEntries(c *storetest.Cluster, s *storetest.Store, changes ...[]byte) {
 	c.T.Helper()
 	entries := []raft.Entry{{Index: 6, Term: 6}}
@@ -198,7 +210,8 @@ func deliverEntries(c *storetest.Cluster, s *storetest.Store, changes ...[]byte)
 	c.Run()
 }
 
-// The leader of the next term can't know whether a change of the last term was proposed twice.
+// The log has three changes that were all proposed at epoch 1/1. The first change raises ConfVer,
+// so the other two must have no effect.
 func TestChangeOfAnotherEpochChangesNothing(t *testing.T) {
 	add := changeData(t, addNode, storetest.Peer(1, 4))
 	remove := changeData(t, removeNode, storetest.Peer(1, 3))
@@ -219,11 +232,13 @@ func TestChangeOfAnotherEpochChangesNothing(t *testing.T) {
 
 // A split changes no members, so a change that was proposed at another Version still fits.
 func TestChangeOfAnotherVersionIsApplied(t *testing.T) {
+	// The first cluster only produces the entry: a change that is proposed after a split.
 	c := newCluster(t, oneWins, storetest.Options{})
 	leader := c.Elect(2)
 	c.MustSucceed(leader.Split(1, "g"))
 	change(leader, addNode, storetest.Peer(1, 4))
 	add := changeEntry(leader).Data
+
 	c = newCluster(t, oneWins, storetest.Options{})
 	c.Network = storetest.DropAll
 	s := c.Store(2)
@@ -252,15 +267,16 @@ func TestChangeThatRaftRefusesChangesNothing(t *testing.T) {
 	s.MustPut("k", "v")
 }
 
-// A correct leader never proposes such an entry. If this replica skipped it, the replicas would
-// disagree on the members.
+// The log has a membership change that can't be decoded. A correct leader never proposes such an
+// entry. The store must stop: if this replica skipped the entry, the replicas would disagree on the
+// members.
 func TestCorruptChangeStopsStore(t *testing.T) {
 	data := changeData(t, removeNode, storetest.Peer(1, 3))
 	c := newCluster(t, sameEverywhere, storetest.Options{})
 	c.Network = storetest.DropAll
 	s := c.Store(2)
 	c.Logf("the log of store 2 has a membership change with a flipped bit")
-	data[len(data)-6] ^= 1
+	data[len(data)-6] ^= 1 // a bit in the change's Context, which is the end of the data
 	var b raftlog.Batch
 	b.Append(1, []raft.Entry{{Index: 6, Term: 6}, {Index: 7, Term: 6, Type: raft.EntryConfChange, Data: data}})
 	b.SetHard(1, raft.HardState{Term: 6, Commit: 7})
@@ -272,7 +288,8 @@ func TestCorruptChangeStopsStore(t *testing.T) {
 		"stopped: %t, error: %v", s.Stopped, s.Err)
 }
 
-// Raft's own entry ends a joint configuration. It names no member.
+// The empty change that leaves a joint configuration names no member. So it changes Raft's
+// configuration, but neither the region's peers nor its epoch.
 func TestLeavingJointConfigurationKeepsRegion(t *testing.T) {
 	data := changeData(t, addNode, storetest.Peer(1, 4))
 	c := newCluster(t, sameEverywhere, storetest.Options{})
@@ -292,7 +309,8 @@ func TestLeavingJointConfigurationKeepsRegion(t *testing.T) {
 		"the recorded configuration is no longer joint, and has four voters", "%+v", rec.ConfState)
 }
 
-// Two operators decide on the same state of the region.
+// Two operators each request a change for epoch 1/1. The first change raises the epoch, so the
+// leader refuses the second.
 func TestChangeWithStaleEpochIsRefused(t *testing.T) {
 	c := newCluster(t, possible, storetest.Options{})
 	leader := c.Elect(1)

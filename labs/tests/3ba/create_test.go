@@ -1,4 +1,7 @@
 // Which messages create a peer, and which must not.
+//
+// storetest.Peer(r, s) is the peer of region r on store s, and has the id 10*r+s. Regions with ids
+// from 50 on are made up: no store has them at first.
 
 package stage3ba_test
 
@@ -14,11 +17,13 @@ import (
 	"tinykv/raft"
 )
 
+// The epoch of a bootstrapped region, and its epoch after one membership change.
 var (
 	firstEpoch = region.Epoch{ConfVer: 1, Version: 1}
 	nextEpoch  = region.Epoch{ConfVer: 2, Version: 1}
 )
 
+// A peer is added on a store that has none. The store creates the peer and gets the region's data.
 func TestNewPeerGetsTheData(t *testing.T) {
 	for _, kind := range []raft.ConfChangeType{addNode, addLearner} {
 		c := newCluster(t, created, storetest.Options{Spares: 1})
@@ -63,6 +68,8 @@ func TestEpochFarAheadIsRefused(t *testing.T) {
 	c.Check(s.Get("k") == "v" && s.View().Peer == storetest.Peer(1, 3), "store 3 keeps its peer and the data", "%s", s)
 }
 
+// Store 4 gets one message of each type, each for another region that it doesn't have. Only
+// heartbeats and vote requests create a peer.
 func TestOnlyLeadersAndCandidatesCreatePeers(t *testing.T) {
 	c := newCluster(t, created, storetest.Options{Spares: 1})
 	c.Network = storetest.DropAll
@@ -80,16 +87,17 @@ func TestOnlyLeadersAndCandidatesCreatePeers(t *testing.T) {
 	} {
 		m := heartbeat(storetest.Peer(1, 4), nextEpoch)
 		m.RegionID, m.Raft.Type = 50+uint64(i), tt.kind
-		peers := s.Core.Stats().Peers
+		wantPeers := s.Core.Stats().Peers
 		mustBe(c, tt.want, deliver(s, m), fmt.Sprintf("%v of a region that store 4 doesn't have", tt.kind))
 		if tt.want == accepted {
-			peers++
+			wantPeers++
 		}
-		c.Check(s.Core.Stats().Peers == peers, fmt.Sprintf("store 4 has %d peers then", peers), "%d",
+		c.Check(s.Core.Stats().Peers == wantPeers, fmt.Sprintf("store 4 has %d peers then", wantPeers), "%d",
 			s.Core.Stats().Peers)
 	}
 }
 
+// Store 3 gets heartbeats of six unknown regions, and creates peers only up to its limit.
 func TestNewPeersAreBounded(t *testing.T) {
 	for _, tt := range []struct {
 		limit string
@@ -105,8 +113,10 @@ func TestNewPeersAreBounded(t *testing.T) {
 		})
 		c.Logf("%s", tt.limit)
 		leader, s := c.Elect(1), c.Store(3)
+		// Store 3 gives up region 2, so that no region there has the keys from "b" on.
 		change(leader, removeNode, storetest.Peer(2, 3), 2)
 		c.Tick(destroyTicks)
+
 		c.Network = storetest.DropAll
 		for i := range 6 {
 			m := heartbeat(storetest.Peer(1, 3), nextEpoch)
@@ -123,8 +133,8 @@ func TestNewPeersAreBounded(t *testing.T) {
 	}
 }
 
-// The message may come from a region that was split off. Its split is not applied on this store
-// yet.
+// A message of an unknown region names keys that another region has on this store. The unknown
+// region may come from a split that this store has not applied yet, so the store creates no peer.
 func TestPeerIsNotCreatedWhereAnotherRegionIs(t *testing.T) {
 	c := newCluster(t, created, storetest.Options{Regions: 2})
 	c.Network = storetest.DropAll
@@ -137,6 +147,8 @@ func TestPeerIsNotCreatedWhereAnotherRegionIs(t *testing.T) {
 		s.Core.Stats().Peers)
 }
 
+// After peer 13 is destroyed, late messages for that peer or for older peers create nothing, before
+// and after a restart. A message for a newer peer creates that peer.
 func TestRemovedPeerIsNotCreatedAgain(t *testing.T) {
 	c := newCluster(t, neverReturns, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
@@ -177,7 +189,8 @@ func TestPeerIsNotCreatedWhereDeletionIsNotDurable(t *testing.T) {
 	mustBe(c, accepted, deliver(s, m), "the same message, when the deletion is durable,")
 }
 
-// The log of the region still has the old peer's entries.
+// A store has one log for each region. So it creates a new peer only after it has removed the
+// log of the destroyed peer. The test delays that removal by holding back the sync of the data.
 func TestNewPeerWaitsUntilOldLogIsRemoved(t *testing.T) {
 	c := newCluster(t, neverReturns, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
@@ -186,12 +199,12 @@ func TestNewPeerWaitsUntilOldLogIsRemoved(t *testing.T) {
 	change(leader, removeNode, storetest.Peer(1, 3))
 	c.Tick(destroyTicks)
 	c.Network = storetest.DropAll
-	next := heartbeat(region.Peer{ID: 99, StoreID: 3}, nextEpoch)
-	mustBe(c, replica.StalePeer, deliver(s, next), "a message for peer 99, while store 3 has the log of peer 13,")
+	forNewPeer := heartbeat(region.Peer{ID: 99, StoreID: 3}, nextEpoch)
+	mustBe(c, replica.StalePeer, deliver(s, forNewPeer), "a message for peer 99, while store 3 has the log of peer 13,")
 	for _, j := range s.Jobs {
 		j.Finish()
 	}
 	c.Run()
 	c.Check(len(logs(s)) == 0, "the log of peer 13 is removed", "logs of regions %v", logs(s))
-	mustBe(c, accepted, deliver(s, next), "a message for peer 99, when the old log is removed,")
+	mustBe(c, accepted, deliver(s, forNewPeer), "a message for peer 99, when the old log is removed,")
 }

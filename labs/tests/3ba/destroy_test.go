@@ -1,4 +1,7 @@
 // The end of a peer: when it is destroyed, what it deletes, and in which order.
+//
+// storetest.Peer(r, s) is the peer of region r on store s, and has the id 10*r+s. In a cluster with
+// several regions, the keys "a", "b" and "c" belong to the regions 1, 2 and 3.
 
 package stage3ba_test
 
@@ -16,8 +19,9 @@ import (
 	"tinykv/raft"
 )
 
-// The region has two voters, and one is removed. The other crashes before it has recorded that the
-// removal is committed, so it needs both votes again.
+// The region has two voters, and the peer on store 1 is removed. The leader, store 2, crashes
+// before it has durably recorded that the removal is committed. After its restart it has the old
+// configuration again, so it needs the vote of the removed peer.
 func TestRemovedPeerStillVotes(t *testing.T) {
 	c := newCluster(t, stillVotes, storetest.Options{Stores: 2})
 	leader, removed := c.Elect(2), c.Store(1)
@@ -33,6 +37,7 @@ func TestRemovedPeerStillVotes(t *testing.T) {
 	leader.MustPut("k", "v")
 }
 
+// A removed peer serves no requests. The store keeps it for a while, and then destroys it.
 func TestRemovedPeerIsDestroyed(t *testing.T) {
 	c := newCluster(t, stillVotes, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
@@ -52,9 +57,9 @@ func TestRemovedPeerIsDestroyed(t *testing.T) {
 // Destroying a peer deletes the data, records and log of its own region.
 func TestDestroyedPeerLeavesNothing(t *testing.T) {
 	for _, tt := range []struct {
-		remove []uint64
-		data   string
-		logs   []uint64
+		remove []uint64 // the regions that remove their peer on store 3
+		data   string   // the pairs that store 3 keeps
+		logs   []uint64 // the regions whose log store 3 keeps
 	}{
 		{[]uint64{1}, "default: b=1 c=1", []uint64{2, 3}},
 		{[]uint64{2}, "default: a=1 c=1", []uint64{1, 3}},
@@ -70,9 +75,11 @@ func TestDestroyedPeerLeavesNothing(t *testing.T) {
 			change(leader, removeNode, storetest.Peer(id, 3), id)
 		}
 		c.Tick(destroyTicks)
+
 		c.Check(s.Pairs() == tt.data,
 			fmt.Sprintf("store 3 has %q after the removal from regions %v", tt.data, tt.remove), "%q", s.Pairs())
-		c.Check(slices.Equal(slices.Sorted(slices.Values(logs(s))), tt.logs),
+		keptLogs := slices.Sorted(slices.Values(logs(s)))
+		c.Check(slices.Equal(keptLogs, tt.logs),
 			fmt.Sprintf("store 3 has the logs of regions %v", tt.logs), "%v", logs(s))
 		for _, id := range tt.remove {
 			c.Check(s.Applied(id).Index == 0, fmt.Sprintf("store 3 has no applied position of region %d", id), "%d",
@@ -82,19 +89,25 @@ func TestDestroyedPeerLeavesNothing(t *testing.T) {
 			c.Check(s.View(id).Removed, "the last view says that the peer was removed", "%+v", s.View(id))
 		}
 		c.Check(leader.Pairs() == "default: a=1 b=1 c=1", "the leader keeps all data", "%s", leader.Pairs())
+
 		s.Restart(storetest.LoseUnsynced)
 		c.Tick(1)
 		c.Check(s.Pairs() == tt.data && s.Core.Stats().Peers == len(tt.logs), "a restart changes nothing", "%s", s)
 	}
 }
 
-// A peer without data has no range yet. An empty range would mean all keys.
+// A peer without data has no range yet, and an empty range means all keys. So the store must not
+// delete that range when it destroys such a peer.
 func TestPeerWithoutDataDeletesNothing(t *testing.T) {
 	c := newCluster(t, nothingLeft, storetest.Options{Regions: 2})
 	leader, s := c.Elect(1), c.Store(3)
 	leader.MustPut("a", "1")
+	// Store 3 gives up region 2, so that no region there has the keys from "b" on.
 	change(leader, removeNode, storetest.Peer(2, 3), 2)
 	c.Tick(destroyTicks)
+
+	// A heartbeat of the made-up region 50 creates peer 51. A heartbeat for peer 52 destroys peer
+	// 51.
 	c.Network = lose(50)
 	m := heartbeat(region.Peer{ID: 51, StoreID: 3}, firstEpoch)
 	m.RegionID = 50
@@ -122,7 +135,7 @@ func TestCrashWhilePeerIsDestroyed(t *testing.T) {
 	}
 	afterCrash := func(c *storetest.Cluster, s *storetest.Store) {
 		c.Tick(destroyTicks)
-		if s.Core.Stats().Peers == 1 { // it has lost the removal, and no message repeats it
+		if s.Core.Stats().Peers == 1 { // the crash has lost the removal, and no message repeats it
 			c.Check(s.Pairs() == c.Store(1).Pairs(),
 				"a peer that survives the crash has all its data: "+c.Store(1).Pairs(), "%s", s.Pairs())
 			return
@@ -133,8 +146,8 @@ func TestCrashWhilePeerIsDestroyed(t *testing.T) {
 	storetest.EachCrash(create, run, afterCrash)
 }
 
-// The data store loses the deletion: the peer is back. It needs the log that goes with its old
-// data.
+// If a crash loses the deletion of the data, the peer exists again and needs its log. So the store
+// removes the log only after it has synced the deletion.
 func TestLogIsRemovedAfterDeletionIsDurable(t *testing.T) {
 	c := newCluster(t, logGoesLast, storetest.Options{Regions: 2})
 	leader, s := c.Elect(1), c.Store(3)
@@ -162,8 +175,10 @@ func TestEarlierSyncDoesNotCoverDeletion(t *testing.T) {
 	putMany(leader, 40)
 	c.Tick(3)
 	c.Check(len(s.Jobs) == 1, "store 3 syncs its data to compact the log", "%d jobs", len(s.Jobs))
+
 	change(leader, removeNode, storetest.Peer(1, 3))
 	c.Tick(destroyTicks)
+	// The first round ends the earlier sync, and the second round ends the sync of the deletion.
 	for range 2 {
 		c.Check(len(logs(s)) == 1 && len(s.Jobs) == 1, "the log stays until a later sync ends",
 			"logs of regions %v, %d jobs", logs(s), len(s.Jobs))
@@ -173,8 +188,9 @@ func TestEarlierSyncDoesNotCoverDeletion(t *testing.T) {
 	c.Check(len(logs(s)) == 0, "after the second sync the log is removed", "logs of regions %v", logs(s))
 }
 
-// An isolated leader is replaced, and its peer removed. Then the store learns it from the
-// scheduler.
+// An isolated leader has a pending write and a pending read. The next leader removes its peer, and
+// the old leader's store learns of the removal from the scheduler (store.CurrentRegion). The store
+// must answer both requests when it destroys the peer.
 func TestRequestsEndWithTheirPeer(t *testing.T) {
 	c := newCluster(t, answered, storetest.Options{})
 	old, next := c.Elect(1), c.Store(2)
@@ -192,7 +208,8 @@ func TestRequestsEndWithTheirPeer(t *testing.T) {
 	c.Check(busy, "the read fails with BusyError", "%s", read)
 }
 
-// Readers outside the loop rely on the lease. They must not find deleted data.
+// Other goroutines read the data directly while the published view has a lease. So the store must
+// revoke the lease before it deletes the data.
 func TestLeaseEndsBeforeDataIsDeleted(t *testing.T) {
 	c := newCluster(t, answered, storetest.Options{
 		Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease },
@@ -201,9 +218,10 @@ func TestLeaseEndsBeforeDataIsDeleted(t *testing.T) {
 	leader.MustPut("k", "v")
 	c.Tick(2)
 	c.Check(leader.View().LeaseUntil > 0, "store 1 has a lease", "%s", leader)
+
 	current := leader.View().Region
 	current.Epoch.ConfVer++
-	current.Peers = current.Peers[1:]
+	current.Peers = current.Peers[1:] // without the leader's peer
 	c.Logf("the scheduler says that region 1 has epoch %v and the members %s", current.Epoch, members(current))
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		w, ok := e.(store.WriteData)
@@ -223,7 +241,8 @@ func TestLeaseEndsBeforeDataIsDeleted(t *testing.T) {
 		"store 1 has no peer and no lease", "%s", leader)
 }
 
-// The installation still writes data of the region.
+// A peer is removed while it installs a snapshot. The installation still writes data of the region,
+// so the store destroys the peer only after the installation has ended.
 func TestInstallationEndsBeforePeerIsDestroyed(t *testing.T) {
 	c := newCluster(t, stillVotes, storetest.Options{Spares: 1})
 	leader, s := c.Elect(1), c.Store(4)
@@ -234,11 +253,13 @@ func TestInstallationEndsBeforePeerIsDestroyed(t *testing.T) {
 	c.Check(len(s.Jobs) == 1, "store 4 installs a snapshot", "%d jobs", len(s.Jobs))
 	install := s.Jobs[0]
 	install.Step()
+
 	c.Isolate(s)
 	change(leader, removeNode, storetest.Peer(1, 4))
 	s.Deliver(store.CurrentRegion{Region: leader.View().Region})
 	c.Tick(2)
 	c.Check(s.Core.Stats().Peers == 1, "store 4 keeps its peer until the installation ends", "%s", s)
+
 	install.Finish()
 	c.Tick(2)
 	c.Check(s.Core.Stats().Peers == 0 && s.Pairs() == "" && len(logs(s)) == 0, "then nothing is left of the peer",

@@ -64,15 +64,18 @@ const (
 	removeNode = raft.ConfChangeRemoveNode
 )
 
-// destroyTicks is longer than a removed peer keeps voting.
+// destroyTicks is enough time for a store to destroy a removed peer, which first keeps voting for a
+// few election timeouts.
 const destroyTicks = 60
 
-// change changes the members of a region, and ends the test unless that succeeds.
+// change changes the members of a region, and ends the test unless that succeeds. The default is
+// region 1.
 func change(leader *storetest.Store, kind raft.ConfChangeType, peer region.Peer, regionID ...uint64) {
 	leader.Cluster.T.Helper()
 	leader.Cluster.MustSucceed(leader.ChangePeer(kind, peer, regionID...))
 }
 
+// putMany writes the n keys a0, a1, and so on, which belong to region 1.
 func putMany(s *storetest.Store, n int) {
 	s.Cluster.T.Helper()
 	for i := range n {
@@ -117,10 +120,12 @@ func members(r region.Region) string {
 	return text
 }
 
-// accepted is what deliver returns for a message that was not refused.
+// accepted is what deliver returns for a message that was not refused. No real reason has this
+// value.
 const accepted = replica.NumReasons
 
-// deliver delivers a message to a store. It returns why the store refused it, or accepted.
+// deliver delivers a message to a store. It returns why the store refused it, or accepted. It finds
+// the reason by comparing the store's counters of refusals before and after.
 func deliver(s *storetest.Store, m replica.Message) replica.Reason {
 	s.Cluster.T.Helper()
 	before := s.Core.Stats().Refused
@@ -135,7 +140,8 @@ func deliver(s *storetest.Store, m replica.Message) replica.Reason {
 	return accepted
 }
 
-// mustBe ends the test unless a message was treated as expected.
+// mustBe ends the test unless got, a result of deliver, equals want. message describes the
+// delivered message, and begins the sentence in the failure report.
 func mustBe(c *storetest.Cluster, want, got replica.Reason, message string) {
 	c.T.Helper()
 	name := func(r replica.Reason) string {
@@ -147,7 +153,8 @@ func mustBe(c *storetest.Cluster, want, got replica.Reason, message string) {
 	c.Check(want == got, message+" is "+name(want), "it is %s", name(got))
 }
 
-// heartbeat returns the first heartbeat of a leader on store 1 to a peer of region 1.
+// heartbeat returns the first heartbeat of a leader on store 1 to a peer of region 1. Its term, 9,
+// is higher than the terms that the tests reach.
 func heartbeat(to region.Peer, epoch region.Epoch) replica.Message {
 	m := storetest.Message(1, to.StoreID, raft.Message{Type: raft.MsgHeartbeat, Term: 9})
 	m.To = to

@@ -9,7 +9,8 @@ import (
 	"tinykv/raft"
 )
 
-// rules maps the simulator's invariants to the rules of this stage.
+// rules maps the simulator's invariants to the rules of this stage. When an invariant fails, the
+// report begins with its rule.
 var rules = map[string]string{
 	"valid-entry":          sameEverywhere.Headline(),
 	"epoch":                sameEverywhere.Headline(),
@@ -29,6 +30,7 @@ var rules = map[string]string{
 	"converge":             together.Headline(),
 }
 
+// Peers move to spare stores and are destroyed, while stores crash.
 func TestMovesUnderFaults(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds:     12,
@@ -38,6 +40,7 @@ func TestMovesUnderFaults(t *testing.T) {
 	})
 }
 
+// Peers move while leaders serve reads from their leases.
 func TestMovesWithLeases(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds: 8,

@@ -1,4 +1,8 @@
 // Stale peers, which have missed their own removal, and what proves the removal to them.
+//
+// storetest.Peer(r, s) is the peer of region r on store s, and has the id 10*r+s. A peer with a
+// higher id is newer, so peer 99 is newer than peer 13. The event store.CurrentRegion tells a store
+// the scheduler's state of a region.
 
 package stage3ba_test
 
@@ -33,13 +37,15 @@ func TestNewPeerReplacesStalePeer(t *testing.T) {
 	c.Check(s.View().Peer == next && s.Pairs() == leader.Pairs(), "the same after a restart", "%s: %s", s, s.Pairs())
 }
 
+// Store 3 has peer 13 and gets a message for another peer of the region. The store always refuses
+// the message. It also destroys peer 13 if the message proves that this peer was removed.
 func TestOnlyProofReplacesPeer(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		to    uint64
+		to    uint64 // the id of the peer that the message is for
 		epoch region.Epoch
 		kind  raft.MessageType
-		gone  bool
+		gone  bool // whether store 3 destroys peer 13
 	}{
 		{"a message for a newer peer, with a later ConfVer,", 99, nextEpoch, raft.MsgHeartbeat, true},
 		{"a vote request for a newer peer, with a later ConfVer,", 99, nextEpoch, raft.MsgVote, true},
@@ -67,8 +73,8 @@ func TestOnlyProofReplacesPeer(t *testing.T) {
 	}
 }
 
-// A peer that knows of its removal needs no other proof, and a peer without data has nothing to
-// lose.
+// A message for a newer peer destroys the old peer at once in two cases. The peer on store 3
+// already knows that it was removed. The peer on store 4 has no data to lose.
 func TestRemovedOrEmptyPeerIsReplacedAtOnce(t *testing.T) {
 	c := newCluster(t, replaced, storetest.Options{Spares: 1})
 	leader, s := c.Elect(1), c.Store(3)
@@ -86,11 +92,12 @@ func TestRemovedOrEmptyPeerIsReplacedAtOnce(t *testing.T) {
 	}
 }
 
-// The scheduler has the newest state of each region.
+// A peer that has missed its removal gets no more messages. Its store learns of the removal from
+// the scheduler, which has the newest state of each region. Older states must not destroy the peer.
 func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		miss func(leader, s *storetest.Store)
+		miss func(leader, s *storetest.Store) // adds a peer on s, and makes s miss what follows
 	}{
 		{"store 4 is isolated when its peer is removed", func(leader, s *storetest.Store) {
 			change(leader, addNode, storetest.Peer(1, 4))
@@ -114,21 +121,23 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 		c.Logf("%s", tt.name)
 		leader, s := c.Elect(1), c.Store(4)
 		putMany(leader, 5)
-		first := leader.View().Region
+		beforeAdding := leader.View().Region
 		tt.miss(leader, s)
-		added := leader.View().Region
+		afterAdding := leader.View().Region
 		change(leader, removeNode, storetest.Peer(1, 4))
 		c.Tick(2)
 		if !s.Running() {
 			s.Start()
 		}
 		c.Tick(1)
-		for _, r := range []region.Region{first, added} {
+
+		for _, r := range []region.Region{beforeAdding, afterAdding} {
 			s.Deliver(store.CurrentRegion{Region: r})
 			c.Tick(1)
 			c.Check(s.Core.Stats().Peers == 1,
 				"a state of the region from before the removal proves nothing: epoch "+r.Epoch.String(), "%s", s)
 		}
+
 		s.Deliver(store.CurrentRegion{Region: leader.View().Region})
 		c.Tick(1)
 		c.Check(s.Core.Stats().Peers == 0 && s.Pairs() == "" && len(logs(s)) == 0,
@@ -136,6 +145,7 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 			s, s.Pairs(), logs(s))
 	}
 
+	// The newest state has a peer on this store, but that peer is a different one.
 	c := newCluster(t, silentLearns, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
 	c.Isolate(s)
@@ -146,27 +156,29 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 	c.Check(s.Core.Stats().Peers == 0, "a state with peer 99 on store 3 proves the removal of peer 13", "%s", s)
 }
 
+// Only a state with a later ConfVer and without the peer proves a removal. After any other state
+// from the scheduler, store 3 keeps its peer.
 func TestMemberIsNotDestroyed(t *testing.T) {
 	c := newCluster(t, silentLearns, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
 	putMany(leader, 5)
 	c.Tick(1)
-	without := func(epoch region.Epoch) region.Region {
+	withoutPeer := func(epoch region.Epoch) region.Region {
 		r := leader.View().Region
-		r.Epoch, r.Peers = epoch, r.Peers[:2]
+		r.Epoch, r.Peers = epoch, r.Peers[:2] // drops the peer on store 3
 		return r
 	}
-	with := leader.View().Region
-	with.Epoch = region.Epoch{ConfVer: 5, Version: 5}
+	withPeer := leader.View().Region
+	withPeer.Epoch = region.Epoch{ConfVer: 5, Version: 5}
 	for _, tt := range []struct {
 		name    string
 		current region.Region
 	}{
-		{"a newer state with the peer", with},
-		{"a state without the peer, of an earlier ConfVer", without(region.Epoch{ConfVer: 0, Version: 1})},
-		{"a state without the peer, of the same ConfVer", without(firstEpoch)},
+		{"a newer state with the peer", withPeer},
+		{"a state without the peer, of an earlier ConfVer", withoutPeer(region.Epoch{ConfVer: 0, Version: 1})},
+		{"a state without the peer, of the same ConfVer", withoutPeer(firstEpoch)},
 		{"a state without the peer, of an earlier ConfVer and a later Version",
-			without(region.Epoch{ConfVer: 0, Version: 9})},
+			withoutPeer(region.Epoch{ConfVer: 0, Version: 9})},
 	} {
 		c.Logf("store 3 learns %s", tt.name)
 		s.Deliver(store.CurrentRegion{Region: tt.current})

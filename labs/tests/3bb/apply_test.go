@@ -1,4 +1,8 @@
 // Applying a split: regions, records, data, and the requests that are under way.
+//
+// Regions are written as id and range: `2 ["g", "p")`. storetest.Peer(r, s) is the peer of region r
+// on store s, and has the id 10*r+s. A split gives its new regions the next free ids. The helpers
+// are in rules_test.go.
 
 package stage3bb_test
 
@@ -17,12 +21,13 @@ import (
 	"tinykv/raft"
 )
 
-// This test calls only replica.SplitRegion.
+// The test splits region 2, which starts at "b", and checks the ranges and peers of the result. It
+// calls only replica.SplitRegion, without a cluster.
 func TestRegionsCoverTheOldRange(t *testing.T) {
 	peers := []region.Peer{{ID: 23, StoreID: 3}, {ID: 21, StoreID: 1}}
 	for _, tt := range []struct {
-		end  string
-		keys []string
+		end  string   // where region 2 ends
+		keys []string // the split keys
 		want string
 	}{
 		{"c", []string{"bb"}, `2 ["b", "bb"), 10 ["bb", "c")`},
@@ -38,10 +43,12 @@ func TestRegionsCoverTheOldRange(t *testing.T) {
 		}
 		var regions []command.NewRegion
 		for i, key := range tt.keys {
+			// The peer ids are in the order of the old peers: first store 3, then store 1.
 			id := 10 + uint64(i)
 			regions = append(regions, newRegion(id, key, 10*id+3, 10*id+1))
 		}
 		got := replica.SplitRegion(old, regions)
+
 		check := func(ok bool, want, format string, args ...any) {
 			t.Helper()
 			if !ok {
@@ -68,6 +75,8 @@ func TestRegionsCoverTheOldRange(t *testing.T) {
 	}
 }
 
+// After three splits, every store has the same six regions and its old data, and each region
+// replicates new writes.
 func TestSplitReachesAllStores(t *testing.T) {
 	c := newCluster(t, covered, storetest.Options{Regions: 2})
 	leader := c.Elect(1)
@@ -94,6 +103,7 @@ func TestSplitReachesAllStores(t *testing.T) {
 	}
 }
 
+// A split appends one entry, writes only to engine.Meta, and needs no snapshot.
 func TestSplitCostsOneEntryAndNoData(t *testing.T) {
 	c := newCluster(t, oneEntry, storetest.Options{})
 	leader := c.Elect(1)
@@ -118,8 +128,8 @@ func TestSplitCostsOneEntryAndNoData(t *testing.T) {
 	}
 }
 
-// One store crashes before each of its effects in turn. At any time its disk has one region or
-// three.
+// The leader (store 1) or a follower (store 2) crashes before each of its effects in turn. After
+// each crash its disk has either the one old region or all three regions.
 func TestCrashLeavesWholeSplitOrNothing(t *testing.T) {
 	const before, after = `1 ["", end)`, `1 ["", "g"), 2 ["g", "p"), 3 ["p", end)`
 	for _, id := range []uint64{1, 2} {
@@ -166,15 +176,20 @@ func mustWork(c *storetest.Cluster) {
 	}
 }
 
-// The records of all regions fit into one batch, but not into what is left of the current one.
+// The records of all regions of a split must be in one batch. Here three writes of 5 MiB come
+// before the split, and nearly fill a batch of 16 MiB. The long split keys make the records too
+// large for the rest of that batch.
 func TestRecordsAreOneBatch(t *testing.T) {
 	c := newCluster(t, atomic, storetest.Options{Stores: 1})
 	leader := c.Elect(1)
 	var regions []command.NewRegion
 	for i := range uint64(100) {
-		regions = append(regions, newRegion(100+i, fmt.Sprintf("%03d", i)+strings.Repeat("k", 7_000), 1000+i))
+		regionID, peerID := 100+i, 1000+i
+		start := fmt.Sprintf("%03d", i) + strings.Repeat("k", 7_000)
+		regions = append(regions, newRegion(regionID, start, peerID))
 	}
-	records := map[*engine.Batch]int{}
+
+	records := map[*engine.Batch]int{} // counts the records in each batch that has any
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if w, ok := e.(store.WriteData); ok {
 			for op := range w.Batch.Ops() {
@@ -184,6 +199,7 @@ func TestRecordsAreOneBatch(t *testing.T) {
 			}
 		}
 	}
+
 	large := strings.Repeat("v", 5<<20)
 	puts := []*storetest.Request{leader.Put("a", large), leader.Put("b", large), leader.Put("c", large)}
 	request := splitInto(leader, leader.Context(), regions...)
@@ -191,7 +207,8 @@ func TestRecordsAreOneBatch(t *testing.T) {
 	c.Check(len(records) == 1, "one batch has the records of all 101 regions", "%d batches have records", len(records))
 }
 
-// The split and two writes are in the log before any of them is applied.
+// The split and two writes are in the log before any of them is applied. Both writes have the old
+// epoch, so they fail with an EpochNotMatchError that names the regions after the split.
 func TestWritesBehindSplitFail(t *testing.T) {
 	c := newCluster(t, rerouted, storetest.Options{})
 	leader := c.Elect(1)
@@ -207,7 +224,8 @@ func TestWritesBehindSplitFail(t *testing.T) {
 	}
 }
 
-// By the time of the answer, a new region may have another leader and a newer value.
+// A read that is still waiting when the split is applied must fail. By the time of the answer, its
+// key may be in a new region that has another leader and a newer value.
 func TestPendingReadsFailAtSplit(t *testing.T) {
 	c := newCluster(t, rerouted, storetest.Options{})
 	leader := c.Elect(1)
@@ -220,7 +238,9 @@ func TestPendingReadsFailAtSplit(t *testing.T) {
 	mustNameAll(read)
 }
 
-// Readers outside the loop rely on the lease. Another store may have applied the split already.
+// Other goroutines read the data directly while the published view has a lease. Once the entry of
+// the split is sent, another store may apply it before the leader does, and a new region may accept
+// writes. So the leader must revoke the lease before it sends the entry.
 func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 	c := newCluster(t, leaseEnds, storetest.Options{
 		Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease },
@@ -228,6 +248,7 @@ func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 	leader := c.Elect(1)
 	c.Tick(2)
 	c.Check(leader.View().LeaseUntil > 0, "store 1 has a lease", "%s", leader)
+
 	c.Network = storetest.DropTypes(raft.MsgAppResp)
 	request := leader.Split(1, "g")
 	sent := false
@@ -237,12 +258,14 @@ func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 				sent = sent || len(m.Raft.Entries) > 0
 			}
 		}
-		c.Check(!sent || request.Answered() || leader.View().LeaseUntil == 0,
+		splitUnderWay := sent && !request.Answered()
+		c.Check(!splitUnderWay || leader.View().LeaseUntil == 0,
 			"the lease is revoked before the split is sent",
 			"it lasts until %v", leader.View().LeaseUntil)
 	}
 	c.Tick(3) // heartbeats are answered, so raft has a lease
 	c.Check(sent && !request.Answered(), "the split is sent, and not committed", "sent: %t, %s", sent, request)
+
 	c.Heal()
 	c.Tick(10)
 	c.Check(request.OK(), "the split succeeds", "%s", request)
@@ -255,6 +278,8 @@ func hasRoles(rec replica.Record, voters, learners []uint64) bool {
 	return slices.Equal(rec.ConfState.Voters, voters) && slices.Equal(rec.ConfState.Learners, learners)
 }
 
+// Region 1 has learners on the stores 2 and 4 when it is split. The new region must have its
+// learners on the same stores.
 func TestNewPeersKeepTheirRoles(t *testing.T) {
 	c := newCluster(t, sameStores, storetest.Options{Spares: 1})
 	leader := c.Elect(1)
@@ -280,7 +305,9 @@ func TestNewPeersKeepTheirRoles(t *testing.T) {
 	c.Check(c.Store(4).Get("i") == "1", "the learner of region 2 on store 4 gets i=1", "i=%s", c.Store(4).Get("i"))
 }
 
-// The next leader has not applied the removal yet, and sends the later entries to the removed peer.
+// Store 3 applies the removal of its peer and then a split. That can happen if the leader sends
+// both entries before it has applied the removal itself. The new regions have no peer on store 3,
+// so store 3 must delete their data.
 func TestRemovedPeerGetsNoNewRegion(t *testing.T) {
 	removal := removalOf(t, storetest.Peer(1, 3))
 	c := newCluster(t, sameStores, storetest.Options{Regions: 2})

@@ -1,4 +1,8 @@
 // The new regions' logs, peers and first leaders.
+//
+// Most tests split region 1 at "g", which creates region 2. The peer of region r on store s has the
+// id 10*r+s, so peer 24 is region 2's peer on store 4. vote(kind, from, to, term) returns a vote
+// request of region 2 between two stores. The helpers are in rules_test.go.
 
 package stage3bb_test
 
@@ -34,7 +38,10 @@ func hasRecord(e store.Effect, regionID byte) bool {
 	return false
 }
 
-// A store with the record of a region but without its log has lost votes, and can't start.
+// A store that finds the record of a region without its log may have lost votes, and can't start.
+// So the new log must be durable before the record is written. The test crashes store 2 right after
+// it has written the record: the data disk keeps everything, and the log disk loses unsynced
+// writes.
 func TestLogIsDurableBeforeRecord(t *testing.T) {
 	c := newCluster(t, ownLog, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(2)
@@ -57,8 +64,8 @@ func TestLogIsDurableBeforeRecord(t *testing.T) {
 	mustWork(c)
 }
 
-// The data store loses the split, and the log still has it. Other peers rely on the content of the
-// new region's log.
+// A crash loses the split in the data store, so the store applies the split again from the log of
+// region 1. That must not reset the log of region 2, because other peers rely on its content.
 func TestNewRegionKeepsItsLogWhenDataIsLost(t *testing.T) {
 	c := newCluster(t, ownLog, storetest.Options{})
 	leader := c.Elect(1)
@@ -70,7 +77,8 @@ func TestNewRegionKeepsItsLogWhenDataIsLost(t *testing.T) {
 		s.LoseData()
 		c.Run()
 		after := s.LogState(2)
-		kept := after.Last == before.Last && after.Hard.Term == before.Hard.Term && after.Hard.Vote == before.Hard.Vote
+		sameVote := after.Hard.Term == before.Hard.Term && after.Hard.Vote == before.Hard.Vote
+		kept := after.Last == before.Last && sameVote
 		want := fmt.Sprintf(
 			"store %d applies the split again, and region 2 still has its log up to %s, term %d and vote %d",
 			s.ID, storetest.FormatPosition(before.Last), before.Hard.Term, before.Hard.Vote)
@@ -85,7 +93,8 @@ func TestNewRegionKeepsItsLogWhenDataIsLost(t *testing.T) {
 	mustWork(c)
 }
 
-// Store 3 has voted in region 2, whose log has no entry there yet. The vote is a promise, too.
+// Store 3 has voted in region 2, but has received no entry of that region yet. When store 3 applies
+// the split again after a crash, it must keep the vote.
 func TestNewRegionKeepsItsVoteWhenDataIsLost(t *testing.T) {
 	c := newCluster(t, ownLog, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
@@ -109,8 +118,10 @@ func TestNewRegionKeepsItsVoteWhenDataIsLost(t *testing.T) {
 		"%s", storetest.FormatHard(after))
 }
 
-// earlyPeer delivers vote requests of region 2 to store 4, and only then adds store 4 to region 1.
-// So store 4 has a peer of region 2, without data. Afterwards the messages of region 2 are lost.
+// earlyPeer returns a cluster in which store 4 (s) has a peer of region 2, without data, before the
+// split that creates region 2. The given vote requests of region 2 create that peer. Only then does
+// store 4 join region 1, because a store refuses such requests while another of its regions has the
+// keys. Afterwards the network drops all messages of region 2.
 func earlyPeer(t *testing.T, requests ...replica.Message) (c *storetest.Cluster, leader, s *storetest.Store) {
 	t.Helper()
 	c = newCluster(t, ownLog, storetest.Options{Spares: 1})
@@ -133,6 +144,8 @@ func earlyPeer(t *testing.T, requests ...replica.Message) (c *storetest.Cluster,
 	return c, leader, s
 }
 
+// Store 4 votes in region 2 before it applies the split. Afterwards it must still have that term
+// and that vote, and reject another candidate of the same term.
 func TestSplitKeepsVoteOfPeerWithoutData(t *testing.T) {
 	for _, restarts := range []bool{false, true} { // after a restart, only the log has the vote
 		testVoteOfPeerWithoutData(t, restarts)
@@ -154,6 +167,7 @@ func testVoteOfPeerWithoutData(t *testing.T, restarts bool) {
 			}
 		}
 	}
+
 	split(leader, 1, "g")
 	hard := s.LogState(2).Hard
 	c.Check(hard.Term == 9 && hard.Vote == 21, "store 4 has voted for peer 21 in term 9", "%s",
@@ -161,6 +175,7 @@ func testVoteOfPeerWithoutData(t *testing.T, restarts bool) {
 	mustHave(s, `1 ["", "g"), 2 ["g", end)`)
 	c.Check(s.Core.Stats().Peers == 2, "store 4 has one peer of region 1 and one of region 2", "%d peers",
 		s.Core.Stats().Peers)
+
 	m := vote(raft.MsgVote, 2, 4, 9)
 	c.Logf("%s", storetest.FormatMessage(&m))
 	c.Deliver(m)
@@ -188,7 +203,8 @@ func splitBehind(leader, s *storetest.Store) {
 	c.Network = network
 }
 
-// Store 4 votes in the very turn in which it applies the split. The vote is not in the log yet.
+// Store 4 votes in the same turn in which it applies the split. The vote is only in memory at that
+// moment, and must not be lost.
 func TestSplitKeepsVoteOfTheSameTurn(t *testing.T) {
 	c, leader, s := earlyPeer(t, vote(raft.MsgVote, 1, 4, 9))
 	splitBehind(leader, s)
@@ -204,16 +220,21 @@ func TestSplitKeepsVoteOfTheSameTurn(t *testing.T) {
 }
 
 // Region 2 has replaced its peer on store 4, while store 4 had no data of either region. Then store
-// 4 applies the split, which names the old peer. The store applies the split either in the turn
-// that may remove the log of the destroyed peers, or before that turn.
+// 4 applies the split, which names the old peer 24. The split must not create that peer again.
+//
+// The store removes the log of a destroyed peer in the turn after a sync. With sameTurn, it applies
+// the split in that turn, and otherwise before it.
 func TestPeerRemovedBeforeSplitDoesNotReturn(t *testing.T) {
-	next := vote(raft.MsgVote, 1, 4, 9)
-	next.To.ID = 99
-	next.Raft.To = 99
-	next.Epoch = region.Epoch{ConfVer: 3, Version: 2}
+	forPeer99 := vote(raft.MsgVote, 1, 4, 9)
+	forPeer99.To.ID = 99
+	forPeer99.Raft.To = 99
+	forPeer99.Epoch = region.Epoch{ConfVer: 3, Version: 2}
 	for _, sameTurn := range []bool{false, true} {
-		c, leader, s := earlyPeer(t, vote(raft.MsgVote, 1, 4, 9), next, next)
+		// The first request creates peer 24, the second destroys it, and the third creates peer 99.
+		c, leader, s := earlyPeer(t, vote(raft.MsgVote, 1, 4, 9), forPeer99, forPeer99)
 		c.Rule = sameStores
+
+		// The scheduler's state of region 2 has no peer on store 4, so peer 99 is destroyed too.
 		s.Deliver(store.CurrentRegion{Region: region.Region{
 			ID:    2,
 			Epoch: region.Epoch{ConfVer: 5, Version: 2},
@@ -224,6 +245,7 @@ func TestPeerRemovedBeforeSplitDoesNotReturn(t *testing.T) {
 		c.Check(s.Core.Stats().Peers == 1,
 			"store 4 has destroyed the peers 24 and 99 of region 2, and has one of region 1", "%d peers",
 			s.Core.Stats().Peers)
+
 		if sameTurn {
 			splitBehind(leader, s)
 			c.DeliverHeld()
@@ -238,6 +260,7 @@ func TestPeerRemovedBeforeSplitDoesNotReturn(t *testing.T) {
 		c.Check(published(s) == `1 ["", "g")` && s.Get("h") == storetest.NoValue,
 			`store 4 has region 1 ["", "g") only, and no data of region 2`,
 			"regions %s, h=%s", published(s), s.Get("h"))
+
 		s.Restart(storetest.LoseUnsynced)
 		c.Tick(3)
 		c.Check(published(s) == `1 ["", "g")`, "the same after a restart", "%s", published(s))
@@ -260,7 +283,8 @@ func TestSplitIntoExistingRegionStopsStore(t *testing.T) {
 	c.Check(s.Get("b") == "1", "region 2 keeps its data: b=1", "b=%s", s.Get("b"))
 }
 
-// No time passes in this test.
+// The store that leads the old region campaigns in the new regions at once, and no other store
+// does. No time passes after the split, so no election timeout can help.
 func TestNewRegionsHaveLeadersAtOnce(t *testing.T) {
 	for _, mode := range []raft.ReadMode{raft.ReadQuorum, raft.ReadLease} {
 		c := newCluster(t, leadsAtOnce, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = mode }})
@@ -308,9 +332,12 @@ func TestEarlyVoteRequestsAreAnswered(t *testing.T) {
 	}
 }
 
-// Store 3 lags behind, and gets more messages for new regions than it keeps.
+// A store keeps the 16 newest vote requests for regions whose split it has not applied yet, and
+// answers them after the split. Here store 3 lags behind, and gets one request for region 2 among
+// messages for made-up regions.
 func TestNewestVoteRequestsAreKept(t *testing.T) {
 	request := vote(raft.MsgVote, 2, 3, 9)
+	// other returns a message for the made-up region 50+i, and many returns n such messages.
 	other := func(i int, kind raft.MessageType) replica.Message {
 		m := vote(kind, 2, 3, 9)
 		m.RegionID = 50 + uint64(i)
@@ -324,8 +351,8 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name          string
-		before, after []replica.Message
-		kept          bool
+		before, after []replica.Message // what arrives before and after the request for region 2
+		kept          bool              // whether store 3 answers that request in the end
 	}{
 		{"alone", nil, nil, true},
 		{"after 100 requests for other regions", many(100, raft.MsgVote), nil, true},
@@ -336,6 +363,8 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 		c := newCluster(t, leadsAtOnce, storetest.Options{})
 		leader, s := c.Elect(1), c.Store(3)
 		c.Tick(1)
+
+		// Store 3 gets no message of region 1 for now, and the real messages of region 2 are lost.
 		c.Network = func(m *replica.Message) storetest.Delivery {
 			switch {
 			case m.RegionID != 1:
@@ -354,6 +383,8 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 		}
 		c.Run()
 		c.Check(len(answers(s)) == 0 && s.Core.Stats().Peers == 1, "store 3 can't answer before the split", "%s", s)
+
+		// Store 3 gets the split.
 		c.Network = only(2, s, storetest.Drop)
 		c.DeliverHeld()
 		c.Run()
@@ -366,7 +397,8 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 	}
 }
 
-// The tombstone names the very peer that the split creates.
+// Store 4 has destroyed peer 24 before it applies the split that would create peer 24. The
+// tombstone has exactly that peer's id, and must keep the split from creating the peer.
 func TestSplitDoesNotRestoreTheLastRemovedPeer(t *testing.T) {
 	c, leader, s := earlyPeer(t, vote(raft.MsgVote, 1, 4, 9))
 	c.Rule = sameStores
@@ -382,7 +414,8 @@ func TestSplitDoesNotRestoreTheLastRemovedPeer(t *testing.T) {
 
 var errDisk = errors.New("the disk fails")
 
-// failingLog can't read the state of region 2: either before its log exists, or afterwards.
+// failingLog is a log whose State fails for region 2. With ifExists, State fails once the log of
+// region 2 exists. Without it, State fails as long as that log doesn't exist.
 type failingLog struct {
 	raftlog.Log
 	ifExists bool

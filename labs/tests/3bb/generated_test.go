@@ -1,4 +1,5 @@
-// Generated scripts. Each effect of a store is compared with a model of the committed logs.
+// A test that runs generated scripts. Package storemodel compares each effect of a store with a
+// model of the committed logs.
 
 package stage3bb_test
 
@@ -16,6 +17,7 @@ func TestGeneratedEffects(t *testing.T) {
 		Rules: []explain.Rule{
 			possible, covered, oneWins, atomic, rerouted, leaseEnds, sameStores, ownLog, leadsAtOnce, together,
 		},
+		// An event that is listed several times is more likely.
 		Events: []m.Event{
 			m.Split, m.Split, m.Split, m.Split, m.ChangePeer, m.ReplacePeer, m.ReplacePeer, m.CatchUp, m.CatchUp,
 			m.Repeat, m.Snapshot, m.Slow, m.Read, m.FirstMessages, m.Overtake, m.Overtake,

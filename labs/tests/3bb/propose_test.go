@@ -1,4 +1,8 @@
 // Which splits are proposed, and which of two wins.
+//
+// newRegion(id, start, peerIDs...) describes a new region of a split. Without peer ids, region 9
+// gets the peers 91, 92 and 93. In a cluster with three regions, region 2 has the keys from "b" to
+// "c", and the peers 21, 22 and 23. A split may create at most 256 regions.
 
 package stage3bb_test
 
@@ -26,7 +30,7 @@ func manyRegions(n int) []command.NewRegion {
 	return regions
 }
 
-// Region 2 has the keys from b to c, and peers 21, 22 and 23.
+// The leader refuses each of these splits of region 2 before it proposes anything.
 func TestImpossibleSplitsAreRefused(t *testing.T) {
 	c := newCluster(t, possible, storetest.Options{Regions: 3})
 	leader := c.Elect(1)
@@ -66,6 +70,7 @@ func TestImpossibleSplitsAreRefused(t *testing.T) {
 	}
 }
 
+// Splits that are just within the limits succeed.
 func TestLargestSplitsAreAccepted(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -97,8 +102,8 @@ func TestSplitDuringLeadershipTransferIsRefused(t *testing.T) {
 	c.Check(ok, "the split fails with BusyError, so that the client tries again", "%s", r)
 }
 
-// Two operators decide on the same state of the region. Both entries are in the log before the
-// first one is applied.
+// Two operators each request a split for the same epoch. Both entries are in the log before the
+// first one is applied. The first split raises the epoch, so the second must have no effect.
 func TestSecondSplitChangesNothing(t *testing.T) {
 	c := newCluster(t, oneWins, storetest.Options{})
 	leader := c.Elect(1)
@@ -112,7 +117,9 @@ func TestSecondSplitChangesNothing(t *testing.T) {
 	}
 }
 
-// A split has one new peer id for each peer that the region had when the split was proposed.
+// A split has one new peer id for each peer that the region had when the split was proposed. If a
+// membership change is applied first, those ids may no longer fit. So the split must have no
+// effect.
 func TestSplitBehindMembershipChangeChangesNothing(t *testing.T) {
 	c := newCluster(t, oneWins, storetest.Options{Spares: 1})
 	leader := c.Elect(1)
@@ -128,7 +135,8 @@ func TestSplitBehindMembershipChangeChangesNothing(t *testing.T) {
 	}
 }
 
-// No correct leader proposes such an entry. If one is there, all replicas must do the same.
+// The log has an impossible split, which no correct leader proposes. All replicas must treat the
+// entry alike: they skip it and apply the next entries.
 func TestImpossibleSplitChangesNothingWhenApplied(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -142,15 +150,19 @@ func TestImpossibleSplitChangesNothingWhenApplied(t *testing.T) {
 		c.Network = storetest.DropAll
 		s := c.Store(2)
 		c.Logf("the log of region 1 has a split %s", tt.name)
-		appendTo(s, raft.Entry{}, splitEntry(c, firstEpoch, tt.regions...), storetest.PutEntry(0, 0, "a", "1"))
+		noOp := raft.Entry{}                      // the first entry of a new leader
+		put := storetest.PutEntry(0, 0, "a", "1") // appendTo sets the index and the term
+		appendTo(s, noOp, splitEntry(c, firstEpoch, tt.regions...), put)
 		mustHave(s, `1 ["", end)`)
 		c.Check(s.Get("a") == "1", "store 2 applies the next entry: a=1", "a=%s", s.Get("a"))
 		c.Logf("the log of region 1 has a possible split")
-		appendTo(s, raft.Entry{}, splitEntry(c, firstEpoch, newRegion(9, "g")))
+		appendTo(s, noOp, splitEntry(c, firstEpoch, newRegion(9, "g")))
 		c.Check(len(s.Views) == 2, "store 2 has two regions", "%s", s)
 	}
 }
 
+// All regions that result from a split have the same epoch. Version grows by the number of new
+// regions, and ConfVer stays. The removal of a peer first makes the epoch of region 1 2/1.
 func TestEpochAfterSplit(t *testing.T) {
 	c := newCluster(t, newer, storetest.Options{Regions: 2})
 	leader := c.Elect(1)
