@@ -11,7 +11,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// newScanHarness returns a service with the keys b, d, f, h in default, and other keys in lock and
+// newScanHarness returns a service with the keys b, d, f and h in the column family default. It
+// also has keys that a scan of default must not return: the deleted key e, and keys in lock and
 // write.
 func newScanHarness(t *testing.T) *harness {
 	h := newHarness(t, exactScan)
@@ -22,6 +23,7 @@ func newScanHarness(t *testing.T) *harness {
 	return h
 }
 
+// The pairs that newScanHarness leaves in the column family default.
 var pairB, pairD, pairF, pairH = pair{"b", "2"}, pair{"d", "4"}, pair{"f", "6"}, pair{"h", "8"}
 
 func TestScanForward(t *testing.T) {
@@ -76,21 +78,22 @@ func TestScanLimit(t *testing.T) {
 	up := []pair{pairB, pairD, pairF, pairH}
 	down := []pair{pairH, pairF, pairD, pairB}
 	for limit := range uint32(6) { // limit 0 returns no pairs
-		n := min(int(limit), 4)
+		n := min(int(limit), len(up))
 		h.requireScan(query{limit: limit}, up[:n]...)
 		h.requireScan(query{limit: limit, reverse: true}, down[:n]...)
 
-		// These ranges leave out the first pair in their direction.
-		end := 1 + int(limit)
-		h.requireScan(query{start: "c", limit: limit}, up[1:min(end, 4)]...)
-		h.requireScan(query{start: "g", limit: limit, reverse: true}, down[1:min(end, 4)]...)
-		h.requireScan(query{start: "c", end: "g", limit: limit}, up[1:min(end, 3)]...)
+		// limited returns the pairs of a range that are within the limit.
+		limited := func(pairs ...pair) []pair { return pairs[:min(int(limit), len(pairs))] }
+		h.requireScan(query{start: "c", limit: limit}, limited(pairD, pairF, pairH)...)
+		h.requireScan(query{start: "g", limit: limit, reverse: true}, limited(pairF, pairD, pairB)...)
+		h.requireScan(query{start: "c", end: "g", limit: limit}, limited(pairD, pairF)...)
 	}
 	h.requireScan(query{limit: raw.MaxScanLimit}, up...)
 	h.requireAllClosed()
 
 	h.rule = bounded
-	// The last one is -1 as a uint32.
+	// These limits are too high. The last two are negative if the service converts them to int32. A
+	// response may have one pair, which carries the error.
 	for _, limit := range []uint32{raw.MaxScanLimit + 1, 1<<31 - 1, 1 << 31, 1<<32 - 1} {
 		if got, failed := h.scan(query{limit: limit}); !failed.any() || len(got) > 1 {
 			h.fail(fmt.Sprintf("an error: the largest limit is %d", raw.MaxScanLimit),
@@ -112,6 +115,8 @@ func TestScanKeysOnly(t *testing.T) {
 	}
 }
 
+// TestScanByPages reads 23 pairs in pages of 5, first forwards and then backwards. Each scan
+// continues behind the last key of the page before it.
 func TestScanByPages(t *testing.T) {
 	h := newHarness(t, exactScan)
 	var all []pair
@@ -119,33 +124,38 @@ func TestScanByPages(t *testing.T) {
 		all = append(all, pair{fmt.Sprintf("k%02d", i), fmt.Sprint(i)})
 	}
 	h.batchPut(all...)
+
+	const pageSize = 5
 	var got []pair
 	start := ""
 	for len(got) <= len(all) { // the condition stops a scan that never ends
-		page, failed := h.scan(query{start: start, limit: 5})
+		page, failed := h.scan(query{start: start, limit: pageSize})
 		h.requireOK(failed)
 		got = append(got, page...)
-		if len(page) < 5 {
+		if len(page) < pageSize {
 			break
 		}
-		start = page[4].k + "\x00"
+		start = page[pageSize-1].k + "\x00" // the smallest key after the page
 	}
 	h.requirePairs(all, got)
+
 	got = nil
 	start = ""
 	for len(got) <= len(all) {
-		page, failed := h.scan(query{start: start, limit: 5, reverse: true})
+		page, failed := h.scan(query{start: start, limit: pageSize, reverse: true})
 		h.requireOK(failed)
 		got = append(got, page...)
-		if len(page) < 5 {
+		if len(page) < pageSize {
 			break
 		}
-		start = page[4].k
+		start = page[pageSize-1].k // a reverse scan excludes its start
 	}
 	slices.Reverse(got)
 	h.requirePairs(all, got)
 }
 
+// TestRequestsReadNoMoreThanNeeded stores 200 pairs, and counts the calls of the storage for
+// requests that concern only a few of them.
 func TestRequestsReadNoMoreThanNeeded(t *testing.T) {
 	h := newHarness(t, cheap)
 	var all []pair
@@ -153,6 +163,8 @@ func TestRequestsReadNoMoreThanNeeded(t *testing.T) {
 		all = append(all, pair{fmt.Sprintf("%03d", i), "v"})
 	}
 	h.batchPut(all...)
+
+	// within checks that a count of calls since the last reset is not above most.
 	within := func(what string, most int, count func(counts) int) {
 		t.Helper()
 		if c, _ := h.store.counted(); count(c) > most {

@@ -17,10 +17,11 @@ import (
 
 var errDisk = errors.New("the test's disk has failed")
 
-// spy implements server.Storage with an engine in memory.
+// spy implements server.Storage with an engine in memory. A test sets the hooks and the errors
+// directly. A hook's argument n counts from 1, since the last reset.
 type spy struct {
 	disk *mem.Disk
-	e    engine.Engine
+	e    engine.Engine // a test uses it to read or write without being counted
 
 	mu       sync.Mutex
 	count    counts
@@ -45,7 +46,7 @@ type counts struct {
 	snapshots, closedSnapshots int
 	iterators, closedIterators int
 	gets, moves, writes        int
-	faults                     int // reads that failed on request
+	faults                     int // reads that failed because of getErr, itErr or breakAt
 }
 
 func newSpy() *spy {
@@ -111,7 +112,7 @@ func (s *spy) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapsho
 	if wait != nil {
 		if err := wait(ctx); err != nil {
 			s.mu.Lock()
-			s.count.snapshots--
+			s.count.snapshots-- // the service gets no snapshot, so it has none to close
 			s.mu.Unlock()
 			return nil, err
 		}
@@ -130,7 +131,7 @@ func (s *spy) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batc
 	s.mu.Lock()
 	s.contexts = append(s.contexts, rc)
 	s.count.writes++
-	var ops []engine.Op
+	var ops []engine.Op // a copy of the batch, which shares no memory with it
 	for op := range batch.Ops() {
 		key := append([]byte{}, op.Key...)
 		value := append([]byte{}, op.Value...)
@@ -142,6 +143,7 @@ func (s *spy) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batc
 	hook := s.onWrite
 	wait := s.onContext
 	s.mu.Unlock()
+
 	if wait != nil {
 		if err := wait(ctx); err != nil {
 			return err
@@ -156,7 +158,7 @@ func (s *spy) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batc
 	return s.e.Write(batch, engine.Synced)
 }
 
-// read counts a read and calls onRead.
+// read adds one to count, which is s.count.gets or s.count.moves, and calls onRead.
 func (s *spy) read(count *int) {
 	s.mu.Lock()
 	*count++
@@ -168,12 +170,14 @@ func (s *spy) read(count *int) {
 	}
 }
 
+// failed counts a read that the test has made fail.
 func (s *spy) failed() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.count.faults++
 }
 
+// spySnapshot is a snapshot that reports its calls to the spy, and fails as the spy says.
 type spySnapshot struct {
 	s    *spy
 	snap engine.Snapshot
@@ -186,7 +190,7 @@ func (v *spySnapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 		return nil, err
 	}
 	value, err := v.snap.Get(cf, key)
-	if err != nil { // a storage may wrap ErrNotFound
+	if err != nil { // a storage may wrap ErrNotFound, so the service must use errors.Is
 		return nil, fmt.Errorf("read %q from the test's storage: %w", key, err)
 	}
 	return value, nil
@@ -228,6 +232,8 @@ type spyIterator struct {
 	err        error
 }
 
+// move counts a move, and makes it with step, unless the spy's breakAt says that it fails. It
+// spoils the previous key and value, and copies the new ones into the same memory if they fit.
 func (i *spyIterator) move(step func() bool) bool {
 	i.s.read(&i.s.count.moves)
 	i.moves++

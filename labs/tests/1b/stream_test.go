@@ -10,6 +10,7 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
+// Short names for the generated types. A type inX wraps a request of the kind X for a frame.
 type (
 	request  = tikvpb.BatchCommandsRequest_Request
 	response = tikvpb.BatchCommandsResponse_Response
@@ -58,6 +59,8 @@ func (h *harness) frame(stream tikvpb.Tikv_BatchCommandsClient, ids []uint64, re
 	return answers
 }
 
+// TestBatchCommandsAnswersEachRequest sends one frame with twelve requests; ids[i] is the id of the
+// i-th request. The requests may run in any order, so none of them reads a key that another writes.
 func TestBatchCommandsAnswersEachRequest(t *testing.T) {
 	h := newHarness(t, answered)
 	h.batchPut(pair{"a", "1"}, pair{"b", ""}, pair{"x", "9"}, pair{"y", "9"}, pair{"z", "9"})
@@ -83,7 +86,8 @@ func TestBatchCommandsAnswersEachRequest(t *testing.T) {
 		{Cmd: &inEmpty{Empty: &tikvpb.BatchCommandsEmptyRequest{TestId: 21}}},
 	})
 
-	// A response of the wrong type is nil.
+	// want fails the test unless the response with this id is right. A getter such as GetRawPut
+	// returns nil if the response has another type.
 	want := func(id uint64, what string, right bool) {
 		t.Helper()
 		if !right {
@@ -121,6 +125,8 @@ func TestBatchCommandsAnswersEachRequest(t *testing.T) {
 	h.requireAllClosed()
 }
 
+// TestBatchCommandsRunsRequestsConcurrently checks that a blocked request doesn't delay the
+// responses to the other requests of its frame.
 func TestBatchCommandsRunsRequestsConcurrently(t *testing.T) {
 	h := newHarness(t, answered)
 	h.put("a", "1")
@@ -132,17 +138,20 @@ func TestBatchCommandsRunsRequestsConcurrently(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.step("BatchCommands: a frame with a RawPut whose write blocks, and 20 RawGets")
-	ids := []uint64{1}
+	const putID, gets = 1, 20
+	ids := []uint64{putID}
 	reqs := []*request{{Cmd: &inRawPut{RawPut: &kvrpcpb.RawPutRequest{Key: []byte("b")}}}}
-	for i := range uint64(20) {
-		ids = append(ids, 2+i)
+	for i := range uint64(gets) {
+		ids = append(ids, putID+1+i)
 		reqs = append(reqs, &request{Cmd: &inRawGet{RawGet: &kvrpcpb.RawGetRequest{Key: []byte("a")}}})
 	}
 	if err := stream.Send(&tikvpb.BatchCommandsRequest{Requests: reqs, RequestIds: ids}); err != nil {
 		t.Fatal(err)
 	}
+
+	// All gets are answered while the put's write is blocked.
 	seen := map[uint64]bool{}
-	for len(seen) < 20 {
+	for len(seen) < gets {
 		r, err := stream.Recv()
 		if err != nil {
 			close(release)
@@ -150,16 +159,19 @@ func TestBatchCommandsRunsRequestsConcurrently(t *testing.T) {
 				fmt.Sprintf("%d responses, then: %v", len(seen), err))
 		}
 		for i, id := range r.GetRequestIds() {
-			if id == 1 || seen[id] || string(r.GetResponses()[i].GetRawGet().GetValue()) != "1" {
+			unexpected := id == putID || seen[id]
+			if unexpected || string(r.GetResponses()[i].GetRawGet().GetValue()) != "1" {
 				h.fail(`one response "1" to each RawGet, and none to the RawPut yet`,
 					fmt.Sprintf("id %d: %v", id, r.GetResponses()[i]))
 			}
 			seen[id] = true
 		}
 	}
+
+	// The put is answered after its write.
 	close(release)
 	r, err := stream.Recv()
-	onlyThePut := err == nil && len(r.GetRequestIds()) == 1 && r.GetRequestIds()[0] == 1
+	onlyThePut := err == nil && len(r.GetRequestIds()) == 1 && r.GetRequestIds()[0] == putID
 	if !onlyThePut || r.GetResponses()[0].GetRawPut() == nil {
 		h.fail("the response to the RawPut after its write has finished", fmt.Sprint(r, err))
 	}

@@ -17,7 +17,7 @@ import (
 func TestCompareAndSwap(t *testing.T) {
 	missing := "(missing)"
 	for _, c := range []struct {
-		present string
+		present string // the value of the key before the swap, or missing
 		swap    swap
 		succeed bool
 	}{
@@ -93,7 +93,8 @@ func (h *harness) blockFirstWrite() (reached, release chan struct{}) {
 }
 
 // TestCompareAndSwapIsAtomic blocks the write of a compare-and-swap until a second request for its
-// key has started.
+// key has started. The compare-and-swap has already read the key, so the second request must wait.
+// Otherwise the blocked write would overwrite the second request's result.
 func TestCompareAndSwapIsAtomic(t *testing.T) {
 	for _, second := range []call{
 		{`RawCompareAndSwap("k": if "old" then "second")`,
@@ -140,7 +141,7 @@ func TestCompareAndSwapIsAtomic(t *testing.T) {
 		// Let both requests end.
 		close(release)
 		h.step("the storage has written the first batch")
-		r := <-first
+		firstResponse := <-first
 		select {
 		case <-secondDone:
 		case <-time.After(testTimeout):
@@ -152,17 +153,18 @@ func TestCompareAndSwapIsAtomic(t *testing.T) {
 		final, found, failed := h.get("", "k")
 		h.requireOK(failed)
 		if cas, ok := secondResponse.(*kvrpcpb.RawCASResponse); ok {
-			if r.GetSucceed() && cas.GetSucceed() {
+			if firstResponse.GetSucceed() && cas.GetSucceed() {
 				h.fail("only one of the two compare-and-swaps finds \"old\" and succeeds",
 					"both succeeded", "the value is now "+q(final))
 			}
-			if !r.GetSucceed() || final != "first" {
+			if !firstResponse.GetSucceed() || final != "first" {
 				h.fail(`succeed true for the first one, and the value "first"`,
-					fmt.Sprintf("succeed %v, the value %s", r.GetSucceed(), q(final)))
+					fmt.Sprintf("succeed %v, the value %s", firstResponse.GetSucceed(), q(final)))
 			}
 			continue
 		}
-		if r.GetSucceed() && found && final == "first" {
+		secondIsLost := found && final == "first"
+		if firstResponse.GetSucceed() && secondIsLost {
 			h.fail("the second request takes effect before the comparison, which then fails, or after the swap, "+
 				"and then its result remains",
 				`the swap succeeded, and "first" has overwritten the result of the second request`)
@@ -172,6 +174,8 @@ func TestCompareAndSwapIsAtomic(t *testing.T) {
 }
 
 // TestCompareAndSwapWaitsForWrites blocks a plain write while a compare-and-swap of its key starts.
+// The compare-and-swap must wait. Otherwise it would read the old value, succeed, and overwrite the
+// result of the plain write.
 func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 	for _, c := range []struct {
 		call
@@ -187,10 +191,10 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 		h.store.reset()
 
 		// The first batch is the plain write. A second batch is the write of the swap.
-		reached := make(chan struct{})
-		compared := make(chan struct{})
-		letWrite := make(chan struct{})
-		letSwap := make(chan struct{})
+		reached := make(chan struct{})  // closed when the first batch arrives at the storage
+		compared := make(chan struct{}) // closed when a second batch arrives
+		letWrite := make(chan struct{}) // closed to let the first batch be written
+		letSwap := make(chan struct{})  // closed to let the second batch be written
 		h.store.onWrite = func(n int) {
 			switch n {
 			case 1:
@@ -254,8 +258,9 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 	}
 }
 
-// TestSweepKeepsRewrittenPairs: the sweep reads and then deletes expired pairs, so it needs latches
-// as compare-and-swap does.
+// The sweep (SweepExpired) finds expired pairs, reads them a second time under their latches, and
+// deletes the pairs that are still expired. It must not delete a pair that a client has written in
+// the meantime.
 func TestSweepKeepsRewrittenPairs(t *testing.T) {
 	for _, key := range []string{"a", "b", "c"} {
 		checkPutDuringSweep(withExpiredPairs(t), key)
@@ -331,17 +336,18 @@ func checkSweepAfterRewrite(h *harness) {
 	t := h.t
 	h.rule = cheap
 	h.store.onSnap = func(n int) {
-		if n != 2 {
+		if n != 2 { // the sweep takes its second snapshot for the second read
 			return
 		}
 		var b engine.Batch
 		for _, k := range []string{"a", "b", "c"} {
-			one, err := raw.Put(engine.Raw, []byte(k), []byte("new"), raw.NoTTL, 0)
+			const now = 0 // irrelevant without a time to live
+			put, err := raw.Put(engine.Raw, []byte(k), []byte("new"), raw.NoTTL, now)
 			if err != nil {
 				t.Error(err)
 				return
 			}
-			b.Append(one)
+			b.Append(put)
 		}
 		if err := h.store.e.Write(&b, engine.Buffered); err != nil {
 			t.Error(err)
@@ -372,7 +378,7 @@ func TestConcurrentCompareAndSwapLosesNoUpdate(t *testing.T) {
 	failures := make(chan string, clients)
 	for range clients {
 		wg.Go(func() {
-			current := "0"
+			current := "0" // the last value that this client has seen
 			for done := 0; done < times; {
 				n := 0
 				fmt.Sscan(current, &n)
@@ -401,6 +407,9 @@ func TestConcurrentCompareAndSwapLosesNoUpdate(t *testing.T) {
 	h.requireAllClosed()
 }
 
+// TestCompareAndSwapReleasesItsLatch lets swaps of one key fail in each possible way. If one of
+// them kept the key's latch, the next request would wait until its deadline, and end with a gRPC
+// status.
 func TestCompareAndSwapReleasesItsLatch(t *testing.T) {
 	h := newHarness(t, atomicSwap)
 	h.put("k", "1")

@@ -10,8 +10,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// requireOneBatch checks that the last request wrote exactly one batch with this number of
-// operations.
+// requireOneBatch checks that the service has written exactly one batch since the storage's last
+// reset, with this number of operations. Then it resets the storage's counts.
 func (h *harness) requireOneBatch(operations int) {
 	h.t.Helper()
 	_, batches := h.store.counted()
@@ -61,7 +61,7 @@ func TestDeleteRangeExcludesEndKey(t *testing.T) {
 	all := []pair{{"a", "1"}, {"b", "2"}, {"c", "3"}, {"d", "4"}}
 	for _, c := range []struct {
 		start, end string
-		left       []pair
+		left       []pair // the pairs that remain
 	}{
 		{"b", "d", []pair{all[0], all[3]}}, // the range includes its start and excludes its end
 		{"", "c", all[2:]},
@@ -88,7 +88,9 @@ func TestDeleteRangeExcludesEndKey(t *testing.T) {
 	h.requireScan(query{cf: "lock", limit: 10}, all...)
 }
 
-// TestWritesAreAtomicAcrossACrash crashes the disk in the middle of the writes of many requests.
+// TestWritesAreAtomicAcrossACrash sends requests that each set all keys to the request's number,
+// and crashes the disk during the last request. After the restart all keys must have the same
+// number: the number of the last acknowledged request, or of the interrupted one.
 func TestWritesAreAtomicAcrossACrash(t *testing.T) {
 	for round := range 8 {
 		h := newHarness(t, durable)
@@ -99,12 +101,14 @@ func TestWritesAreAtomicAcrossACrash(t *testing.T) {
 			}
 			return pairs
 		}
-		acked := 4 + round
+		acked := 4 + round // the number of requests before the crash; it differs in each round
 		for n := 1; n <= acked; n++ {
 			h.batchPut(numbered(n)...)
 		}
 
-		// The last write reaches the engine, but the process crashes before it is synced.
+		// The last write reaches the engine, but the process crashes before it is synced. To
+		// imitate that, the hook writes the batch without a sync, and then the storage's Write
+		// fails.
 		h.store.writeErr = errDisk
 		h.store.onWrite = func(int) {
 			_, batches := h.store.counted()
@@ -140,6 +144,7 @@ func TestWritesAreAtomicAcrossACrash(t *testing.T) {
 	}
 }
 
+// The Context of a request names its region. The service must pass it to each call of the storage.
 func TestRequestContextReachesStorage(t *testing.T) {
 	h := newHarness(t, reported)
 	rc := &kvrpcpb.Context{RegionId: 7, Term: 3}

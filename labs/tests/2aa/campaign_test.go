@@ -1,3 +1,10 @@
+// The candidate's side of an election: its requests, how it counts the responses, and when it gives
+// up. Most tests run only node 1, and make the messages of the other nodes by hand.
+//
+// logOf(conf, 1, 1, 3) is a disk whose log has entries of these terms, and whose current term is
+// the last of them. voteResp(from, term, granted) is a response to a vote request. 3/2 is the entry
+// with index 3 and term 2. An election timeout is 10 to 19 ticks.
+
 package stage2aa_test
 
 import (
@@ -6,6 +13,13 @@ import (
 
 	"tinykv/raft"
 )
+
+// isRequestOfTerm4 reports whether m is the request that the next two tests expect: for term 4,
+// from a node whose log ends at 3/3, and without Force.
+func isRequestOfTerm4(m raft.Message) bool {
+	rightLogEnd := m.Index == 3 && m.LogTerm == 3
+	return m.Term == 4 && rightLogEnd && !m.Force
+}
 
 // A candidate requests votes (figure 2, Candidates).
 func TestCandidateRequestsVotesFromAllVoters(t *testing.T) {
@@ -22,7 +36,7 @@ func TestCandidateRequestsVotesFromAllVoters(t *testing.T) {
 		if len(got) == 0 {
 			c.Broken(fmt.Sprintf("a MsgVote to voter %d", to), format(ms))
 		}
-		if m := got[0]; m.Term != 4 || m.Index != 3 || m.LogTerm != 3 || m.Force {
+		if !isRequestOfTerm4(got[0]) {
 			c.Broken("a vote request for term 4 by a node whose log ends at 3/3, without Force", format(got))
 		}
 	}
@@ -39,8 +53,7 @@ func TestPreCandidateKeepsTermAndVote(t *testing.T) {
 	ms := n.MustCampaign()
 	for _, to := range []uint64{2, 3} {
 		got := find(ms, raft.MsgPreVote, to)
-		right := len(got) > 0 && got[0].Term == 4 && got[0].Index == 3 && got[0].LogTerm == 3 && !got[0].Force
-		if !right {
+		if len(got) == 0 || !isRequestOfTerm4(got[0]) {
 			c.Broken(fmt.Sprintf("a MsgPreVote to node %d for term 4, log ends at 3/3, without Force", to), format(ms))
 		}
 	}
@@ -51,6 +64,7 @@ func TestPreCandidateKeepsTermAndVote(t *testing.T) {
 	if now := n.Status().HardState; now != before {
 		c.Broken("without responses, however many attempts: "+formatHardState(before), n.Describe())
 	}
+
 	// A quorum grants the pre-vote: the election begins.
 	n = n.Restart()
 	n.MustCampaign()
@@ -66,7 +80,8 @@ func TestCandidateKnowsNoLeader(t *testing.T) {
 		c := newCluster(t, campaigns)
 		n := c.StartEmpty(1, votersUpTo(3), opts...)
 		n.Receive(heartbeat(2, 1))
-		if ticksUntilCampaign(n, 20) > 20 || n.Lead() != raft.None {
+		ticks := ticksUntilCampaign(n, 20)
+		if ticks > 20 || n.Lead() != raft.None {
 			c.Broken("after its timeout a node campaigns, and no longer names a leader", n.Describe())
 		}
 	}
@@ -86,18 +101,20 @@ func TestGrantedPreVoteLeavesVoteFree(t *testing.T) {
 	if now := n.Status().HardState; now != before {
 		c.Broken("the hard state doesn't change: "+formatHardState(before), n.Describe())
 	}
-	if !grantsVote(n, raft.MsgVote, 2, 1, 0, 0) {
+	if !grantsVote(n, raft.Message{Type: raft.MsgVote, From: 2, Term: 1}) {
 		c.Broken("node 2 still gets the vote of term 1", "refused")
 	}
 }
 
-// A pre-candidate learns that its term is outdated.
+// A node in term 6 rejects pre-votes. The rejection carries term 6, so that an outdated
+// pre-candidate learns it. But it never carries less than the pre-candidate's own term, which is
+// one below the requested term.
 func TestRejectedPreVoteCarriesTerm(t *testing.T) {
 	c := newCluster(t, terms)
 	disk := logOf(votersUpTo(3), 1, 1)
 	disk.SetHardState(raft.HardState{Term: 6})
 	n := c.Start(1, disk)
-	for _, asked := range []uint64{5, 6} {
+	for _, asked := range []uint64{5, 6} { // these terms are not after the node's term
 		ms := n.Receive(raft.Message{Type: raft.MsgPreVote, From: 2, Term: asked, Index: 9, LogTerm: 1})
 		for _, m := range find(ms, raft.MsgPreVoteResp, 2) {
 			if !m.Reject || m.Term != 6 {
@@ -113,6 +130,8 @@ func TestRejectedPreVoteCarriesTerm(t *testing.T) {
 			}
 		}
 	}
+
+	// A pre-candidate in term 1 that gets such a rejection enters term 6.
 	late := c.Start(2, logOf(votersUpTo(3), 1))
 	late.MustCampaign()
 	late.Receive(raft.Message{Type: raft.MsgPreVoteResp, From: 1, Term: 6, Reject: true})
@@ -129,6 +148,8 @@ func TestPreVotesForOtherTermsAreIgnored(t *testing.T) {
 	if n.Role() != raft.StatePreCandidate || n.Term() != 0 {
 		c.Broken("pre-votes for term 9 don't count for a node that requests them for term 1", n.Describe())
 	}
+
+	// A repeated pre-vote counts once.
 	n.Receive(raft.Message{Type: raft.MsgPreVoteResp, From: 2, Term: 1},
 		raft.Message{Type: raft.MsgPreVoteResp, From: 2, Term: 1})
 	if n.Role() != raft.StatePreCandidate {
@@ -136,6 +157,8 @@ func TestPreVotesForOtherTermsAreIgnored(t *testing.T) {
 	}
 	n.Receive(raft.Message{Type: raft.MsgPreVoteResp, From: 3, Term: 1})
 	n.MustBe(raft.StateCandidate, 1)
+
+	// Further pre-votes arrive after the real election has begun.
 	n.Receive(raft.Message{Type: raft.MsgPreVoteResp, From: 4, Term: 1},
 		raft.Message{Type: raft.MsgPreVoteResp, From: 5, Term: 1},
 		raft.Message{Type: raft.MsgPreVoteResp, From: 4, Term: 2})
@@ -151,7 +174,7 @@ func TestQuorumOfVotesElectsLeader(t *testing.T) {
 			c := newCluster(t, majority)
 			n := c.StartEmpty(1, votersUpTo(size), noPreVote)
 			n.MustCampaign()
-			granted, refused := 1, 0
+			granted, refused := 1, 0 // the candidate has its own vote
 			for id := 2; id <= size; id++ {
 				grant := id > 1+refusals // the refusals arrive first
 				n.Receive(voteResp(uint64(id), 1, grant))
@@ -165,7 +188,7 @@ func TestQuorumOfVotesElectsLeader(t *testing.T) {
 				switch {
 				case granted >= quorum:
 					want = raft.StateLeader
-				case size-refused < quorum:
+				case size-refused < quorum: // even all remaining votes would not be enough
 					want = raft.StateFollower
 				}
 				if n.Role() != want {
@@ -185,15 +208,15 @@ func TestDuplicateVoteCountsOnce(t *testing.T) {
 	c := newCluster(t, majority)
 	n := c.StartEmpty(1, votersUpTo(5), noPreVote)
 	n.MustCampaign()
-	n.Receive(voteResp(2, 1, true), voteResp(2, 1, true), voteResp(2, 1, true))
+	n.Receive(voteResp(2, 1, yes), voteResp(2, 1, yes), voteResp(2, 1, yes))
 	if n.Role() != raft.StateCandidate {
 		c.Broken("still a candidate: 2 of 5 votes, one of them received three times", n.Describe())
 	}
-	n.Receive(voteResp(3, 1, false), voteResp(3, 1, false), voteResp(3, 1, false))
+	n.Receive(voteResp(3, 1, no), voteResp(3, 1, no), voteResp(3, 1, no))
 	if n.Role() != raft.StateCandidate {
 		c.Broken("still a candidate: one rejection, received three times", n.Describe())
 	}
-	n.Receive(voteResp(4, 1, true))
+	n.Receive(voteResp(4, 1, yes))
 	n.MustBe(raft.StateLeader, 1)
 }
 
@@ -204,13 +227,13 @@ func TestInvalidVotesAreIgnored(t *testing.T) {
 	n.MustCampaign()
 	n.MustCampaign()
 	n.MustBe(raft.StateCandidate, 2)
-	n.Receive(voteResp(2, 1, true)) // a vote of the earlier term
+	n.Receive(voteResp(2, 1, yes)) // a vote of the earlier term
 	n.MustBe(raft.StateCandidate, 2)
-	n.Receive(voteResp(4, 2, true), voteResp(9, 2, true)) // a learner, and a node that is no member
+	n.Receive(voteResp(4, 2, yes), voteResp(9, 2, yes)) // a learner, and a node that is no member
 	n.MustBe(raft.StateCandidate, 2)
-	n.Receive(voteResp(1, 2, true)) // the candidate's own vote, again
+	n.Receive(voteResp(1, 2, yes)) // the candidate's own vote, again
 	n.MustBe(raft.StateCandidate, 2)
-	n.Receive(voteResp(2, 2, true))
+	n.Receive(voteResp(2, 2, yes))
 	n.MustBe(raft.StateLeader, 2)
 }
 
@@ -219,13 +242,13 @@ func TestNewCampaignResetsVotes(t *testing.T) {
 	c := newCluster(t, majority)
 	n := c.StartEmpty(1, votersUpTo(5), noPreVote)
 	n.MustCampaign()
-	n.Receive(voteResp(2, 1, true))
+	n.Receive(voteResp(2, 1, yes))
 	n.MustCampaign()
-	n.Receive(voteResp(3, 2, true))
+	n.Receive(voteResp(3, 2, yes))
 	if n.Role() != raft.StateCandidate {
 		c.Broken("still a candidate: 2 of 5 votes in term 2", n.Describe())
 	}
-	n.Receive(voteResp(2, 2, true))
+	n.Receive(voteResp(2, 2, yes))
 	n.MustBe(raft.StateLeader, 2)
 }
 
@@ -235,15 +258,17 @@ func TestJointElectionNeedsBothMajorities(t *testing.T) {
 	conf := raft.ConfState{Voters: []uint64{1, 4, 5}, VotersOutgoing: []uint64{1, 2, 3}}
 	n := c.Start(1, logOf(conf), noPreVote)
 	n.MustCampaign()
-	n.Receive(voteResp(2, 1, true), voteResp(3, 1, true))
+	n.Receive(voteResp(2, 1, yes), voteResp(3, 1, yes))
 	if n.Role() != raft.StateCandidate {
 		c.Broken("still a candidate: the outgoing voters alone are no quorum", n.Describe())
 	}
-	n.Receive(voteResp(4, 1, true))
+	n.Receive(voteResp(4, 1, yes))
 	n.MustBe(raft.StateLeader, 1)
+
+	// On a second try, a majority of the outgoing voters rejects the candidate.
 	n = c.Start(1, logOf(conf), noPreVote)
 	n.MustCampaign()
-	n.Receive(voteResp(2, 1, false), voteResp(3, 1, false))
+	n.Receive(voteResp(2, 1, no), voteResp(3, 1, no))
 	if n.Role() != raft.StateFollower {
 		c.Broken("a follower: one of the two majorities rejected the candidate", n.Describe())
 	}
@@ -259,7 +284,7 @@ func TestCandidateFollowsLeaderOfItsTerm(t *testing.T) {
 		if n.Lead() != 3 {
 			c.Broken("a follower of node 3", n.Describe())
 		}
-		n.Receive(voteResp(2, 1, true), voteResp(3, 1, true))
+		n.Receive(voteResp(2, 1, yes), voteResp(3, 1, yes))
 		if n.Role() != raft.StateFollower {
 			c.Broken("still a follower: votes that arrive later don't count", n.Describe())
 		}
@@ -271,7 +296,7 @@ func TestLostElectionIsRetried(t *testing.T) {
 	for _, opts := range [][]option{{noPreVote}, nil} {
 		c := newCluster(t, stepDown)
 		n := c.Start(1, logOf(votersUpTo(3), 1), opts...)
-		rejection := voteResp(0, 2, false)
+		rejection := voteResp(raft.None, 2, no) // the loop below sets the sender
 		ms := n.MustCampaign()
 		if len(find(ms, raft.MsgPreVote)) > 0 {
 			rejection = raft.Message{Type: raft.MsgPreVoteResp, Term: 1, Reject: true}
@@ -287,8 +312,8 @@ func TestLostElectionIsRetried(t *testing.T) {
 	}
 }
 
-// A node that was removed from the cluster campaigns as long as the others may need its uncommitted
-// entries.
+// Node 1 is not in its own configuration: it was removed. Such a node still campaigns, because the
+// others may need its uncommitted entries. Once it has lost an election, it must stop.
 func TestRejectedRemovedNodeStopsCampaigning(t *testing.T) {
 	c := newCluster(t, stepDown)
 	n := c.Start(1, logOf(raft.ConfState{Voters: []uint64{2, 3}}, 1, 1), noPreVote)
@@ -296,7 +321,7 @@ func TestRejectedRemovedNodeStopsCampaigning(t *testing.T) {
 	if n.Role() != raft.StateCandidate {
 		stepDown.Interrupted(t, "No campaign begins", c.LastSteps(), "a candidate, which can then lose", n.Describe())
 	}
-	n.Receive(voteResp(2, 2, false), voteResp(3, 2, false))
+	n.Receive(voteResp(2, 2, no), voteResp(3, 2, no))
 	ms := voteRequests(n.TickN(20))
 	c.Check(len(ms) == 0, "no further campaign: a lost election resets removed", "%s", format(ms))
 }

@@ -1,3 +1,9 @@
+// What a new leader does first, and elections in whole clusters.
+//
+// logOf(conf, 1, 1) is a disk whose log has entries of these terms, and whose current term is the
+// last of them. voteResp(from, term, granted) and heartbeat(from, term) are messages made by hand.
+// c.Nodes[i] is node i+1. An election timeout is 10 to 19 ticks.
+
 package stage2aa_test
 
 import (
@@ -15,49 +21,58 @@ func TestNewLeaderAppendsEmptyEntry(t *testing.T) {
 	conf := raft.ConfState{Voters: voters(3), Learners: []uint64{4}}
 	n := c.Start(1, logOf(conf, 1, 1), noPreVote)
 	n.MustCampaign()
-	ms := n.Receive(voteResp(3, 2, true))
+	ms := n.Receive(voteResp(3, 2, yes))
 	n.MustBe(raft.StateLeader, 2)
 	if n.Lead() != 1 {
 		c.Broken("a leader that knows itself as the leader", n.Describe())
 	}
-	ents, err := n.Disk.Entries(3, 4, 1<<20)
+
+	const maxBytes = 1 << 20
+	ents, err := n.Disk.Entries(3, 4, maxBytes) // only entry 3
 	hasEntry := err == nil && len(ents) == 1 && ents[0].Term == 2
-	if !hasEntry || ents[0].Type != raft.EntryNormal || len(ents[0].Data) > 0 {
+	isEmpty := hasEntry && ents[0].Type == raft.EntryNormal && len(ents[0].Data) == 0
+	if !isEmpty {
 		c.Broken("the leader appends an empty entry 3 of term 2", fmt.Sprintf("entries %v, %v", ents, err))
 	}
 	if last := n.Status().LastIndex; last != 3 {
 		c.Broken("one new entry", n.Describe())
 	}
 	for _, to := range []uint64{2, 3, 4} {
-		if apps := find(ms, raft.MsgApp, to); len(apps) == 0 || apps[0].Index != 2 || len(apps[0].Entries) != 1 {
+		apps := find(ms, raft.MsgApp, to)
+		hasOnlyEntry3 := len(apps) > 0 && apps[0].Index == 2 && len(apps[0].Entries) == 1
+		if !hasOnlyEntry3 {
 			c.Broken(fmt.Sprintf("the first MsgApp to member %d has exactly the entry 3/2", to),
 				format(ms), "a new progress starts after the last entry that the log has at that moment")
 		}
 	}
 }
 
-// Followers have a whole election timeout to respond, however late the candidate won.
+// A leader checks every 10 ticks whether a quorum has responded. Its first check always passes, and
+// without responses it steps down at the second. These ticks must count from its victory, not from
+// the start of its campaign. So a candidate that wins after 9 ticks still leads 15 ticks later.
 func TestNewLeaderRestartsItsTimers(t *testing.T) {
 	c := newCluster(t, newLeader)
 	n := c.StartEmpty(1, votersUpTo(3), noPreVote)
 	n.MustCampaign()
 	n.TickN(9)
-	n.Receive(voteResp(2, 1, true))
+	n.Receive(voteResp(2, 1, yes))
 	n.MustBe(raft.StateLeader, 1)
 	n.TickN(15)
 	n.MustBe(raft.StateLeader, 1)
 }
 
-// Progress of an earlier term may be wrong (§5.3).
+// Node 1 leads in term 1, and learns that node 3 has entry 1. Then it is deposed, and leads again
+// in term 3. In between the followers' logs may have changed, so it must forget what it knew about
+// them (§5.3).
 func TestNewLeaderResetsProgress(t *testing.T) {
 	c := newCluster(t, newLeader)
 	n := c.StartEmpty(1, votersUpTo(3), noPreVote)
 	n.MustCampaign()
-	n.Receive(voteResp(3, 1, true), raft.Message{Type: raft.MsgAppResp, From: 3, Term: 1, Index: 1})
+	n.Receive(voteResp(3, 1, yes), raft.Message{Type: raft.MsgAppResp, From: 3, Term: 1, Index: 1})
 	n.Receive(heartbeat(2, 2))
 	n.MustBe(raft.StateFollower, 2)
 	n.MustCampaign()
-	n.Receive(voteResp(2, 3, true))
+	n.Receive(voteResp(2, 3, yes))
 	n.MustBe(raft.StateLeader, 3)
 	for _, p := range n.Status().Progress {
 		if p.ID != 1 && (p.Match != 0 || p.Next < 1) {
@@ -115,6 +130,7 @@ func TestSplitVoteIsResolved(t *testing.T) {
 		c := newCluster(t, liveness)
 		ownRand := func(cfg *raft.Config) { cfg.Rand = rand.New(rand.NewPCG(seed, cfg.ID)) }
 		c.StartAll(votersUpTo(2), noPreVote, ownRand)
+		// Both nodes campaign before either gets the other's request.
 		requests := c.Nodes[0].MustCampaign()
 		requests = append(requests, c.Nodes[1].MustCampaign()...)
 		c.Run(requests...)
@@ -156,13 +172,16 @@ func TestNodeInHigherTermRejoins(t *testing.T) {
 		late.SetHardState(raft.HardState{Term: 9})
 		c.Nodes[2] = c.Start(3, late, opts...)
 		c.Tick(150)
-		if got := c.Leaders(); len(got) != 1 || got[0].ID == 3 || c.Nodes[2].Lead() != got[0].ID {
+		got := c.Leaders()
+		anotherNodeLeads := len(got) == 1 && got[0].ID != 3
+		if !anotherNodeLeads || c.Nodes[2].Lead() != got[0].ID {
 			c.Broken("node 3, in term 9 with an empty log, follows node 1 or 2", c.Describe())
 		}
 	}
 }
 
-// rules has the broken rule for each invariant of rafttest.
+// rules maps each invariant that the simulator in package rafttest checks to the rule of the
+// handout that a failure cites.
 var rules = map[string]string{
 	"election-safety":      oneLeader.Headline(),
 	"monotone":             terms.Headline(),
@@ -199,13 +218,15 @@ func TestElectionsUnderRestarts(t *testing.T) {
 	})
 }
 
+// A follower has forwarded a read to its leader, and gets no answer. When the follower becomes the
+// leader itself and has committed an entry, it must serve that read. For that it sends heartbeats.
 func TestNewLeaderServesItsForwardedReads(t *testing.T) {
 	c := newCluster(t, newLeader)
 	n := c.StartEmpty(1, votersUpTo(3), noPreVote)
 	n.Receive(heartbeat(2, 1))
 	n.Must("ReadIndex(7), which node 2 never answers", n.ReadIndex(7))
 	n.MustCampaign()
-	n.Receive(voteResp(3, 2, true))
+	n.Receive(voteResp(3, 2, yes))
 	ms := n.Receive(raft.Message{Type: raft.MsgAppResp, From: 3, Term: 2, Index: 1})
 	c.Check(len(find(ms, raft.MsgHeartbeat, 3)) > 0,
 		"heartbeats that confirm the read: the new leader has taken it (takeForwardedReads)",

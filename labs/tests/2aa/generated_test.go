@@ -1,5 +1,5 @@
-// Generated scripts. After each call, all that a node shows is compared with a model of the
-// contracts.
+// The generated test of this stage. It runs random scripts on a few nodes. After each call of a
+// node, the harness compares the node's state and output with a model of the functions' contracts.
 
 package stage2aa_test
 

@@ -1,4 +1,5 @@
-// Helpers, and checks of every Ready: votes are durable before they are sent.
+// Helpers of this stage's tests, and the checks that run on every Ready: a term never falls, a vote
+// never changes within its term, and a vote is durable before it is sent.
 
 package stage2aa_test
 
@@ -12,40 +13,44 @@ import (
 	"tinykv/raft/rafttest"
 )
 
+// Options for a node.
 func noPreVote(cfg *raft.Config)           { cfg.DisablePreVote = true }
 func longElectionTimeout(cfg *raft.Config) { cfg.ElectionTicks, cfg.HeartbeatTicks = 100, 1 }
 func noCheckQuorum(cfg *raft.Config)       { cfg.DisableCheckQuorum = true }
 
+// voters returns the ids 1 to n.
 func voters(n int) []uint64 { return votersUpTo(n).Voters }
 
+// heartbeat returns a heartbeat with the commit index 0.
 func heartbeat(from, term uint64) raft.Message { return raftharness.Heartbeat(from, term, 0) }
 
 // newCluster returns a cluster that checks every Ready.
 func newCluster(t *testing.T, rule explain.Rule) *cluster {
-	d := raftharness.New(t, rule)
-	d.BeforeWrite = func(n *node, rd raft.Ready) {
+	c := raftharness.New(t, rule)
+	c.BeforeWrite = func(n *node, rd raft.Ready) {
 		t.Helper()
 		checkVotesAreDurable(n, rd.Immediate())
 		checkHardState(n, rd.HardState)
 	}
-	d.AfterWrite = func(n *node, rd raft.Ready) {
+	c.AfterWrite = func(n *node, rd raft.Ready) {
 		t.Helper()
 		checkVotesAreDurable(n, rd.Messages)
 	}
-	return d
+	return c
 }
 
 // checkHardState checks that the next hard state lowers no term and changes no vote.
 func checkHardState(n *node, next raft.HardState) {
 	n.Cluster.T.Helper()
 	before, _, _ := n.Disk.InitialState()
+	voteChanges := before.Vote != raft.None && next.Vote != before.Vote
 	switch {
 	case next.IsEmpty():
 		// The hard state has not changed.
 	case next.Term < before.Term:
 		terms.Broken(n.Cluster.T, n.Cluster.LastSteps(),
 			"a term that isn't lower than in "+formatHardState(before), formatHardState(next))
-	case next.Term == before.Term && before.Vote != raft.None && next.Vote != before.Vote:
+	case next.Term == before.Term && voteChanges:
 		oneVote.Broken(n.Cluster.T, n.Cluster.LastSteps(),
 			"in this term the vote stays: "+formatHardState(before), formatHardState(next))
 	}
@@ -94,8 +99,8 @@ func voteRequests(ms []raft.Message) []raft.Message {
 	return append(find(ms, raft.MsgPreVote), find(ms, raft.MsgVote)...)
 }
 
-// response returns the response of a type to a node. There must be at least one, and all must
-// agree.
+// response returns the last message in ms that has the type t and the receiver to. There must be at
+// least one such message, and either all of them reject or none does.
 func response(n *node, ms []raft.Message, t raft.MessageType, to uint64) raft.Message {
 	n.Cluster.T.Helper()
 	got := find(ms, t, to)
@@ -110,14 +115,15 @@ func response(n *node, ms []raft.Message, t raft.MessageType, to uint64) raft.Me
 	return got[len(got)-1]
 }
 
-// grantsVote requests a vote and reports whether the node grants it. No response means no.
-func grantsVote(n *node, kind raft.MessageType, from, term, index, logTerm uint64) bool {
+// grantsVote delivers a MsgVote or a MsgPreVote, and reports whether the node grants it. No
+// response means no.
+func grantsVote(n *node, request raft.Message) bool {
 	n.Cluster.T.Helper()
-	ms := n.Receive(raft.Message{Type: kind, From: from, Term: term, Index: index, LogTerm: logTerm})
+	ms := n.Receive(request)
 	want := raft.MsgVoteResp
-	if kind == raft.MsgPreVote {
+	if request.Type == raft.MsgPreVote {
 		want = raft.MsgPreVoteResp
 	}
-	got := find(ms, want, from)
+	got := find(ms, want, request.From)
 	return len(got) > 0 && !got[0].Reject
 }

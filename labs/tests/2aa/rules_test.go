@@ -22,6 +22,9 @@ var (
 	voteResp, formatHardState = raftharness.VoteResp, raftharness.FormatHardState
 )
 
+// The last argument of voteResp(from, term, granted).
+const yes, no = true, false
+
 // The rules of the handout 2aa.
 var (
 	terms = explain.Rule{ID: "INV-2aa.1",

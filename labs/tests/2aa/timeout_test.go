@@ -1,3 +1,11 @@
+// The election timer: how long a node waits, what restarts the wait, and which nodes campaign at
+// all.
+//
+// ElectionTicks is 10, so a timeout is 10 to 19 ticks, and 9 ticks are always too few.
+// ticksUntilCampaign(n, limit) returns limit+1 if the node doesn't campaign. logOf(conf, 1, 1) is a
+// disk whose log has entries of these terms. voteResp(from, term, granted) and heartbeat(from,
+// term) are messages made by hand.
+
 package stage2aa_test
 
 import (
@@ -7,12 +15,13 @@ import (
 	"tinykv/raft"
 )
 
-// The election timeout is random within its range (§5.2).
+// The election timeout is random within its range (§5.2). A node's id is the seed of its random
+// numbers, so the test tries 80 ids.
 func TestElectionTimeoutIsInRange(t *testing.T) {
 	seen := map[int]bool{}
 	for id := uint64(1); id <= 80; id++ {
 		c := newCluster(t, timeouts)
-		n := c.Start(id, logOf(raft.ConfState{Voters: []uint64{id, 500, 501}}))
+		n := c.Start(id, logOf(raft.ConfState{Voters: []uint64{id, 500, 501}})) // two voters that never run
 		ticks := ticksUntilCampaign(n, 40)
 		c.Logf("no message arrives for %d ticks", ticks)
 		if ticks < 10 || ticks > 19 {
@@ -33,7 +42,7 @@ func TestElectionTimeoutIsRandomizedEachTime(t *testing.T) {
 	for _, opts := range [][]option{{longElectionTimeout}, {longElectionTimeout, noPreVote}} {
 		c := newCluster(t, timeouts)
 		n := c.StartEmpty(1, votersUpTo(3), opts...)
-		short, long := 1000, 0
+		short, long := 1000, 0 // the shortest and the longest timeout so far
 		for range 60 {
 			ticks := ticksUntilCampaign(n, 400)
 			if ticks < 100 || ticks > 199 {
@@ -69,28 +78,34 @@ func TestHeartbeatResetsElectionTimer(t *testing.T) {
 	c := newCluster(t, timeouts)
 	n := c.StartEmpty(1, votersUpTo(3))
 	for i := range 50 {
-		ms := append(n.TickN(9), n.Receive(heartbeat(2, 1))...)
+		ms := n.TickN(9)
+		ms = append(ms, n.Receive(heartbeat(2, 1))...)
 		if got := voteRequests(ms); len(got) > 0 {
 			c.Broken("no campaign while the leader, node 2, sends a heartbeat every 9 ticks",
 				fmt.Sprintf("after %d heartbeats: %s", i, format(got)))
 		}
 	}
-	c.Check(ticksUntilCampaign(n, 20) <= 20, "a campaign within 20 ticks after the last heartbeat", "none")
+	ticks := ticksUntilCampaign(n, 20)
+	c.Check(ticks <= 20, "a campaign within 20 ticks after the last heartbeat", "none")
 }
 
+// In each term the node gets 27 ticks, more than any timeout. It grants a vote after 9 ticks, and
+// repeats that vote after 18 ticks. So it must never campaign.
 func TestGrantedVoteResetsElectionTimer(t *testing.T) {
 	c := newCluster(t, timeouts)
 	n := c.StartEmpty(1, votersUpTo(5), noPreVote, noCheckQuorum)
 	for term := uint64(1); term <= 30; term++ {
-		n.Receive(voteResp(2, term, false)) // the term begins, and this node hasn't voted
+		n.Receive(voteResp(2, term, no)) // the term begins, and this node hasn't voted
+		candidate := 2 + term%4          // nodes 2 to 5 take turns
+		request := raft.Message{Type: raft.MsgVote, From: candidate, Term: term}
 		n.TickN(9)
-		if !grantsVote(n, raft.MsgVote, 2+term%4, term, 0, 0) {
+		if !grantsVote(n, request) {
 			c.Broken("the vote of a new term for the first candidate", "rejected")
 		}
 		if got := voteRequests(n.TickN(9)); len(got) > 0 {
 			c.Broken("no campaign within 10 ticks after granting a vote", format(got))
 		}
-		if !grantsVote(n, raft.MsgVote, 2+term%4, term, 0, 0) {
+		if !grantsVote(n, request) {
 			c.Rule = oneVote
 			c.Broken("the same vote for a candidate that asks again", "rejected")
 		}
@@ -104,13 +119,14 @@ func TestGrantedVoteResetsElectionTimer(t *testing.T) {
 func TestRejectedVoteKeepsElectionTimer(t *testing.T) {
 	c := newCluster(t, timeouts)
 	n := c.Start(1, logOf(votersUpTo(3), 1, 1), noPreVote)
-	n.Receive(voteResp(2, 2, false)) // this node learns of term 2
+	n.Receive(voteResp(2, 2, no)) // this node learns of term 2
 	for range 19 {
 		n.Tick()
 		if len(voteRequests(n.Drain())) > 0 {
 			return // the node campaigns in time
 		}
-		grantsVote(n, raft.MsgVote, 3, 2, 1, 1) // rejected, because the log of node 3 is too short
+		// The node rejects this request, because the log of node 3 is too short.
+		grantsVote(n, raft.Message{Type: raft.MsgVote, From: 3, Term: 2, Index: 1, LogTerm: 1})
 	}
 	c.Broken("a campaign within 19 ticks, although node 3 requests votes that it can't get", "no campaign")
 }
@@ -135,7 +151,7 @@ func TestOnlyVotersCampaign(t *testing.T) {
 	if ms := voteRequests(n.TickN(60)); len(ms) > 0 {
 		c.Broken("a learner never campaigns", format(ms))
 	}
-	if !grantsVote(n, raft.MsgVote, 1, 1, 0, 0) {
+	if !grantsVote(n, raft.Message{Type: raft.MsgVote, From: 1, Term: 1}) {
 		c.Broken("a learner grants votes: it may be a voter already without knowing it (§6)", "rejected")
 	}
 }
@@ -161,7 +177,8 @@ func TestGrantedPreVoteKeepsElectionTimer(t *testing.T) {
 		if len(find(n.TickN(1), raft.MsgPreVote)) > 0 {
 			return // the node campaigns in time
 		}
-		c.Check(grantsVote(n, raft.MsgPreVote, 3, 1, 0, 0), "a pre-vote for node 3", "refused")
+		granted := grantsVote(n, raft.Message{Type: raft.MsgPreVote, From: 3, Term: 1})
+		c.Check(granted, "a pre-vote for node 3", "refused")
 	}
 	c.Broken("a campaign within 19 ticks: a granted pre-vote doesn't restart the election timer", "no campaign")
 }

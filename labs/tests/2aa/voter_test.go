@@ -1,3 +1,11 @@
+// The voter's side of an election, and how a node treats messages of other terms. Most tests run
+// only one node, and make the messages of the other nodes by hand.
+//
+// In a vote request, Index and LogTerm are the candidate's last entry. Many tests use Index 9 to
+// give the candidate a longer log than the voter has. logOf(conf, 1, 1) is a disk whose log has
+// entries of these terms, and whose current term is the last of them. The other messages are
+// heartbeat(from, term) and voteResp(from, term, granted).
+
 package stage2aa_test
 
 import (
@@ -14,7 +22,7 @@ func TestOneVotePerTerm(t *testing.T) {
 	n := c.StartEmpty(1, votersUpTo(3))
 	for _, ask := range []struct {
 		from, term uint64
-		want       bool
+		want       bool // whether the vote is granted
 		why        string
 	}{
 		{2, 1, true, "this node hasn't voted in term 1"},
@@ -24,7 +32,7 @@ func TestOneVotePerTerm(t *testing.T) {
 		{2, 2, false, "node 3 has the vote of term 2"},
 		{2, 1, false, "term 1 is over"},
 	} {
-		if got := grantsVote(n, raft.MsgVote, ask.from, ask.term, 0, 0); got != ask.want {
+		if got := grantsVote(n, raft.Message{Type: raft.MsgVote, From: ask.from, Term: ask.term}); got != ask.want {
 			c.Broken(fmt.Sprintf("granted: %v, because %s", ask.want, ask.why), fmt.Sprintf("granted: %v", got))
 		}
 	}
@@ -34,7 +42,7 @@ func TestCandidateVotesOnlyForItself(t *testing.T) {
 	c := newCluster(t, oneVote)
 	n := c.StartEmpty(1, votersUpTo(3), noPreVote)
 	n.MustCampaign()
-	if grantsVote(n, raft.MsgVote, 2, 1, 5, 1) {
+	if grantsVote(n, raft.Message{Type: raft.MsgVote, From: 2, Term: 1, Index: 5, LogTerm: 1}) {
 		c.Broken("rejected: a candidate has voted for itself in term 1", "granted to node 2")
 	}
 	n.MustBe(raft.StateCandidate, 1)
@@ -45,7 +53,8 @@ func TestVoteRequestKeepsLeaderOfTerm(t *testing.T) {
 	c := newCluster(t, stickiness)
 	n := c.StartEmpty(1, votersUpTo(3), noCheckQuorum)
 	n.Receive(heartbeat(2, 3))
-	grantsVote(n, raft.MsgVote, 3, 3, 9, 3) // node 3 can't win, so either answer is right
+	// Node 3 can't win term 3, so either answer is right.
+	grantsVote(n, raft.Message{Type: raft.MsgVote, From: 3, Term: 3, Index: 9, LogTerm: 3})
 	c.Check(n.Lead() == 2 && n.Term() == 3, "a follower of node 2 in term 3", "%s", n.Describe())
 }
 
@@ -53,20 +62,22 @@ func TestVoteRequestKeepsLeaderOfTerm(t *testing.T) {
 func TestVoteSurvivesRestart(t *testing.T) {
 	c := newCluster(t, oneVote)
 	n := c.StartEmpty(1, votersUpTo(3))
-	if !grantsVote(n, raft.MsgVote, 2, 4, 0, 0) {
+	if !grantsVote(n, raft.Message{Type: raft.MsgVote, From: 2, Term: 4}) {
 		c.Broken("the vote for the first candidate", "rejected")
 	}
 	n = n.Restart()
-	if grantsVote(n, raft.MsgVote, 3, 4, 9, 3) {
+	if grantsVote(n, raft.Message{Type: raft.MsgVote, From: 3, Term: 4, Index: 9, LogTerm: 3}) {
 		c.Broken("rejected: node 2 has the vote of term 4", "granted to node 3")
 	}
-	if !grantsVote(n, raft.MsgVote, 2, 4, 0, 0) {
+	if !grantsVote(n, raft.Message{Type: raft.MsgVote, From: 2, Term: 4}) {
 		c.Broken("granted again to node 2", "rejected")
 	}
+
+	// A new node 1 votes for itself, and restarts.
 	n = c.StartEmpty(1, votersUpTo(3), noPreVote)
 	n.MustCampaign()
 	n = n.Restart()
-	if grantsVote(n, raft.MsgVote, 2, 1, 9, 1) {
+	if grantsVote(n, raft.Message{Type: raft.MsgVote, From: 2, Term: 1, Index: 9, LogTerm: 1}) {
 		c.Broken("rejected: the candidate's vote for itself survives too", "granted to node 2")
 	}
 }
@@ -76,7 +87,7 @@ func TestVoteNeedsUpToDateLog(t *testing.T) {
 	tests := []struct {
 		voterIndex  int    // the voter's last entry has this index, and term 2
 		index, term uint64 // the candidate's last entry
-		want        bool
+		want        bool   // whether the vote is granted
 		why         string
 	}{
 		{3, 3, 2, true, "the same end"},
@@ -94,7 +105,8 @@ func TestVoteNeedsUpToDateLog(t *testing.T) {
 			c := newCluster(t, upToDate)
 			entryTerms := append(slices.Repeat([]uint64{1}, tt.voterIndex-1), 2)
 			n := c.Start(1, logOf(votersUpTo(3), entryTerms...))
-			if got := grantsVote(n, kind, 2, 5, tt.index, tt.term); got != tt.want {
+			request := raft.Message{Type: kind, From: 2, Term: 5, Index: tt.index, LogTerm: tt.term}
+			if got := grantsVote(n, request); got != tt.want {
 				c.Broken(fmt.Sprintf("granted: %v. The voter's log ends at %d/2, the candidate's at %d/%d: %s",
 					tt.want, tt.voterIndex, tt.index, tt.term, tt.why),
 					fmt.Sprintf("granted: %v", got))
@@ -121,27 +133,32 @@ func TestCandidateOfEarlierTermIsRejected(t *testing.T) {
 		c.Broken("term 4 without a vote", n.Describe())
 	}
 	c.Rule = upToDate
-	c.Check(grantsVote(n, raft.MsgVote, 2, 4, 9, 1), "the vote for the same candidate in term 4", "no vote")
+	granted := grantsVote(n, raft.Message{Type: raft.MsgVote, From: 2, Term: 4, Index: 9, LogTerm: 1})
+	c.Check(granted, "the vote for the same candidate in term 4", "no vote")
 }
 
+// A node in term 4 gets heartbeats and an append from the leader of term 3. They must not change
+// its leader, its log or its election timer.
 func TestLeaderOfEarlierTermIsRejected(t *testing.T) {
 	c := newCluster(t, terms)
 	n := c.Start(1, logOf(votersUpTo(3), 1, 4))
 	n.Receive(heartbeat(2, 3))
 	n.Receive(raft.Message{Type: raft.MsgApp, From: 2, Term: 3, Index: 1, LogTerm: 1, Commit: 2,
 		Entries: []raft.Entry{{Term: 3, Index: 2}}})
-	if n.Lead() != raft.None || n.Term() != 4 || n.Status().LastTerm != 4 {
+	logIsUnchanged := n.Status().LastTerm == 4
+	if n.Lead() != raft.None || n.Term() != 4 || !logIsUnchanged {
 		c.Broken("in term 4 the node doesn't follow the leader of term 3", n.Describe())
 	}
-	asked := false
-	for range 19 {
+
+	campaigned := false
+	for range 19 { // the longest election timeout
 		n.Tick()
-		if !asked {
-			asked = len(voteRequests(n.Drain())) > 0
+		if !campaigned {
+			campaigned = len(voteRequests(n.Drain())) > 0
 		}
 		n.Receive(heartbeat(2, 3))
 	}
-	if !asked {
+	if !campaigned {
 		c.Broken("a campaign: heartbeats of an earlier term don't restart the election timer",
 			"no campaign within 19 ticks")
 	}
@@ -151,12 +168,12 @@ func TestLeaderOfEarlierTermIsRejected(t *testing.T) {
 func TestHigherTermMakesFollower(t *testing.T) {
 	messages := []struct {
 		m    raft.Message
-		lead uint64
+		lead uint64 // the leader that the node knows afterwards
 	}{
 		{heartbeat(2, 7), 2},
 		{raft.Message{Type: raft.MsgApp, From: 2, Term: 7}, 2},
 		{raft.Message{Type: raft.MsgAppResp, From: 2, Term: 7, Reject: true}, raft.None},
-		{voteResp(2, 7, false), raft.None},
+		{voteResp(2, 7, no), raft.None},
 		{raft.Message{Type: raft.MsgPreVoteResp, From: 2, Term: 7, Reject: true}, raft.None},
 		{raft.Message{Type: raft.MsgHeartbeatResp, From: 2, Term: 7}, raft.None},
 	}
@@ -193,14 +210,15 @@ func TestVoteRequestOfSameTermDoesNotDeposeLeader(t *testing.T) {
 	for _, opts := range [][]option{nil, {noPreVote, noCheckQuorum}} {
 		c := newCluster(t, stepDown).StartAll(votersUpTo(3), opts...)
 		n := c.Elect(1)
-		if grantsVote(n, raft.MsgVote, 2, 1, 9, 1) {
+		if grantsVote(n, raft.Message{Type: raft.MsgVote, From: 2, Term: 1, Index: 9, LogTerm: 1}) {
 			c.Broken("the leader of term 1 grants no vote in it", "granted")
 		}
 		n.MustBe(raft.StateLeader, 1)
 	}
 }
 
-// A leader may ask for an election before it has sent anything else to the node.
+// MsgTimeoutNow tells a node to campaign at once. It may be the first message that the node gets
+// from the leader of term 4. The node must accept that leader, and campaign in term 5.
 func TestLeaderOfLaterTermIsKnown(t *testing.T) {
 	c := newCluster(t, terms)
 	n := c.StartEmpty(1, votersUpTo(3))
@@ -208,12 +226,13 @@ func TestLeaderOfLaterTermIsKnown(t *testing.T) {
 	n.MustBe(raft.StateCandidate, 5)
 }
 
-// Leader stickiness protects a working leader (§6; dissertation §4.2.3).
+// Leader stickiness: a node that has heard from its leader within the last ElectionTicks (10) gives
+// no vote and no pre-vote. That protects a working leader (§6; dissertation §4.2.3).
 func TestNoVoteWhileLeaderIsAlive(t *testing.T) {
 	c := newCluster(t, stickiness)
 	n := c.StartEmpty(1, votersUpTo(3))
 	n.Receive(heartbeat(2, 1))
-	if grantsVote(n, raft.MsgPreVote, 3, 2, 9, 1) {
+	if grantsVote(n, raft.Message{Type: raft.MsgPreVote, From: 3, Term: 2, Index: 9, LogTerm: 1}) {
 		c.Broken("no pre-vote: the leader, node 2, has just sent a heartbeat", "granted")
 	}
 	n.TickN(9)
@@ -222,12 +241,15 @@ func TestNoVoteWhileLeaderIsAlive(t *testing.T) {
 		c.Broken("9 ticks after the heartbeat the node ignores the request: it keeps its term and doesn't answer",
 			n.Describe()+", sends "+format(ms))
 	}
+
+	// The leader itself refuses, too.
 	c = newCluster(t, stickiness).StartAll(votersUpTo(3))
 	lead := c.Elect(1)
-	if grantsVote(lead, raft.MsgVote, 3, 9, 9, 1) || lead.Term() != 1 {
+	granted := grantsVote(lead, raft.Message{Type: raft.MsgVote, From: 3, Term: 9, Index: 9, LogTerm: 1})
+	if granted || lead.Term() != 1 {
 		c.Broken("a leader ignores vote requests", lead.Describe())
 	}
-	if grantsVote(lead, raft.MsgPreVote, 3, 2, 9, 1) {
+	if grantsVote(lead, raft.Message{Type: raft.MsgPreVote, From: 3, Term: 2, Index: 9, LogTerm: 1}) {
 		c.Broken("a leader grants no pre-vote", "granted")
 	}
 }
@@ -235,17 +257,17 @@ func TestNoVoteWhileLeaderIsAlive(t *testing.T) {
 func TestVotesAfterLeaderFallsSilent(t *testing.T) {
 	c := newCluster(t, stickiness)
 	for _, kind := range []raft.MessageType{raft.MsgPreVote, raft.MsgVote} {
-		// a learner doesn't campaign in the meantime
+		// The node is a learner, so that it doesn't campaign itself during the 20 ticks.
 		n := c.Start(4, logOf(raft.ConfState{Voters: voters(3), Learners: []uint64{4}}))
 		n.Receive(heartbeat(2, 1))
 		n.TickN(20)
-		if !grantsVote(n, kind, 3, 9, 9, 1) {
+		if !grantsVote(n, raft.Message{Type: kind, From: 3, Term: 9, Index: 9, LogTerm: 1}) {
 			c.Broken("20 ticks after the last heartbeat "+kind.String()+" is granted", "rejected")
 		}
 	}
 	n := c.StartEmpty(1, votersUpTo(3), noCheckQuorum)
 	n.Receive(heartbeat(2, 1))
-	if !grantsVote(n, raft.MsgVote, 3, 9, 9, 1) {
+	if !grantsVote(n, raft.Message{Type: raft.MsgVote, From: 3, Term: 9, Index: 9, LogTerm: 1}) {
 		c.Broken("with DisableCheckQuorum there is no stickiness: the vote of term 9 is granted", "rejected")
 	}
 }

@@ -1,3 +1,6 @@
+// Replication in whole clusters. A log is written as the list of its entries' terms, from index 1
+// on. c.Nodes[i] is node i+1.
+
 package stage2ab_test
 
 import (
@@ -9,10 +12,12 @@ import (
 	"tinykv/raft/rafttest"
 )
 
+// linear is the option with which a leader ignores the hint in a rejection, and goes back by one
+// entry.
 func linear(cfg *raft.Config) { cfg.LinearBacktrack = true }
 
-// pair starts node 1 with one log, node 2 with another and node 3 with an empty one. Node 1 wins
-// the election.
+// pair starts node 1 with the log mine, node 2 with the log theirs, and node 3 with an empty log.
+// Node 1 wins the election, in the term after the highest term of both logs.
 func pair(c *cluster, mine, theirs []uint64, opts ...option) {
 	c.T.Helper()
 	own := logOf(votersUpTo(3), mine...)
@@ -27,7 +32,7 @@ func pair(c *cluster, mine, theirs []uint64, opts ...option) {
 	c.Elect(1)
 }
 
-// Every follower of figure 7 ends up with the leader's log.
+// Every follower of figure 7 in the Raft paper ends up with the leader's log.
 func TestFigure7(t *testing.T) {
 	mine := []uint64{1, 1, 1, 4, 4, 5, 5, 6, 6, 6}
 	for name, theirs := range map[string][]uint64{
@@ -43,7 +48,7 @@ func TestFigure7(t *testing.T) {
 			c.Logf("figure 7 (%s): a follower whose log has the terms %v", name, theirs)
 			pair(c, mine, theirs, opts...)
 			c.Tick(3)
-			want := append(slices.Clone(mine), c.Nodes[0].Term())
+			want := append(slices.Clone(mine), c.Nodes[0].Term()) // with the new leader's empty entry
 			for _, n := range c.Nodes {
 				hasLog(n, want...)
 				committed(n, uint64(len(want)))
@@ -63,17 +68,20 @@ func TestRejectionsSkipTerms(t *testing.T) {
 	if n := len(rejected); n > 6 {
 		c.Broken("at most 6 rejections for a log that differs in two terms", fmt.Sprint(n))
 	}
-	hasLog(c.Nodes[1], append(mine, 5)...)
+	hasLog(c.Nodes[1], append(mine, 5)...) // with the empty entry of the leader, whose term is 5
 }
 
 // With LinearBacktrack the leader ignores the hint, and the logs converge too.
 func TestLinearBacktrackStepsByOne(t *testing.T) {
 	c := newCluster(t, convergence)
 	n, _ := leader(c, 3, []uint64{1, 1, 1, 1}, linear)
-	ms := find(n.Receive(reject(2, 2, 4, 0, 0)), raft.MsgApp, 2)
+	// Node 2 rejects the append after entry 4. Its hint, 0, would send the leader to the start.
+	sent := n.Receive(reject(2, 2, 4, 0, 0))
+	ms := find(sent, raft.MsgApp, 2)
 	if len(ms) != 1 || ms[0].Index == 0 || ms[0].Index > 3 {
 		c.Broken("with LinearBacktrack, an append after entry 3, one further back than the last", format(ms))
 	}
+
 	c = newCluster(t, convergence)
 	pair(c, []uint64{1, 1, 1, 1, 4, 4}, []uint64{1, 1, 2, 2, 2, 2}, linear)
 	hasLog(c.Nodes[1], 1, 1, 1, 1, 4, 4, 5)
@@ -104,7 +112,9 @@ func TestUncommittedEntriesOfDeposedLeaderAreReplaced(t *testing.T) {
 	old.MustPropose("lost 1")
 	old.MustPropose("lost 2")
 	c.Run()
-	committed(old, 1)
+	committed(old, 1) // only the empty entry of its term
+
+	// 60 ticks pass on nodes 2 and 3, and one of them becomes the leader.
 	c.Tick(60, 2, 3)
 	var lead *node
 	for _, n := range c.Nodes[1:] {
@@ -127,7 +137,8 @@ func TestUncommittedEntriesOfDeposedLeaderAreReplaced(t *testing.T) {
 	}
 }
 
-// rules has the broken rule for each invariant of rafttest.
+// rules maps each invariant that the simulator in package rafttest checks to the rule of the
+// handout that a failure cites.
 var rules = map[string]string{
 	"log-matching":         matching.Headline(),
 	"state-machine-safety": safety.Headline(),

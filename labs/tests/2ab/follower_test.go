@@ -1,3 +1,12 @@
+// The follower's side of replication. The tests run only node 1, and make the appends of its leader
+// by hand:
+//
+//	app(term, previousIndex, previousTerm, commit, termsOfNewEntries...)
+//
+// For example, app(3, 2, 1, 0, 3, 3) comes from the leader of term 3. It has the entries 3/3 and
+// 4/3, which follow the entry 2/1, and the commit index 0. 2/1 is the entry with index 2 and term
+// 1. A log is written as the list of its entries' terms, from index 1 on.
+
 package stage2ab_test
 
 import (
@@ -20,10 +29,10 @@ func follower(c *cluster, logTerms ...uint64) *node {
 // The consistency check (figure 2, AppendEntries 2; §5.3).
 func TestAppendNeedsMatchingPreviousEntry(t *testing.T) {
 	for _, tt := range []struct {
-		have   []uint64
+		have   []uint64 // the log before the append
 		m      raft.Message
 		accept bool
-		want   []uint64
+		want   []uint64 // the log afterwards
 	}{
 		{have: nil, m: app(3, 0, 0, 0, 1, 2), accept: true, want: []uint64{1, 2}},
 		{have: []uint64{1, 2}, m: app(3, 2, 2, 0, 3), accept: true, want: []uint64{1, 2, 3}},
@@ -56,9 +65,9 @@ func TestAppendNeedsMatchingPreviousEntry(t *testing.T) {
 // Conflicting entries are replaced, matching ones are kept (figure 2, AppendEntries 3 and 4).
 func TestConflictingEntriesAreReplaced(t *testing.T) {
 	for _, tt := range []struct {
-		have []uint64
+		have []uint64 // the log before the append
 		m    raft.Message
-		want []uint64
+		want []uint64 // the log afterwards
 	}{
 		{have: []uint64{1, 1, 1}, m: app(3, 1, 1, 0, 2, 2), want: []uint64{1, 2, 2}},
 		{have: []uint64{1, 1, 1, 1}, m: app(3, 1, 1, 0, 2), want: []uint64{1, 2}},
@@ -90,6 +99,7 @@ func TestKnownEntriesAreNotWrittenAgain(t *testing.T) {
 	}
 }
 
+// Each of these appends matches the log, and ends before the log does. The later entries must stay.
 func TestStaleAppendDoesNotTruncate(t *testing.T) {
 	c := newCluster(t, conflicts)
 	n := follower(c, 1, 1, 1, 1)
@@ -114,12 +124,13 @@ func TestEntriesAreReplacedTwice(t *testing.T) {
 	hasLog(n, 1, 4, 5, 5)
 }
 
+// An acknowledgement names the index at which the append ends, even if the follower's log is
+// longer. The entries after that index may differ from the leader's.
 func TestAckCoversOnlyTheMessage(t *testing.T) {
 	for _, tt := range []struct {
 		m    raft.Message
-		want uint64
+		want uint64 // the acknowledged index
 	}{
-		// The arguments of app are: term, previous index, previous term, commit, terms of entries.
 		{m: app(2, 2, 1, 0), want: 2},
 		{m: app(2, 1, 1, 0, 1), want: 2},
 		{m: app(2, 0, 0, 0), want: 0},
@@ -150,10 +161,12 @@ func TestAppendBelowCommitIsAcknowledged(t *testing.T) {
 	hasLog(n, 1, 1, 1, 1)
 }
 
+// The follower's commit index becomes the minimum of the leader's commit index and the index at
+// which the append ends.
 func TestFollowerCommitsWhatTheMessageCovers(t *testing.T) {
 	for _, tt := range []struct {
 		m    raft.Message
-		want uint64
+		want uint64 // the follower's commit index
 	}{
 		{m: app(2, 1, 1, 3), want: 1},
 		{m: app(2, 3, 1, 2), want: 2},
@@ -166,7 +179,7 @@ func TestFollowerCommitsWhatTheMessageCovers(t *testing.T) {
 		n := follower(c, 1, 1, 1, 1)
 		responseTo(n, tt.m)
 		committed(n, tt.want)
-		responseTo(n, app(2, 0, 0, 0, 1))
+		responseTo(n, app(2, 0, 0, 0, 1)) // a stale append must not lower the commit index
 		committed(n, tt.want)
 	}
 }
@@ -178,6 +191,7 @@ func TestRejectedAppendCommitsNothing(t *testing.T) {
 	committed(n, 0)
 }
 
+// A heartbeat raises the commit index to the index that it sends, and never lowers it.
 func TestHeartbeatAdvancesCommit(t *testing.T) {
 	c := newCluster(t, followerCommit)
 	n := follower(c, 1, 1, 1)
@@ -190,21 +204,23 @@ func TestHeartbeatAdvancesCommit(t *testing.T) {
 	}
 }
 
+// Entries 1 and 2 are committed. The leaders of terms 3 and 4 each replace entry 3. The leader of
+// term 5 sends entry 1 again, which changes nothing.
 func TestCommittedEntriesAreNotReplaced(t *testing.T) {
 	c := newCluster(t, appendOnly)
 	n := follower(c, 1, 1, 1)
 	responseTo(n, app(1, 3, 1, 2))
 	n.Receive(app(3, 2, 1, 2, 3))
 	hasLog(n, 1, 1, 3)
-	m := app(4, 2, 1, 2, 4)
-	n.Receive(m)
+	n.Receive(app(4, 2, 1, 2, 4))
 	hasLog(n, 1, 1, 4)
 	n.Receive(app(5, 0, 0, 0, 1))
 	hasLog(n, 1, 1, 4)
 	committed(n, 2)
 }
 
-// The hint is the last index up to which the logs may match (end of §5.3).
+// The hint is the last index up to which the logs may match (end of §5.3). That is the follower's
+// last entry whose index and term are both no higher than in the append's previous entry.
 func TestRejectionCarriesHint(t *testing.T) {
 	for _, tt := range []struct {
 		have []uint64
@@ -240,7 +256,8 @@ func TestCommitBeyondLog(t *testing.T) {
 	n.Receive(raft.Message{Type: raft.MsgHeartbeat, From: 2, Term: 1, Commit: 4})
 	committed(n, 3)
 	c.Logf("node 1: CommitTo(4)")
-	if raftharness.Panics(func() { n.CommitTo(4) }) == nil {
+	panicValue := raftharness.Panics(func() { n.CommitTo(4) })
+	if panicValue == nil {
 		c.Broken("a panic: the log ends at entry 3", n.Describe())
 	}
 }
@@ -298,7 +315,8 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 	}
 }
 
-// A rejection confirms a round of heartbeats, too.
+// The Context of an append is the leader's round of heartbeats. Every response repeats it, and so
+// confirms to the leader that it still led in that round. That holds for a rejection, too.
 func TestRejectionRepeatsRound(t *testing.T) {
 	c := newCluster(t, rounds)
 	n := follower(c, 1)
@@ -315,9 +333,7 @@ func TestRejectionRepeatsRound(t *testing.T) {
 func TestAppendBeforeCompactedEntriesIsAcknowledged(t *testing.T) {
 	c := newCluster(t, ackedPrefix)
 	disk := logOf(votersUpTo(3), 1, 1, 1, 1, 1)
-	if err := errors.Join(disk.CreateSnapshot(4, votersUpTo(3), nil), disk.Compact(4)); err != nil {
-		t.Fatal(err)
-	}
+	compactUpTo(t, disk, 4)
 	n := c.Start(1, disk)
 	c.Logf("node 1 has a snapshot at 4/1 and the entry 5/1")
 	m := responseTo(n, app(2, 1, 1, 4, 1, 1))

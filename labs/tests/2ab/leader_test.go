@@ -1,3 +1,15 @@
+// The leader's side of replication: what it sends, and when it commits.
+//
+// leader(c, size, terms) makes node 1 the leader of size voters. Its log has entries of these
+// terms, and then the empty entry of its own term, which is the next term. So with nil it leads in
+// term 1, and its first proposal is entry 2. The responses of the followers are made by hand:
+//
+//	ack(from, term, lastIndex)
+//	reject(from, term, previousIndexOfTheAppend, hintIndex, hintTerm)
+//
+// A follower is in the state probe until it has acknowledged an append, and then in the state
+// replicate. So many tests begin with acknowledgements of the empty entry.
+
 package stage2ab_test
 
 import (
@@ -34,6 +46,7 @@ func TestQuorumOfAcksCommits(t *testing.T) {
 		n.Drain()
 		majority := size/2 + 1
 		for id := 2; id <= size; id++ {
+			// Before the acknowledgement of node id, the nodes 1 to id-1 have the entry.
 			if copies := id - 1; copies < majority {
 				committed(n, 0)
 			}
@@ -51,7 +64,7 @@ func TestLearnersDoNotCommit(t *testing.T) {
 	conf := raft.ConfState{Voters: voters(3), Learners: []uint64{4, 5}}
 	n := c.Start(1, logOf(conf), noPreVote)
 	n.MustCampaign()
-	n.Receive(voteResp(2, 1, true))
+	n.Receive(voteResp(2, 1, yes))
 	n.Receive(ack(4, 1, 1), ack(5, 1, 1))
 	committed(n, 0)
 	n.Receive(ack(3, 1, 1))
@@ -66,6 +79,9 @@ func TestCommitIsHighestIndexOfMajority(t *testing.T) {
 		n.MustPropose("x")
 	}
 	n.Drain()
+
+	// The leader has the entries 1 to 10. Each row is an acknowledgement, and the commit index
+	// after it: the third highest index among the five nodes.
 	for _, tt := range []struct{ from, index, want uint64 }{
 		{from: 2, index: 9, want: 0},
 		{from: 3, index: 4, want: 4},
@@ -110,7 +126,7 @@ func TestEntriesOfEarlierTermsCommitIndirectly(t *testing.T) {
 		c.Broken("commit index 0: entry 2 of term 2 is on all nodes, but a later leader may still replace it",
 			n.Describe())
 	}
-	n.Receive(ack(2, term, 3), ack(3, term, 3))
+	n.Receive(ack(2, term, 3), ack(3, term, 3)) // entry 3 is the leader's own empty entry
 	committed(n, 3)
 }
 
@@ -144,14 +160,15 @@ func TestStaleResponsesDoNotLowerMatch(t *testing.T) {
 	for _, m := range stale {
 		n.Receive(m)
 		p := n.ProgressOf(2)
-		if p.Match != 5 || p.Next <= p.Match || p.State != raft.ProgressReplicate {
+		indexesAreKept := p.Match == 5 && p.Next > p.Match
+		if !indexesAreKept || p.State != raft.ProgressReplicate {
 			c.Broken("the message is older than the acknowledgement of 5: node 2 stays in replicate with match 5, "+
 				"and next is higher",
 				formatProgress(p))
 		}
 		committed(n, 5)
 	}
-	n.MustPropose("y")
+	n.MustPropose("y") // entry 7
 	if got := sentTo(n.Drain(), 2); !slices.Contains(got, 7) {
 		c.Broken("node 2 receives entry 7", formatIndexes(got))
 	}
@@ -166,8 +183,13 @@ func TestStaleRejectionIsIgnored(t *testing.T) {
 	if p := n.ProgressOf(2); p.Next != before.Next {
 		c.Broken(fmt.Sprintf("next stays %d: no append after entry 3 is in flight", before.Next), formatProgress(p))
 	}
-	n.Receive(reject(2, 2, before.Next-1, 0, 0), reject(2, 2, before.Next-1, 0, 0))
-	if p := n.ProgressOf(2); p.Next < 1 || p.Next <= p.Match || p.Next > before.Next-1 {
+
+	// Now the append in flight is rejected, and the rejection arrives twice.
+	rejection := reject(2, 2, before.Next-1, 0, 0)
+	n.Receive(rejection, rejection)
+	p := n.ProgressOf(2)
+	tooLow := p.Next < 1 || p.Next <= p.Match
+	if tooLow || p.Next > before.Next-1 {
 		c.Broken("next falls, but not below 1: the follower's log is empty", formatProgress(p))
 	}
 }
@@ -196,7 +218,7 @@ func TestHeartbeatsReachAllOthers(t *testing.T) {
 	conf := raft.ConfState{Voters: voters(3), Learners: []uint64{4}}
 	n := c.Start(1, logOf(conf), noPreVote)
 	n.MustCampaign()
-	n.Receive(voteResp(2, 1, true))
+	n.Receive(voteResp(2, 1, yes))
 	var got []uint64
 	for _, m := range find(n.TickN(1), raft.MsgHeartbeat) {
 		got = append(got, m.To)
@@ -207,8 +229,9 @@ func TestHeartbeatsReachAllOthers(t *testing.T) {
 	}
 }
 
-// Appends and heartbeats carry the current round. Their responses confirm the round, and reads wait
-// for that.
+// The leader numbers its rounds of heartbeats, and a read begins a new round. Appends and
+// heartbeats carry the current round as their Context. The read waits until a quorum has responded
+// to that round.
 func TestMessagesCarryRound(t *testing.T) {
 	c := newCluster(t, rounds)
 	n, _ := leader(c, 3, nil)
@@ -272,19 +295,20 @@ func TestEachEntryIsSentOnce(t *testing.T) {
 			c.Broken(fmt.Sprintf("about 50 entries for node %d: none was lost", to), fmt.Sprintf("%d entries", entries))
 		}
 	}
-	committed(n, 51)
+	committed(n, 51) // the empty entry and the 50 proposals
 }
 
 // A leader sends a lagging follower the end of the log and not the whole log, which would be
 // gigabytes after each election. (It may search further back than necessary.)
 func TestOnlyMissingEntriesAreSent(t *testing.T) {
 	c := newCluster(t, bounds)
-	const has, all = 197, 201 // the last entry is the empty entry of the leader's term
+	const has = 197 // the number of entries that node 2 has
+	const all = 201 // the number of the leader's entries, with the empty entry of its term
 	n, ms := leader(c, 3, slices.Repeat([]uint64{1}, all-1))
 
 	// The test plays node 2. It answers each append, until its log matches the whole log of node 1.
-	sent := 0
-	match := 0
+	sent := 0  // the number of entries in the appends that node 2 has accepted
+	match := 0 // the highest index that node 2 has acknowledged
 	for round := 0; match < all && round < 3*all; round++ {
 		apps := find(ms, raft.MsgApp, 2)
 		ms = nil
@@ -293,7 +317,8 @@ func TestOnlyMissingEntriesAreSent(t *testing.T) {
 		}
 		for _, m := range apps {
 			answer := reject(2, n.Term(), m.Index, has, 1)
-			if m.Index <= max(has, uint64(match)) {
+			hasPrevious := m.Index <= max(has, uint64(match))
+			if hasPrevious {
 				match = max(match, int(m.Index)+len(m.Entries))
 				sent += len(m.Entries)
 				answer = ack(2, n.Term(), m.Index+uint64(len(m.Entries)))
@@ -317,7 +342,7 @@ func TestAppendSizeIsBounded(t *testing.T) {
 	n, _ := leader(c, 3, nil, func(cfg *raft.Config) { cfg.MaxMessageBytes = 250 })
 	n.Receive(ack(2, 1, 1), ack(3, 1, 1))
 	for range 5 {
-		n.MustPropose(string(make([]byte, 84)))
+		n.MustPropose(string(make([]byte, 84))) // an entry counts 16 bytes more than its data: 100
 	}
 	ms := n.Drain()
 	for _, m := range find(ms, raft.MsgApp) {
@@ -343,7 +368,8 @@ func TestInflightAppendsAreBounded(t *testing.T) {
 	if got := sentTo(ms, 2); !slices.Equal(got, []uint64{2, 3, 4}) {
 		c.Broken("three appends with one entry each are in flight, and the others wait", formatIndexes(got))
 	}
-	if got := sentTo(n.Receive(ack(2, 1, 3)), 2); len(got) == 0 || got[0] != 5 {
+	ms = n.Receive(ack(2, 1, 3))
+	if got := sentTo(ms, 2); len(got) == 0 || got[0] != 5 {
 		c.Broken("after an acknowledgement entry 5 follows", formatIndexes(got))
 	}
 }
@@ -360,25 +386,27 @@ func TestProbeSendsOneAppendAtATime(t *testing.T) {
 		c.Broken("one append until node 2 responds: the leader doesn't know where the logs match",
 			fmt.Sprintf("%d appends", sent))
 	}
-	if got := sentTo(n.Receive(ack(2, 1, 1)), 2); !slices.Equal(got, []uint64{2, 3, 4, 5, 6}) {
+	ms := n.Receive(ack(2, 1, 1))
+	if got := sentTo(ms, 2); !slices.Equal(got, []uint64{2, 3, 4, 5, 6}) {
 		c.Broken("after the response entries 2 to 6 follow", formatIndexes(got))
 	}
 
 	// A rejection shows a loss, so the leader probes again. A stale response doesn't answer this
 	// probe.
-	n.MustPropose("z")
+	n.MustPropose("z") // entry 7
 	n.Drain()
 	n.Receive(ack(2, 1, 4))
-	again := n.Receive(reject(2, 1, 6, 4, 1))
-	again = append(again, n.Receive(ack(2, 1, 2))...)
-	for range 3 {
+	again := n.Receive(reject(2, 1, 6, 4, 1))         // node 2 lacks entries 5 and 6, so it rejects entry 7
+	again = append(again, n.Receive(ack(2, 1, 2))...) // the stale response
+	for range 3 {                                     // entries 8 to 10
 		n.MustPropose("y")
 		again = append(again, n.Drain()...)
 	}
 	if apps := find(again, raft.MsgApp, 2); len(apps) != 1 || apps[0].Index != 4 {
 		c.Broken("one append after the matching entry 4 until node 2 responds", format(apps))
 	}
-	if got := sentTo(n.Receive(ack(2, 1, 7)), 2); !slices.Equal(got, []uint64{8, 9, 10}) {
+	ms = n.Receive(ack(2, 1, 7))
+	if got := sentTo(ms, 2); !slices.Equal(got, []uint64{8, 9, 10}) {
 		c.Broken("after the response entries 8 to 10 follow", formatIndexes(got))
 	}
 }
@@ -398,6 +426,7 @@ func TestSentMessagesAreImmutable(t *testing.T) {
 		if written {
 			n.FinishReady(rd)
 		}
+		// The leader of term 5 replaces everything after entry 1 by three entries of its own.
 		n.MustStep(app(5, 1, 1, 0, 5, 5, 5))
 		if !written {
 			c.Logf("the appends of term 1 are still in the queue")
@@ -426,7 +455,7 @@ func TestUncommittedEntriesAreBounded(t *testing.T) {
 		c.Broken("with MaxUncommittedBytes 1000, a third proposal of 400 bytes is dropped", explain.Error(err))
 	}
 	n.Drain()
-	n.Receive(ack(2, 1, 3))
+	n.Receive(ack(2, 1, 3)) // commits both proposals, which makes room
 	n.MustPropose(string(data))
 }
 
@@ -437,13 +466,15 @@ func TestEagerCommitIsSentAtOnce(t *testing.T) {
 	n.Receive(ack(2, 1, 1), ack(3, 1, 1))
 	n.MustPropose("x")
 	n.Drain()
-	ms := find(n.Receive(ack(2, 1, 2)), raft.MsgApp)
+	sent := n.Receive(ack(2, 1, 2))
+	ms := find(sent, raft.MsgApp)
 	if !slices.ContainsFunc(ms, func(m raft.Message) bool { return m.Commit == 2 }) {
 		c.Broken("with EagerCommit, the next Ready sends commit index 2 to the followers", format(ms))
 	}
 }
 
-// The new change depends on the result of the previous one. Commands don't have to wait.
+// A configuration change depends on the result of the previous change, so the leader refuses it
+// until that one is applied. An unapplied ordinary command, such as "x", doesn't block a change.
 func TestConfChangeWaitsForPreviousOne(t *testing.T) {
 	c := newCluster(t, onePendingChange)
 	n, _ := leader(c, 3, nil)

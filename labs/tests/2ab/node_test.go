@@ -1,4 +1,5 @@
-// Helpers, and checks of every Ready: appends match the leader's log.
+// Helpers of this stage's tests, and a check that runs on every Ready: the appends that a leader
+// sends match its log.
 
 package stage2ab_test
 
@@ -15,6 +16,7 @@ import (
 
 func noPreVote(cfg *raft.Config) { cfg.DisablePreVote = true }
 
+// voters returns the ids 1 to n.
 func voters(n int) []uint64 { return votersUpTo(n).Voters }
 
 // newCluster returns a cluster that checks every Ready.
@@ -42,7 +44,8 @@ func checkAppends(n *node, ms []raft.Message) {
 		for j, e := range append([]raft.Entry{previous}, m.Entries...) {
 			term, err := n.Disk.Term(e.Index)
 			otherTerm := err == nil && term != e.Term
-			if otherTerm || e.Index != m.Index+uint64(j) {
+			consecutive := e.Index == m.Index+uint64(j)
+			if otherTerm || !consecutive {
 				ok = false
 			}
 		}
@@ -60,7 +63,8 @@ func terms(n *node) []uint64 {
 	if first > last {
 		return nil
 	}
-	ents, err := n.Disk.Entries(first, last+1, 1<<30)
+	const maxBytes = 1 << 30 // more than any log of these tests
+	ents, err := n.Disk.Entries(first, last+1, maxBytes)
 	if err != nil {
 		n.Cluster.Broken("Storage returns the log", explain.Error(err))
 	}
@@ -99,13 +103,15 @@ func responseTo(n *node, m raft.Message) raft.Message {
 	return got[len(got)-1]
 }
 
-// app returns an append of leader 2 after the entry index/logTerm, with entries of these terms.
+// app returns an append from node 2, the leader of term. index and logTerm name the entry before
+// the new entries. The append has one new entry for each of logTerms.
 func app(term, index, logTerm, commit uint64, logTerms ...uint64) raft.Message {
 	return raftharness.App(2, term, index, logTerm, commit, raftharness.Entries(index, logTerms...)...)
 }
 
-// leader starts node 1 of size voters with a log of these terms, and makes it the leader of the
-// next term. No follower has responded to it. leader also returns its messages.
+// leader starts node 1 in a cluster of size voters, with a log of these terms, and makes it the
+// leader of the next term. As a new leader it appends an empty entry, which no follower has
+// acknowledged yet. leader also returns the node's first appends.
 func leader(c *cluster, size int, logTerms []uint64, opts ...option) (*node, []raft.Message) {
 	c.T.Helper()
 	opts = append(opts, noPreVote)
@@ -113,18 +119,30 @@ func leader(c *cluster, size int, logTerms []uint64, opts ...option) (*node, []r
 	return elect(n, size)
 }
 
-// elect makes a node the leader of the next term, and returns it with its messages.
+// elect makes node 1 the leader of the next term, with the votes of a bare majority of size voters.
+// It returns the node, and the messages that it sends on these votes.
 func elect(n *node, size int) (*node, []raft.Message) {
 	n.Cluster.T.Helper()
 	n.MustCampaign()
 	var ms []raft.Message
 	for id := 2; id <= size/2+1; id++ {
-		ms = append(ms, n.Receive(voteResp(uint64(id), n.Term(), true))...)
+		ms = append(ms, n.Receive(voteResp(uint64(id), n.Term(), yes))...)
 	}
 	if n.Role() != raft.StateLeader {
 		n.Cluster.Broken("a leader: it has the votes of a quorum", n.Describe())
 	}
 	return n, ms
+}
+
+// compactUpTo replaces the entries up to index by a snapshot with three voters and no data.
+func compactUpTo(t *testing.T, disk *raft.MemoryStorage, index uint64) {
+	t.Helper()
+	if err := disk.CreateSnapshot(index, votersUpTo(3), nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := disk.Compact(index); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // formatProgress returns what the leader knows about a follower, in words.

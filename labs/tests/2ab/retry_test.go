@@ -1,4 +1,11 @@
 // What the leader sends after a rejection.
+//
+// leader(c, 3, terms) makes node 1 the leader of three voters, with a log of these terms and then
+// its own empty entry. Here the leader is always in term 2. The responses of the followers are made
+// by hand:
+//
+//	ack(from, term, lastIndex)
+//	reject(from, term, previousIndexOfTheAppend, hintIndex, hintTerm)
 
 package stage2ab_test
 
@@ -25,16 +32,15 @@ func TestEmptyFollowerReceivesWholeLog(t *testing.T) {
 func TestCompactedEntriesNeedSnapshot(t *testing.T) {
 	c := newCluster(t, bounds)
 	disk := logOf(votersUpTo(3), 1, 1, 1, 1, 1, 1)
-	if err := errors.Join(disk.CreateSnapshot(4, votersUpTo(3), nil), disk.Compact(4)); err != nil {
-		t.Fatal(err)
-	}
+	compactUpTo(t, disk, 4)
 	n, _ := elect(c.Start(1, disk, noPreVote), 3)
 	c.Logf("node 1 has a snapshot at 4 and the entries 5 to 7; node 2 has the entries 1 and 2")
 	ms := n.Receive(reject(2, 2, 6, 2, 1))
 	if len(find(ms, raft.MsgSnap, 2)) != 1 || len(find(ms, raft.MsgApp, 2)) != 0 {
 		c.Broken("a snapshot for node 2, MsgSnap, because entry 3 is compacted", format(ms))
 	}
-	n.MustPropose("x")
+
+	n.MustPropose("x") // entry 8
 	for _, stale := range []raft.Message{reject(2, 2, 6, 2, 1), ack(2, 2, 2)} {
 		ms = n.Receive(stale)
 		if len(find(ms, raft.MsgSnap, 2)) != 0 || len(find(ms, raft.MsgApp, 2)) != 0 {
@@ -59,6 +65,8 @@ func TestAppendIsSentAfterStorageError(t *testing.T) {
 	if err := n.Step(m); !errors.Is(err, errDisk) {
 		c.Broken("Step returns the error of Storage for the term of entry 2", explain.Error(err))
 	}
+
+	// Now Step succeeds, but Storage fails when Ready reads the entries for the append.
 	n.MustStep(m)
 	disk.fail = true
 	c.Logf("node 1: Ready, and Storage fails")

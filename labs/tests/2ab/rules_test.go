@@ -23,6 +23,9 @@ var (
 	ack, reject       = raftharness.Ack, raftharness.Reject
 )
 
+// yes is the last argument of voteResp(from, term, granted).
+const yes = true
+
 // The rules of the handout 2ab.
 var (
 	matching = explain.Rule{ID: "INV-2ab.1",

@@ -1,4 +1,12 @@
 // Applying entries, restarts, and errors of Storage.
+//
+// TakeReady only calls Ready. FinishReady writes and applies that Ready, and calls Advance.
+// HandleReadies does both until the node is idle. logOf(conf, terms...) is a disk whose log has
+// entries of these terms. The messages of other nodes are made by hand:
+//
+//	app(from, term, previousIndex, previousTerm, commit, entries...)
+//	entries(previousIndex, termOfEachEntry...)
+//	heartbeat(from, term, commit)
 
 package stage2ac_test
 
@@ -51,6 +59,8 @@ func TestApplyAcrossStorageAndMemory(t *testing.T) {
 	inSequence(n, 1, 6)
 }
 
+// Ten entries are committed at once. Together they exceed MaxApplyBytes, and one of them exceeds it
+// alone.
 func TestApplyIsBatched(t *testing.T) {
 	c := newCluster(t, inOrder)
 	n := c.StartEmpty(1, voters(1, 2, 3), func(cfg *raft.Config) { cfg.MaxApplyBytes = 100 })
@@ -91,7 +101,8 @@ func TestPausedNodeAppliesNothing(t *testing.T) {
 	inSequence(n, 1, 2)
 }
 
-// A leader counts the entries that it has appended, and not the entries of its predecessors.
+// MaxUncommittedBytes limits only the entries that this leader has appended. So when the entries of
+// an earlier leader are committed, that makes no room for proposals.
 func TestOnlyOwnEntriesMakeRoomForProposals(t *testing.T) {
 	c := newCluster(t, inOrder)
 	n := c.Start(1, logOf(voters(1, 2, 3)), func(cfg *raft.Config) { cfg.MaxUncommittedBytes = 300 })
@@ -107,6 +118,7 @@ func TestOnlyOwnEntriesMakeRoomForProposals(t *testing.T) {
 	n.MustPropose(large)
 	n.MustPropose(large)
 	n.HandleReadies()
+	// Commit the three old entries and the leader's empty entry 4, but not the two proposals.
 	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 2, Term: n.Term(), Index: 4})
 	n.HandleReadies()
 	inSequence(n, 1, 4)
@@ -135,12 +147,14 @@ func TestAppliedJointConfigurationIsLeft(t *testing.T) {
 	}
 }
 
-// A node with a committed change to apply doesn't know who may vote, so it can't campaign yet.
+// A node with a committed change to apply doesn't know who may vote, so it can't campaign yet. If
+// it gets MsgTimeoutNow at that time, it must campaign as soon as it has applied the change.
 func TestTransferTargetCampaignsAfterApplying(t *testing.T) {
 	c := newCluster(t, continues)
 	n := c.StartEmpty(1, voters(1, 2, 3))
 	change := raft.ConfChange{Changes: []raft.ConfChangeSingle{{Type: raft.ConfChangeAddLearner, NodeID: 4}}}
-	n.MustStep(app(2, 1, 0, 0, 1, raft.Entry{Term: 1, Index: 1, Type: raft.EntryConfChange, Data: change.Encode()}))
+	entry := raft.Entry{Term: 1, Index: 1, Type: raft.EntryConfChange, Data: change.Encode()}
+	n.MustStep(app(2, 1, 0, 0, 1, entry))
 	n.MustStep(raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: 1})
 	n.HandleReadies()
 	n.MustBe(raft.StateCandidate, 2)
@@ -168,6 +182,8 @@ func TestAppliedEntriesMakeRoomForProposals(t *testing.T) {
 	}
 }
 
+// The log has six entries: the leader's empty entry and five proposals. The node restarts twice,
+// first with Config.Applied 4 and then with 6.
 func TestRestartResumesFromAppliedIndex(t *testing.T) {
 	c := newCluster(t, restart)
 	n := c.StartEmpty(1, voters(1)).WinElection()
@@ -177,9 +193,11 @@ func TestRestartResumesFromAppliedIndex(t *testing.T) {
 	n.HandleReadies()
 	want := n.HardState()
 	p := c.Start(1, n.Disk, func(cfg *raft.Config) { cfg.Applied = 4 })
-	if got := p.HardState(); got.Term != want.Term || got.Vote != want.Vote || p.LastIndex() != 6 {
+	hard := p.HardState()
+	sameTermAndVote := hard.Term == want.Term && hard.Vote == want.Vote
+	if !sameTermAndVote || p.LastIndex() != 6 {
 		c.Brokenf(fmt.Sprintf("term %d, vote %d, the log up to 6", want.Term, want.Vote),
-			"%+v, log up to %d", got, p.LastIndex())
+			"%+v, log up to %d", hard, p.LastIndex())
 	}
 	if got := p.Status(); got.Applied != 4 || got.SoftState != (raft.SoftState{}) {
 		c.Brokenf("a follower that has applied entry 4", "%+v, applied %d", got.SoftState, got.Applied)
@@ -216,9 +234,9 @@ func TestRestartResumesFromSnapshot(t *testing.T) {
 func TestRestartFromTornWrites(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
-		hard         raft.HardState
-		applied      uint64
-		term, commit uint64 // expected after the restart
+		hard         raft.HardState // on the disk, beside a log with the entries 1/1 and 2/2
+		applied      uint64         // Config.Applied
+		term, commit uint64         // expected after the restart
 	}{
 		{
 			name: "the commit index wasn't synced, and the application is ahead of it",
@@ -256,8 +274,8 @@ func TestInvalidStatesAreRejected(t *testing.T) {
 		hard    raft.HardState
 		applied uint64
 	}{
-		{"committed beyond the log", raft.HardState{Term: 2, Commit: 9}, 0},
-		{"applied beyond the log", raft.HardState{Term: 2, Commit: 1}, 3},
+		{name: "committed beyond the log", hard: raft.HardState{Term: 2, Commit: 9}},
+		{name: "applied beyond the log", hard: raft.HardState{Term: 2, Commit: 1}, applied: 3},
 	} {
 		c := newCluster(t, restart)
 		disk := logOf(voters(1, 2, 3), 1, 2)
@@ -330,6 +348,8 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 			c.Brokenf("its error, wrapped", "%v", err)
 		}
 	}
+
+	// An append commits entries 1 and 2, so Ready must read them from Storage.
 	storage.at = ""
 	n := c.Start(1, storage.Storage.(*raft.MemoryStorage), func(cfg *raft.Config) { cfg.Storage = storage })
 	n.MustStep(app(2, 1, 3, 1, 2))
@@ -337,7 +357,8 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 	for range 2 {
 		rd, err := n.Ready()
 		c.Logf("node 1: Ready, while Storage.Entries fails: %v", err)
-		if !errors.Is(err, fire) || rd.Number != 0 || len(rd.Messages) > 0 {
+		isEmpty := rd.Number == 0 && len(rd.Messages) == 0
+		if !errors.Is(err, fire) || !isEmpty {
 			c.Brokenf("an empty Ready and the error, wrapped: nothing was taken, so Ready may be called again",
 				"%s, error %v", formatReady(&rd), err)
 		}
@@ -358,6 +379,7 @@ func TestUnreadableEntriesAreSentLater(t *testing.T) {
 	n := c.Start(1, disk, func(cfg *raft.Config) { cfg.Storage = storage })
 	n.WinElection(2, 3)
 	n.HandleReadies()
+	// Node 2 rejects the append after entry 3, so the leader must send older entries.
 	n.MustStep(raft.Message{
 		Type:    raft.MsgAppResp,
 		From:    2,
@@ -379,7 +401,8 @@ func TestUnreadableEntriesAreSentLater(t *testing.T) {
 	}
 }
 
-// rules has the broken rule for each invariant of rafttest.
+// rules maps each invariant that the simulator in package rafttest checks to the rule of the
+// handout that a failure cites. The key "" stands for all other safety invariants.
 var rules = map[string]string{
 	"persist-before-send": promises.Headline(),
 	"apply-order":         inOrder.Headline(),
@@ -411,6 +434,7 @@ func TestClusterSurvivesQuickRestarts(t *testing.T) {
 func TestAsyncStorage(t *testing.T) {
 	c := newCluster(t, durable)
 	n := c.StartEmpty(1, voters(1, 2, 3), func(cfg *raft.Config) { cfg.AsyncStorage = true })
+	// take accepts the next Ready, and leaves its write pending.
 	take := func() raft.Ready {
 		rd := n.TakeReady()
 		if len(rd.CommittedEntries) > 0 {
@@ -420,6 +444,10 @@ func TestAsyncStorage(t *testing.T) {
 		n.Advance()
 		return rd
 	}
+
+	// Index 1 is written three times: as 1/2, as 1/3, and again as 1/2, which is then committed.
+	// The first write has the right entry, but the second write will replace it on the disk. So the
+	// end of the first write must not make the entry count as durable.
 	n.MustStep(app(2, 2, 0, 0, 0, entries(0, 2)...))
 	first := take()
 	n.MustStep(app(3, 3, 0, 0, 0, entries(0, 3)...))
@@ -428,9 +456,10 @@ func TestAsyncStorage(t *testing.T) {
 	take()
 	c.Logf("node 1: Persisted(%d): the first write is durable", first.Number)
 	n.Persisted(first.Number)
-	for n.HasReady() { // entry 1/2 has returned, and its last write isn't durable
+	for n.HasReady() {
 		take()
 	}
+
 	checkWritesEndTogether(t)
 	rafttest.RunSeeds(t, rafttest.Scenario{
 		Seeds:     20,
@@ -445,6 +474,9 @@ func TestAsyncStorage(t *testing.T) {
 // with another node, which gets one call for each write.
 func checkWritesEndTogether(t *testing.T) {
 	c := newCluster(t, promises)
+	// immediate lets a new follower enter the terms 2 and 3, in two writes, and reports these
+	// writes as durable. Then the follower forwards a proposal. immediate returns the number of
+	// messages that may leave at once.
 	immediate := func(id uint64, oneCall bool) int {
 		n := c.StartEmpty(id, voters(1, 2, 3), func(cfg *raft.Config) { cfg.AsyncStorage = true })
 		var numbers []uint64
@@ -464,8 +496,9 @@ func checkWritesEndTogether(t *testing.T) {
 		rd := n.TakeReady()
 		return len(rd.Immediate())
 	}
-	want := immediate(1, false)
-	got := immediate(2, true)
+	const callForEachWrite, oneCallForBoth = false, true
+	want := immediate(1, callForEachWrite)
+	got := immediate(2, oneCallForBoth)
 	c.Check(got == want, fmt.Sprintf("term 3 is durable on both nodes, so both have %d in Immediate", want),
 		"node 2 has %d", got)
 }
@@ -497,6 +530,8 @@ func TestAsyncStorageWritesSnapshotOnce(t *testing.T) {
 	}
 }
 
+// Two appends each bring one entry and commit it. Each entry is in a Ready of its own, and only the
+// first write is reported as durable.
 func TestAsyncStorageAppliesOnlyPersistedEntries(t *testing.T) {
 	c := newCluster(t, durable)
 	n := c.StartEmpty(1, voters(1, 2, 3), func(cfg *raft.Config) { cfg.AsyncStorage = true })

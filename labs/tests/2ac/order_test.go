@@ -1,10 +1,18 @@
 // The order of effects: messages wait for the write, progress waits for Advance, and input may
 // arrive in between.
+//
+// TakeReady only calls Ready. FinishReady writes and applies that Ready, and calls Advance.
+// HandleReady does both, and HandleReadies repeats that until the node is idle. The messages of
+// other nodes are made by hand:
+//
+//	app(from, term, previousIndex, previousTerm, commit, entries...)
+//	entries(previousIndex, termOfEachEntry...)
 
 package stage2ac_test
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
@@ -17,6 +25,7 @@ func mustDefer(m raft.Message) bool {
 	return m.Type == raft.MsgVoteResp || m.Type == raft.MsgAppResp
 }
 
+// onlyImmediate fails the test if rd.Immediate has a message that must wait for the write.
 func onlyImmediate(n *node, rd raft.Ready) {
 	n.Cluster.T.Helper()
 	for _, m := range rd.Immediate() {
@@ -66,8 +75,8 @@ func TestNewTermIsDurableBeforeItIsSent(t *testing.T) {
 		c.Brokenf("a voter may campaign", "%v", err)
 	}
 	durableTerm := uint64(0)
-	sent := 0
-	for i := 0; n.HasReady() && i < 20; i++ {
+	sent := 0                                 // the number of appends
+	for i := 0; n.HasReady() && i < 20; i++ { // the limit stops a node that is never idle
 		rd := n.TakeReady()
 		for _, m := range rd.Immediate() {
 			if m.Term > durableTerm {
@@ -164,6 +173,8 @@ func TestAdvanceRaisesApplied(t *testing.T) {
 	}
 }
 
+// Advance must mark as done only what its Ready has contained. Input that arrives in between
+// belongs to the next Ready.
 func TestInputBetweenReadyAndAdvance(t *testing.T) {
 	c := newCluster(t, once)
 	n := c.StartEmpty(1, voters(1)).WinElection()
@@ -218,16 +229,19 @@ func TestTruncationBetweenReadyAndAdvance(t *testing.T) {
 	onDisk(n, 2, 2, 2)
 }
 
-// onDisk checks the durable log.
+// onDisk checks that the durable log has entries of these terms, from index 1 on.
 func onDisk(n *node, want ...uint64) {
 	n.Cluster.T.Helper()
 	last, _ := n.Disk.LastIndex()
-	list, _ := n.Disk.Entries(1, last+1, ^uint64(0))
+	list, _ := n.Disk.Entries(1, last+1, math.MaxUint64)
 	if !slices.EqualFunc(list, entries(0, want...), sameEntry) {
 		n.Cluster.Broken("the durable log "+formatEntries(entries(0, want...)), formatEntries(list))
 	}
 }
 
+// TestReadyIsImmutable checks that a Ready and its node don't overwrite each other's memory. Later
+// input must not change a Ready that the caller holds, and the caller's appends to the slices of a
+// Ready must not change the node.
 func TestReadyIsImmutable(t *testing.T) {
 	c := newCluster(t, immutable)
 	n := c.StartEmpty(1, voters(1, 2, 3))
@@ -236,6 +250,8 @@ func TestReadyIsImmutable(t *testing.T) {
 	stored := formatEntries(rd.Entries)
 	applied := formatEntries(rd.CommittedEntries)
 	sent := formatReady(&rd)
+
+	// same checks that rd still has the content that was recorded in the three variables above.
 	same := func(when string) {
 		t.Helper()
 		if got := formatEntries(rd.Entries); got != stored {
@@ -274,6 +290,8 @@ func TestReadyIsImmutable(t *testing.T) {
 		c.Broken("the entry b, unchanged", formatEntries(got))
 	}
 
+	// A leader is deposed while the caller holds a Ready, and the leader of term 9 replaces the
+	// entry in that Ready.
 	p = c.StartEmpty(1, voters(1, 2, 3)).WinElection(2, 3)
 	p.AckAll(2, 3)
 	p.MustPropose("a")
@@ -327,9 +345,9 @@ func TestAdvanceAppliesOnlyReturnedEntries(t *testing.T) {
 	n := c.StartEmpty(1, voters(1, 2, 3))
 	n.MustStep(app(2, 1, 0, 0, 0, entries(0, 1, 1, 1)...))
 	n.HandleReadies()
-	n.MustStep(app(2, 1, 3, 1, 1))
+	n.MustStep(app(2, 1, 3, 1, 1)) // commits entry 1
 	rd := n.TakeReady()
-	n.MustStep(app(2, 1, 3, 1, 3))
+	n.MustStep(app(2, 1, 3, 1, 3)) // commits entries 2 and 3
 	n.FinishReady(rd)
 	if got := n.Status().Applied; got != 1 {
 		c.Brokenf("Applied 1: the entries 2/1 and 3/1 are committed, but no Ready has returned them", "Applied %d", got)

@@ -1,4 +1,14 @@
 // A Ready contains each effect once, when it is due.
+//
+// TakeReady only calls Ready. FinishReady writes and applies that Ready, and calls Advance.
+// HandleReady does both, and HandleReadies repeats that until the node is idle. The messages of
+// other nodes are made by hand:
+//
+//	app(from, term, previousIndex, previousTerm, commit, entries...)
+//	entries(previousIndex, termOfEachEntry...)
+//	heartbeat(from, term, commit)
+//
+// A rejected MsgVoteResp serves to tell the node a higher term, and nothing else.
 
 package stage2ac_test
 
@@ -28,7 +38,8 @@ func TestIdleNodeHasNoReady(t *testing.T) {
 	idleAsLeader(n)
 }
 
-// idleAsLeader checks that a leader with nothing to send is idle too.
+// idleAsLeader checks that a leader with nothing to send is idle too. It starts a new node 1 in the
+// cluster of n.
 func idleAsLeader(n *node) {
 	n.Cluster.T.Helper()
 	p := n.Cluster.StartEmpty(1, voters(1))
@@ -53,6 +64,7 @@ func TestWritingLeaderIsIdle(t *testing.T) {
 // A single effect of any kind makes a Ready.
 func TestHasReadyReportsEachEffect(t *testing.T) {
 	c := newCluster(t, asksOnly)
+	// due fails the test unless the node has a Ready.
 	due := func(n *node, what string) {
 		t.Helper()
 		if !n.HasReady() {
@@ -111,7 +123,7 @@ func TestHasReadyReportsEachEffect(t *testing.T) {
 		c.Brokenf("a leader accepts the read", "%v", err)
 	}
 	due(n, "a round of heartbeats must confirm its leadership")
-	round := uint64(0)
+	round := uint64(0) // the heartbeats carry the number of their round as Context
 	for _, m := range n.HandleReadies() {
 		round = max(round, m.Context)
 	}
@@ -134,6 +146,7 @@ func TestHasReadyReportsEachEffect(t *testing.T) {
 	c.Steps = c.Steps[:0]
 }
 
+// snapshotAt returns a snapshot with three voters, whose last entry has this index and term.
 func snapshotAt(index, term uint64) *raft.Snapshot {
 	meta := raft.SnapshotMetadata{Index: index, Term: term, ConfState: voters(1, 2, 3)}
 	return &raft.Snapshot{Data: []byte("state"), Metadata: meta}
@@ -158,11 +171,11 @@ func TestReadyReturnsEntriesOnce(t *testing.T) {
 	c := newCluster(t, once)
 	n := c.StartEmpty(1, voters(1, 2, 3))
 	var got []raft.Entry
-	at := uint64(0)
-	for range 4 {
-		previousTerm := min(at, 1) // 0 while the log is empty
-		n.MustStep(app(2, 1, at, previousTerm, 0, entries(at, 1, 1)...))
-		at += 2
+	last := uint64(0)
+	for range 4 { // four appends with two entries each
+		previousTerm := min(last, 1) // 0 while the log is empty
+		n.MustStep(app(2, 1, last, previousTerm, 0, entries(last, 1, 1)...))
+		last += 2
 		got = append(got, n.HandleReady().Entries...)
 	}
 	for rd := range n.Readies {
@@ -200,7 +213,9 @@ func TestReadyReturnsMessagesOnce(t *testing.T) {
 	n.MustStep(app(2, 1, 0, 0, 0, entries(0, 1)...))
 	n.MustStep(raft.Message{Type: raft.MsgHeartbeat, From: 2, Term: 1, Context: 5})
 	got := n.HandleReadies()
-	if acks := find(got, raft.MsgAppResp); len(acks) != 1 || acks[0].Index != 1 || acks[0].Reject {
+	acks := find(got, raft.MsgAppResp)
+	oneForEntry1 := len(acks) == 1 && acks[0].Index == 1
+	if !oneForEntry1 || acks[0].Reject {
 		c.Brokenf("one acknowledgement of entry 1", "%d acknowledgements among %d messages", len(acks), len(got))
 	}
 	if answers := find(got, raft.MsgHeartbeatResp); len(answers) != 1 || answers[0].Context != 5 {
@@ -208,7 +223,9 @@ func TestReadyReturnsMessagesOnce(t *testing.T) {
 	}
 	n.MustStep(app(2, 1, 1, 1, 0, entries(1, 1)...))
 	got = n.HandleReadies()
-	if acks := find(got, raft.MsgAppResp); len(got) != 1 || len(acks) != 1 || acks[0].Index != 2 {
+	acks = find(got, raft.MsgAppResp)
+	oneForEntry2 := len(acks) == 1 && acks[0].Index == 2
+	if len(got) != 1 || !oneForEntry2 {
 		c.Brokenf("one acknowledgement of entry 2, and no other message",
 			"%d messages, %d acknowledgements", len(got), len(acks))
 	}
@@ -229,7 +246,8 @@ func TestReadyHoldsImmediateAndDeferredMessages(t *testing.T) {
 	all := append(rd.Messages, n.HandleReadies()...)
 	answers := find(all, raft.MsgPreVoteResp)
 	appends := find(all, raft.MsgApp)
-	if len(answers) != 1 || !answers[0].Reject || len(appends) != 2 {
+	oneRejection := len(answers) == 1 && answers[0].Reject
+	if !oneRejection || len(appends) != 2 {
 		c.Brokenf("a rejected pre-vote for node 3, and one append for each of two followers",
 			"%d responses and %d appends", len(answers), len(appends))
 	}
@@ -274,6 +292,7 @@ func formatHardState(h raft.HardState) string {
 func TestMustSync(t *testing.T) {
 	c := newCluster(t, mustSync)
 	n := c.StartEmpty(1, voters(1, 2, 3))
+	// want handles the next Ready, and checks its MustSync.
 	want := func(sync bool, why string) {
 		t.Helper()
 		if rd := n.HandleReady(); rd.MustSync != sync {
@@ -298,6 +317,7 @@ func TestMustSync(t *testing.T) {
 func TestReadyReturnsChangedSoftState(t *testing.T) {
 	c := newCluster(t, once)
 	n := c.StartEmpty(1, voters(1, 2, 3))
+	// want handles the next Ready, and checks its SoftState. nil means that it has none.
 	want := func(soft *raft.SoftState, why string) {
 		t.Helper()
 		rd := n.HandleReady()
@@ -318,6 +338,8 @@ func TestReadyReturnsChangedSoftState(t *testing.T) {
 	want(&raft.SoftState{}, "the leader of term 7 is unknown")
 }
 
+// Before its next Ready, the node gets a snapshot at 9, and an append with the entries 10 and 11
+// and the commit index 10.
 func TestReadyReturnsSnapshotOnce(t *testing.T) {
 	c := newCluster(t, once)
 	n := c.Start(1, logOf(voters(1, 2, 3), 1, 1))

@@ -1,4 +1,14 @@
 // Appending: what the log contains afterwards, in memory, on disk and after a crash.
+//
+// A new log has the regions 1 and 2. Both are empty and start after logtest.Start, so their first
+// index is 6. 8/7 is the entry with index 8 and term 7. Entries are written as a first index and a
+// list of terms:
+//
+//	l.Append(1, 6, 6, 6, 7)       appends 6/6, 7/6 and 8/7 to region 1
+//	logtest.Entries(6, 6, 6, 7)   returns the same entries
+//
+// l.CheckLog(region, start, entries) checks a whole log, and l.Reopen crashes and restarts it. Most
+// tests run with a large cache and with none, so that reads come from memory and from the disk.
 
 package stage2ba_test
 
@@ -42,7 +52,7 @@ func TestConflictingEntriesAreReplaced(t *testing.T) {
 		l.Reopen(storetest.LoseUnsynced)
 		l.CheckLog(1, logtest.Start, logtest.Entries(6, 8, 8, 8, 8, 8))
 		l.Append(1, 11, 8, 8)
-		l.Append(1, 10, 9) // all cached entries, and one before them
+		l.Append(1, 10, 9) // replaces 11 and 12, which are cached, and 10, which is only on the disk
 		l.CheckLog(1, logtest.Start, logtest.Entries(6, 8, 8, 8, 8, 9))
 	}
 }
@@ -95,6 +105,7 @@ func TestEntriesAreReplacedWithinABatch(t *testing.T) {
 		l.CheckLog(1, logtest.Start, logtest.Entries(6, 6, 6, 6, 7, 7))
 		l.Reopen(storetest.LoseUnsynced)
 		l.CheckLog(1, logtest.Start, logtest.Entries(6, 6, 6, 6, 7, 7))
+
 		l.Logf("in one batch: Compact(region 1, 7/6), Append(region 1, [8/8])")
 		at := raftlog.Position{Index: 7, Term: 6}
 		l.Write(engine.Synced, func(b *raftlog.Batch) {
@@ -117,17 +128,17 @@ func TestAppendWithGapIsRefused(t *testing.T) {
 		var b raftlog.Batch
 		b.Append(1, logtest.Entries(first, 6))
 		l.Logf("Append(region 1, %s)", storetest.FormatEntries(logtest.Entries(first, 6)))
-		p := recovered(func() { _ = l.Log.Write(&b, engine.Synced) })
+		panicValue := recovered(func() { _ = l.Log.Write(&b, engine.Synced) })
 		if first == 9 {
-			l.Check(p == nil, "the entry replaces 9/6, without a panic", "panic: %v", p)
+			l.Check(panicValue == nil, "the entry replaces 9/6, without a panic", "panic: %v", panicValue)
 			continue
 		}
-		l.Check(p != nil, "a panic, because the log contains only the entries 8/6 and 9/6", "no panic")
-		numbers := regexp.MustCompile(`\d+`).FindAllString(fmt.Sprint(p), -1)
+		l.Check(panicValue != nil, "a panic, because the log contains only the entries 8/6 and 9/6", "no panic")
+		numbers := regexp.MustCompile(`\d+`).FindAllString(fmt.Sprint(panicValue), -1) // all numbers in it
 		for _, number := range []string{"1", fmt.Sprint(first), "8", "9"} {
 			l.Check(slices.Contains(numbers, number),
 				fmt.Sprintf("the panic's message has the region's id 1 and the indexes %d, 8 and 9", first),
-				"%v", p)
+				"%v", panicValue)
 		}
 	}
 }
@@ -147,8 +158,10 @@ func TestLargeAppendIsWrittenInParts(t *testing.T) {
 	state, _, err := l.Log.State(1)
 	l.Check(err == nil && state.Last == raftlog.Position{Index: 7, Term: 7}, "the last entry is 7/7",
 		"%s, %s", storetest.FormatPosition(state.Last), explain.Error(err))
-	got, err := l.Log.Entries(1, 6, 8, 20<<20)
-	l.Check(err == nil && len(got) == 2 && len(got[0].Data) == 6<<20 && got[1].Term == 7,
+	const maxBytes = 20 << 20 // enough for all entries
+	got, err := l.Log.Entries(1, 6, 8, maxBytes)
+	hasTwo := err == nil && len(got) == 2
+	l.Check(hasTwo && len(got[0].Data) == 6<<20 && got[1].Term == 7,
 		"Entries(region 1, 6, 8) returns 6/6, with 6 MiB of data, and 7/7",
 		"%s, %s", storetest.FormatEntries(got), explain.Error(err))
 }

@@ -1,4 +1,5 @@
-// Generated scripts. Each effect of a store is compared with a model of the committed logs.
+// The generated test of this stage. It runs random scripts on a cluster of stores, and compares
+// each effect of a store with a model of the committed logs.
 
 package stage2ba_test
 

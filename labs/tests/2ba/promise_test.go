@@ -1,5 +1,12 @@
-// Promises of whole stores: messages that must wait for the write to the log, and what a store
-// knows after a restart.
+// Promises of whole stores. A promise is a message that must wait for the write to the log: a vote,
+// an acknowledgement of entries, or any message of a new term. After a restart, the store must
+// still have what it has promised.
+//
+// Every log starts after the entry 5/5 (index 5, term 5). Many tests drop all messages between the
+// stores, and play the other stores by hand: storetest.Message(from, to, m) is a message between
+// two stores, and storetest.PutEntry(index, term, key, value) is the entry of a put.
+// storetest.EachCrash repeats run with a crash before each effect of the store, and calls check
+// after each restart.
 
 package stage2ba_test
 
@@ -21,7 +28,7 @@ import (
 // watchPromises ends the test if a store sends a promise that is not durable. What the logs contain
 // now counts as durable.
 func watchPromises(c *storetest.Cluster) {
-	durable := map[*storetest.Store]map[uint64]raftlog.State{}
+	durable := map[*storetest.Store]map[uint64]raftlog.State{} // by store and region, as of the last sync
 	record := func(s *storetest.Store) {
 		durable[s] = map[uint64]raftlog.State{}
 		for _, r := range c.Regions() {
@@ -50,15 +57,16 @@ func watchPromises(c *storetest.Cluster) {
 func checkPromise(c *storetest.Cluster, s *storetest.Store, m *replica.Message, durable raftlog.State) {
 	r := &m.Raft
 	hard := durable.Hard
+	acceptsInDurableTerm := !r.Reject && hard.Term == r.Term
 	want := ""
 	switch {
 	case r.Type == raft.MsgPreVote || r.Type == raft.MsgPreVoteResp:
-		return
+		return // a pre-vote promises nothing
 	case hard.Term < r.Term:
 		want = fmt.Sprintf("term %d is durable before a message of that term is sent", r.Term)
-	case r.Type == raft.MsgVoteResp && !r.Reject && hard.Term == r.Term && hard.Vote != r.To:
+	case r.Type == raft.MsgVoteResp && acceptsInDurableTerm && hard.Vote != r.To:
 		want = fmt.Sprintf("the vote for peer %d is durable before it is sent", r.To)
-	case r.Type == raft.MsgAppResp && !r.Reject && hard.Term == r.Term && durable.Last.Index < r.Index:
+	case r.Type == raft.MsgAppResp && acceptsInDurableTerm && durable.Last.Index < r.Index:
 		want = fmt.Sprintf("the entries up to %d are durable before they are acknowledged", r.Index)
 	default:
 		return
@@ -99,7 +107,8 @@ func TestVoteIsDurableBeforeItIsSent(t *testing.T) {
 	storetest.EachCrash(create, run, check)
 }
 
-// appendOf returns an append of entries that follow the entry after/afterTerm.
+// appendOf returns an append from the leader of term. Its entries follow the entry with the index
+// after and the term afterTerm.
 func appendOf(term, after, afterTerm, commit uint64, list ...raft.Entry) raft.Message {
 	return raft.Message{Type: raft.MsgApp, Term: term, Index: after, LogTerm: afterTerm, Commit: commit, Entries: list}
 }
@@ -165,6 +174,7 @@ func TestFollowerReplacesConflictingEntries(t *testing.T) {
 		}
 		c.Deliver(storetest.Message(1, 2, appendOf(6, 5, 5, 5, old...)))
 		c.Run()
+		// The leader of term 7 replaces the entries 7 to 9 by its empty entry.
 		c.Deliver(storetest.Message(3, 2, appendOf(7, 6, 6, 5, raft.Entry{Index: 7, Term: 7})))
 		c.Run()
 		s.Restart(keep)
@@ -207,7 +217,7 @@ func TestRestartAppliesCommittedEntries(t *testing.T) {
 	leader := c.Elect(1)
 	leader.MustPut("a", "1")
 	leader.MustPut("b", "2")
-	c.Tick(2)
+	c.Tick(2) // heartbeats carry the commit index 8: the leader's empty entry 6, and the two puts
 	for _, s := range c.Stores {
 		c.Check(s.LogState().Hard.Commit == 8, fmt.Sprintf("the log of store %d contains commit index 8", s.ID),
 			"%s", storetest.FormatHard(s.LogState().Hard))
@@ -247,8 +257,8 @@ func TestSnapshotIsWrittenBeforeEntries(t *testing.T) {
 	c.Deliver(storetest.Message(1, 2, appendOf(6, 20, 6, 21, storetest.PutEntry(21, 6, "b", "2"))))
 	const want = "the log of store 2 gets the snapshot at 20/6 first, and then the entry 21/6"
 	s.Turn()
-	p := recovered(s.FinishTurn)
-	c.Check(p == nil, want, "panic: %v", p)
+	panicValue := recovered(s.FinishTurn)
+	c.Check(panicValue == nil, want, "panic: %v", panicValue)
 	c.Run()
 	state, list := s.LogOnDisk()
 	c.Check(state.Truncated.Index == 20 && len(list) == 1, want,
@@ -266,15 +276,18 @@ func (e failsWhenSynced) Write(b *engine.Batch, d engine.Durability) error {
 	return e.Engine.Write(b, d)
 }
 
-// A large write to the log has several parts, and a crash may keep only the first ones.
+// A large write to the log has several parts, and a crash may keep only the first ones. If the hard
+// state were in an early part, its commit index could be beyond the end of the log, and the store
+// could not start.
 func TestEntriesAreWrittenBeforeHardState(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: restarts})
 	c.Network = storetest.DropAll
 	s := c.Store(2)
 	c.Deliver(storetest.Message(1, 2, appendOf(6, 5, 5, 5, raft.Entry{Index: 6, Term: 6})))
 	c.Run()
-	large := storetest.PutEntry(0, 6, "a", string(make([]byte, 6<<20)))
-	list := []raft.Entry{large, large, large}
+	largeValue := string(make([]byte, 6<<20))
+	entry := storetest.PutEntry(0, 6, "a", largeValue) // the loop below sets the index
+	list := []raft.Entry{entry, entry, entry}
 	for i := range list {
 		list[i].Index = 7 + uint64(i)
 	}

@@ -1,4 +1,12 @@
 // Reading: limits, errors, the cache, and damaged entries.
+//
+// A new log has the regions 1 and 2. Both are empty, and their first index is 6. 8/7 is the entry
+// with index 8 and term 7. Each entry counts logtest.EntryBytes toward a limit. The calls are:
+//
+//	l.Append(region, firstIndex, termOfEachEntry...)
+//	logtest.Entries(firstIndex, termOfEachEntry...)
+//	l.CheckEntries(region, lo, hi, maxBytes, want)    reads the entries in [lo, hi)
+//	l.CheckTerm(region, index, want)
 
 package stage2ba_test
 
@@ -19,8 +27,8 @@ import (
 	"tinykv/raft"
 )
 
-// halfCached returns a log with the entries halfEntries in region 1, the newest four of them in the
-// cache.
+// halfCached returns a log with the entries halfEntries in region 1. The entries 6 to 9 are only on
+// the disk, and the entries 10 to 13 are also in the cache.
 func halfCached(t *testing.T, rule explain.Rule) *logtest.Log {
 	t.Helper()
 	l := logtest.New(t, rule, large)
@@ -30,13 +38,20 @@ func halfCached(t *testing.T, rule explain.Rule) *logtest.Log {
 	return l
 }
 
+// halfEntries are the entries 6 to 13.
 var halfEntries = logtest.Entries(6, 6, 6, 6, 7, 7, 8, 8, 8)
+
+// halfRange returns the part of halfEntries with the indexes [lo, hi).
+func halfRange(lo, hi uint64) []raft.Entry {
+	first := halfEntries[0].Index
+	return halfEntries[lo-first : hi-first]
+}
 
 func TestFirstEntryIgnoresMaxBytes(t *testing.T) {
 	l := halfCached(t, portions)
 	for lo := uint64(6); lo <= 13; lo++ {
 		for _, limit := range []uint64{0, 1, logtest.EntryBytes - 1, logtest.EntryBytes, 2*logtest.EntryBytes - 1} {
-			l.CheckEntries(1, lo, 14, limit, halfEntries[lo-6:lo-5])
+			l.CheckEntries(1, lo, 14, limit, halfRange(lo, lo+1))
 		}
 	}
 }
@@ -46,11 +61,12 @@ func TestEntriesRespectMaxBytes(t *testing.T) {
 	for lo := uint64(6); lo <= 13; lo++ {
 		for hi := lo + 1; hi <= 14; hi++ {
 			for n := uint64(1); n <= 9; n++ {
-				want := halfEntries[lo-6 : min(hi, lo+n)-6]
+				// Both limits have room for n entries, and not for n+1.
+				want := halfRange(lo, min(hi, lo+n))
 				l.CheckEntries(1, lo, hi, n*logtest.EntryBytes, want)
 				l.CheckEntries(1, lo, hi, (n+1)*logtest.EntryBytes-1, want)
 			}
-			l.CheckEntries(1, lo, hi, math.MaxUint64, halfEntries[lo-6:hi-6])
+			l.CheckEntries(1, lo, hi, math.MaxUint64, halfRange(lo, hi))
 		}
 	}
 }
@@ -64,16 +80,16 @@ func TestLimitedReadHasNoGap(t *testing.T) {
 	list[4].Data = make([]byte, 100)
 	l.Logf("Append(region 1, entries 6 to 11); entries 7 and 10 have 100 bytes of data, entry 8 has 200")
 	l.Write(engine.Synced, func(b *raftlog.Batch) { b.Append(1, list[:3]) })
-	l.Reopen(storetest.LoseUnsynced)
+	l.Reopen(storetest.LoseUnsynced) // the entries 6 to 8 are now only on the disk
 	l.Write(engine.Synced, func(b *raftlog.Batch) { b.Append(1, list[3:]) })
 
 	// An entry counts with 16 bytes more than its data: 116 for entries 7 and 10, 216 for entry 8.
-	l.CheckEntries(1, 6, 12, logtest.EntryBytes+116+100, list[:2])
-	l.CheckEntries(1, 7, 12, 200, list[1:2])
-	l.CheckEntries(1, 8, 12, 30, list[2:3])
-	l.CheckEntries(1, 8, 12, 216+logtest.EntryBytes, list[2:4])
-	l.CheckEntries(1, 8, 12, 216+logtest.EntryBytes+60, list[2:4])
-	l.CheckEntries(1, 9, 12, logtest.EntryBytes+60, list[3:4])
+	l.CheckEntries(1, 6, 12, logtest.EntryBytes+116+100, list[:2]) // 9 would fit, but 8 doesn't
+	l.CheckEntries(1, 7, 12, 200, list[1:2])                       // the same
+	l.CheckEntries(1, 8, 12, 30, list[2:3])                        // the first entry needn't fit
+	l.CheckEntries(1, 8, 12, 216+logtest.EntryBytes, list[2:4])    // 8 and 9 fit exactly
+	l.CheckEntries(1, 8, 12, 216+logtest.EntryBytes+60, list[2:4]) // 11 would fit, but 10 doesn't
+	l.CheckEntries(1, 9, 12, logtest.EntryBytes+60, list[3:4])     // the same, within the cache
 }
 
 func TestMissingEntriesAreRefused(t *testing.T) {
@@ -119,6 +135,8 @@ func nameOf(err error) string {
 	return fmt.Sprintf("the error %q", err)
 }
 
+// Term knows the entries of the log, and also the last compacted entry, which is called Truncated.
+// The checks run twice: before and after a restart.
 func TestTermFromTruncatedToLast(t *testing.T) {
 	for _, cache := range []uint64{large, none} {
 		l := logtest.New(t, absent, cache)
@@ -153,11 +171,11 @@ func TestTermFromTruncatedToLast(t *testing.T) {
 	}
 }
 
-// Returned entries are still used in messages to followers, or are being applied, when the log
-// changes.
+// The caller may still be sending or applying entries when the log changes. So the test reads every
+// range before each change of the log, and checks afterwards that no earlier result has changed.
 func TestReturnedEntriesNeverChange(t *testing.T) {
 	l := halfCached(t, immutable)
-	var returned, copies [][]raft.Entry
+	var returned, copies [][]raft.Entry // copies[i] is a deep copy of returned[i]
 	readAll := func() {
 		t.Helper()
 		state, _, _ := l.Log.State(1)
@@ -207,13 +225,15 @@ func TestReturnedSliceHasNoSpareCapacity(t *testing.T) {
 			l.Logf("append(Entries(region 1, %d, %d), 77/77)", lo, hi)
 			_ = append(got, logtest.Entries(77, 77)...)
 			l.CheckLog(1, logtest.Start, halfEntries)
-			l.ForgetSteps(l.Steps() - 1)
+			l.ForgetSteps(l.Steps() - 1) // a later failure needn't show this step
 		}
 	}
 }
 
 func TestRecentEntriesComeFromCache(t *testing.T) {
 	l := logtest.New(t, memory, large)
+	// checkCached reads the entries want, from the index from on. A read of the engine takes a
+	// snapshot, so the count of snapshots must stay 0.
 	checkCached := func(from uint64, want []raft.Entry) {
 		t.Helper()
 		l.Engine.Snapshots = 0
@@ -238,7 +258,8 @@ func TestRecentEntriesComeFromCache(t *testing.T) {
 	l.CheckLog(1, raftlog.Position{Index: 9, Term: 7}, logtest.Entries(10, 7, 7, 8))
 }
 
-// Raft compares the terms at both ends of the log with each message.
+// Raft often asks for the terms at both ends of the log: the last compacted entry (Truncated), and
+// the last entry (Last). So the log must know these two terms without a cache and without a read.
 func TestTermsOfTruncatedAndLastNeedNoRead(t *testing.T) {
 	l := logtest.New(t, memory, none)
 	l.Append(1, 6, 6, 6, 7, 8)
@@ -262,6 +283,9 @@ func TestCacheIsBounded(t *testing.T) {
 		l.Write(engine.Buffered, func(b *raftlog.Batch) { b.Append(1, logtest.Entries(index, term, term, term)) })
 		index += 2 // the next append replaces the third entry
 	}
+
+	// The last entry is now at index. Count the entries that can be read without a snapshot of the
+	// engine.
 	cached := uint64(0)
 	for i := logtest.Start.Index + 1; i <= index; i++ {
 		l.Engine.Snapshots = 0
@@ -275,7 +299,7 @@ func TestCacheIsBounded(t *testing.T) {
 		"%d entries of %d bytes each", cached, logtest.EntryBytes)
 	l.Check(cached >= 3, "the cache contains at least the newest three entries", "%d entries", cached)
 	l.Engine.Snapshots = 0
-	l.CheckEntries(1, index, index+1, 0, logtest.Entries(index, 15))
+	l.CheckEntries(1, index, index+1, 0, logtest.Entries(index, 15)) // the last append had term 6 + 99/10
 	l.Check(l.Engine.Snapshots == 0, "the cache serves the last entry", "the engine serves it")
 }
 
@@ -290,7 +314,7 @@ func TestReadsCloseSnapshotsAndIterators(t *testing.T) {
 	checkClosed("the log is opened")
 	l.CheckEntries(1, 6, 14, math.MaxUint64, halfEntries)
 	checkClosed("a read of all entries")
-	l.CheckEntries(1, 6, 14, 2*logtest.EntryBytes, halfEntries[:2])
+	l.CheckEntries(1, 6, 14, 2*logtest.EntryBytes, halfRange(6, 8))
 	checkClosed("a read with a limit")
 	l.CheckTerm(1, 7, 6)
 	checkClosed("a call of Term")
@@ -303,7 +327,8 @@ func TestReadsCloseSnapshotsAndIterators(t *testing.T) {
 	checkClosed("a read of a damaged entry")
 }
 
-// entryKey returns the key of an entry of region 1 in the engine (kv/raftstore/raftlog/record.go).
+// entryKey returns the key of an entry of region 1 in the engine: 'e', 8 bytes for the region, and
+// 8 bytes for the index (kv/raftstore/raftlog/record.go). The index must be below 256.
 func entryKey(index uint64) []byte {
 	return []byte{'e', 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, byte(index)}
 }
@@ -332,6 +357,8 @@ func deleteEntry(l *logtest.Log, index uint64) {
 	l.Must("writing to the engine", l.Engine.Write(&b, engine.Synced))
 }
 
+// The test damages one of the entries 6 to 9, which are not in the cache. Each read that reaches
+// that entry must fail. The entries before and after it must stay readable.
 func TestDamagedEntryIsAnError(t *testing.T) {
 	for _, damageEntry := range []func(l *logtest.Log, index uint64){flipBit, deleteEntry} {
 		for index := uint64(6); index <= 9; index++ {
@@ -351,10 +378,10 @@ func TestDamagedEntryIsAnError(t *testing.T) {
 				}
 			}
 			if index < 9 {
-				l.CheckEntries(1, index+1, 14, math.MaxUint64, halfEntries[index-5:])
+				l.CheckEntries(1, index+1, 14, math.MaxUint64, halfRange(index+1, 14))
 			}
 			if index > 6 {
-				l.CheckEntries(1, 6, index, math.MaxUint64, halfEntries[:index-6])
+				l.CheckEntries(1, 6, index, math.MaxUint64, halfRange(6, index))
 			}
 			term, err := l.Log.Term(1, index)
 			l.Check(errors.Is(err, raftlog.ErrCorrupt), fmt.Sprintf("Term(region 1, %d) returns ErrCorrupt", index),
@@ -382,7 +409,7 @@ func TestDiskErrorsAreReturned(t *testing.T) {
 		term, err := l.Log.Term(1, 7)
 		l.Check(errors.Is(err, diskError), "Term(region 1, 7) returns the error of the disk",
 			"%d, %s", term, explain.Error(err))
-		l.CheckEntries(1, 10, 14, math.MaxUint64, halfEntries[4:])
+		l.CheckEntries(1, 10, 14, math.MaxUint64, halfRange(10, 14)) // these are in the cache
 		set(nil)
 		l.Logf("the disk works again")
 		l.CheckEntries(1, 6, 14, math.MaxUint64, halfEntries)
@@ -402,21 +429,22 @@ func TestRandomLogsMatchTheModel(t *testing.T) {
 		term := uint64(6)
 		for range c.Steps(60) {
 			switch c.IntN(8) {
-			case 0:
+			case 0: // crash and restart
 				l.Reopen(storetest.Keeps[c.IntN(3)])
-			case 1:
+			case 1: // compact the first n entries
 				if n := c.IntN(len(list) + 1); n > 0 {
 					at = raftlog.Position{Index: list[n-1].Index, Term: list[n-1].Term}
 					l.Compact(1, at)
 					list = list[n:]
 				}
-			default:
+			default: // append after the first keep entries; sometimes a new term replaces the rest
 				keep := len(list)
 				if c.IntN(3) == 0 {
 					keep = c.IntN(len(list) + 1)
 					term++
 				}
-				most := 1100 / (1 + keep/100) // a long log grows more slowly
+				// In a large case, Scale adds up to most entries. A long log grows more slowly.
+				most := 1100 / (1 + keep/100)
 				count := c.Scale(1+c.IntN(6), most)
 				terms := slices.Repeat([]uint64{term}, count)
 				first := at.Index + uint64(keep) + 1
@@ -440,7 +468,7 @@ func TestRandomLogsMatchTheModel(t *testing.T) {
 		// At last one entry replaces the whole log, however long. Only a restart shows what is left
 		// on the disk.
 		next := at.Index + uint64(len(list)) + 1
-		count := 1 + explain.Grows(c, 4400)
+		count := 1 + explain.Grows(c, 4400) // first append 1 entry, or 4401 in a large case
 		l.Append(1, next, slices.Repeat([]uint64{term}, count)...)
 		list = l.Append(1, at.Index+1, term+1)
 		l.Reopen(storetest.LoseUnsynced)

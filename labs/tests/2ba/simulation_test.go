@@ -10,11 +10,11 @@ import (
 	"tinykv/kv/sim"
 )
 
-// The leader or a follower crashes before one of its effects while a client writes three values. In
-// the end, all stores have the acknowledged ones.
+// The leader (store 1) or a follower (store 2) crashes before one of its effects while a client
+// writes three values. In the end, all stores have each value whose write was acknowledged.
 func TestAcknowledgedWritesSurviveCrashes(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
-		var acked []*storetest.Request
+		var puts []*storetest.Request // puts[i] writes the value i to the key "k" + i
 		create := func() (*storetest.Cluster, *storetest.Store) {
 			c := storetest.New(t, storetest.Options{Rule: together})
 			c.Elect(1)
@@ -22,10 +22,10 @@ func TestAcknowledgedWritesSurviveCrashes(t *testing.T) {
 			return c, c.Store(id)
 		}
 		run := func(c *storetest.Cluster, s *storetest.Store) {
-			acked = nil
+			puts = nil
 			for i := range 3 {
 				if c.Store(1).Running() {
-					acked = append(acked, c.Store(1).Put(fmt.Sprint("k", i), fmt.Sprint(i)))
+					puts = append(puts, c.Store(1).Put(fmt.Sprint("k", i), fmt.Sprint(i)))
 					c.Run()
 				}
 			}
@@ -34,7 +34,7 @@ func TestAcknowledgedWritesSurviveCrashes(t *testing.T) {
 		check := func(c *storetest.Cluster, s *storetest.Store) {
 			leader := c.WaitForLeader()
 			c.Tick(3)
-			for i, r := range acked {
+			for i, r := range puts {
 				got := leader.Get(fmt.Sprint("k", i))
 				if r.OK() && got != fmt.Sprint(i) {
 					c.Fail(fmt.Sprintf("the leader, store %d, has k%d=%d, which was acknowledged", leader.ID, i, i),

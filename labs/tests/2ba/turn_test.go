@@ -1,4 +1,9 @@
 // Turns of whole stores: syncs, the order of effects, and the next turn.
+//
+// A turn is one pass of a store's loop: the store handles its inbox, and then carries out the
+// effects of all its regions, such as WriteLog, Send, WriteData, Answer and Publish. The hooks
+// c.Before and c.After see each effect. Every log starts after index 5, so the first leader's empty
+// entry is 6, and the first put is 7.
 
 package stage2ba_test
 
@@ -18,11 +23,12 @@ import (
 // costs counts the log writes and the syncs of each store since measure was called.
 type costs struct {
 	c         *storetest.Cluster
-	logWrites map[uint64]int
-	logSyncs  map[uint64]int // when measure was called
-	dataSyncs map[uint64]int // when measure was called
+	logWrites map[uint64]int // by store id, like the two maps below
+	logSyncs  map[uint64]int // the totals at the time when measure was called
+	dataSyncs map[uint64]int // the totals at the time when measure was called
 }
 
+// measure begins to count. It replaces the hook c.After.
 func measure(c *storetest.Cluster) *costs {
 	m := &costs{c: c, logWrites: map[uint64]int{}, logSyncs: map[uint64]int{}, dataSyncs: map[uint64]int{}}
 	for _, s := range c.Stores {
@@ -59,6 +65,7 @@ func TestPutCostsOneSync(t *testing.T) {
 	m.checkSyncs(1, "The entry needs one")
 	c.Tick(2)
 	m.checkSyncs(1, "The entry needs one, and the new commit index none")
+
 	m = measure(c)
 	for i := range 10 {
 		leader.Put("a", fmt.Sprint(i))
@@ -66,6 +73,7 @@ func TestPutCostsOneSync(t *testing.T) {
 	c.Run()
 	c.Tick(2)
 	m.checkSyncs(1, "Ten writes that arrive together share one")
+
 	m = measure(c)
 	c.Tick(30)
 	m.checkSyncs(0, "Heartbeats need none")
@@ -87,8 +95,9 @@ func TestOneSyncForAllRegions(t *testing.T) {
 	m.checkSyncs(1, "The entries of all five regions share one")
 }
 
-// In one turn, one region has a promise and another only a new commit index. In either order, the
-// turn's single write to the log is synced.
+// In one turn of store 2, region 1 has an entry to acknowledge, which is a promise and needs a
+// sync. Region 2 has only a new commit index, which needs none. In whichever order the messages
+// arrive, the turn's single write to the log is synced.
 func TestOnePromiseSyncsTheWholeTurn(t *testing.T) {
 	for _, promiseFirst := range []bool{true, false} {
 		c := storetest.New(t, storetest.Options{Rule: counted, Regions: 2})
@@ -96,8 +105,8 @@ func TestOnePromiseSyncsTheWholeTurn(t *testing.T) {
 		c.Tick(2)
 		leader.MustPut("b", "1") // the followers don't know yet that it is committed
 		c.Network = func(*replica.Message) storetest.Delivery { return storetest.Hold }
-		leader.Put("a", "1")
-		c.Tick(1)
+		leader.Put("a", "1") // region 1 sends an append
+		c.Tick(1)            // the heartbeat of region 2, which holds "b", carries the commit index
 		needsPromise := func(m *replica.Message) bool { return m.RegionID == 1 && m.Raft.Type == raft.MsgApp }
 
 		// Store 2 gets the messages that need a promise before the others, or after them.
@@ -136,8 +145,8 @@ func TestCommitIndexAloneIsNotSynced(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: counted})
 	leader := c.Elect(1)
 	c.Tick(2)
-	before := map[*storetest.Store]raftlog.State{}
-	commits := map[*storetest.Store]int{}
+	before := map[*storetest.Store]raftlog.State{} // the state of each log before the current effect
+	commits := map[*storetest.Store]int{}          // the number of writes that changed only the commit index
 	c.Before = func(s *storetest.Store, _ store.Effect) { before[s] = s.LogState() }
 	c.After = func(s *storetest.Store, e store.Effect) {
 		w, ok := e.(store.WriteLog)
@@ -164,10 +173,12 @@ func TestCommitIndexAloneIsNotSynced(t *testing.T) {
 	}
 }
 
+// A store must write the data before it answers the write, and before it publishes a view with the
+// new applied index.
 func TestAnswersAndViewsFollowDataWrites(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: ordered, Regions: 2})
 	leader := c.Elect(1)
-	values := map[uint64]string{}
+	values := map[uint64]string{} // by request id: the value that the request writes to "a"
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		switch e := e.(type) {
 		case store.Answer:
@@ -209,7 +220,7 @@ func TestAllDataOfATurnIsWritten(t *testing.T) {
 	for i, key := range []string{"a", "b", "c", "d"} {
 		list = append(list, storetest.PutEntry(7+uint64(i), 6, key, value))
 	}
-	c.Deliver(storetest.Message(1, 2, appendOf(6, 5, 5, 10, list...)))
+	c.Deliver(storetest.Message(1, 2, appendOf(6, 5, 5, 10, list...))) // appends and commits 6 to 10
 	c.Run()
 	for _, key := range []string{"a", "b", "c", "d"} {
 		c.Check(len(s.Get(key)) == 6<<20, "store 2 has a value of 6 MiB for each of the keys a, b, c and d",
@@ -255,7 +266,8 @@ func TestNextTurnContinuesWithoutTick(t *testing.T) {
 			c := storetest.New(t, storetest.Options{Rule: concluded, Stores: stores, Regions: regions})
 			leader := c.Elect(1)
 			for i := range 8 {
-				leader.MustPut(string(rune('a'+i%regions)), fmt.Sprint(i))
+				key := string(rune('a' + i%regions)) // "a" is in region 1, "b" in region 2, and so on
+				leader.MustPut(key, fmt.Sprint(i))   // lets no time pass
 			}
 		}
 	}
@@ -294,6 +306,7 @@ func TestEffectsAreCarriedOutOnce(t *testing.T) {
 		c.Check(n <= 6, "at most two log writes for each put: for its entry and for the commit index",
 			"store %d writes its log %d times for 3 puts", id, n)
 	}
+
 	seen := map[string]bool{}
 	for i := range c.Sent {
 		if m := &c.Sent[i]; len(m.Raft.Entries) > 0 {
@@ -302,6 +315,7 @@ func TestEffectsAreCarriedOutOnce(t *testing.T) {
 			seen[text] = true
 		}
 	}
+
 	steps := c.Steps()
 	c.Run()
 	c.Check(c.Steps() == steps, "idle stores do nothing", "%d steps", c.Steps()-steps)
@@ -313,6 +327,9 @@ func TestMessagesNamePeersAndEpoch(t *testing.T) {
 	leader.MustPut("a", "1")
 	leader.MustPut("b", "1")
 	c.Tick(2)
+
+	// check checks the peers and the epoch of all messages in c.Sent. confVer is the expected
+	// ConfVer of region 1.
 	check := func(confVer uint64) {
 		t.Helper()
 		for i := range c.Sent {
@@ -332,6 +349,8 @@ func TestMessagesNamePeersAndEpoch(t *testing.T) {
 		c.Check(len(c.SentBy(leader)) > 0, "store 1 sends messages", "it sends none")
 	}
 	check(1)
+
+	// A new peer raises the ConfVer of region 1, and later messages must have the new epoch.
 	r := leader.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(1, 4))
 	c.Tick(5)
 	c.MustSucceed(r)
@@ -346,8 +365,9 @@ func TestMessagesNamePeersAndEpoch(t *testing.T) {
 		"it sends none")
 }
 
-// The peer cache holds only a few non-members. By the time the turn builds the responses, it has
-// evicted the first senders.
+// A peer finds the store of a message's receiver in its peer cache, which holds only a few
+// non-members. Here twelve non-members send requests in one turn. When the turn builds the
+// responses, the cache has already evicted the first senders.
 func TestMessageToUnknownPeerIsDropped(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: addressed})
 	c.Network = storetest.DropAll
@@ -382,8 +402,9 @@ func TestWritesAreCounted(t *testing.T) {
 
 func TestDestroyedPeerIsForgotten(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: concluded})
-	c.MustSucceed(c.Elect(1).ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3)))
-	removals := 0
+	leader := c.Elect(1)
+	c.MustSucceed(leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3)))
+	removals := 0 // the number of log writes after which the store has no region
 	c.After = func(s *storetest.Store, e store.Effect) {
 		if ids, _ := s.Log.Regions(); len(ids) == 0 && simstore.Is[store.WriteLog](e) {
 			removals++
