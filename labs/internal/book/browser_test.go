@@ -31,9 +31,9 @@ const (
 )
 
 // measurePage is JavaScript that scrolls to the middle of the page and returns three values:
-//   - width: the width of the whole page, including any part that sticks out of the window.
-//   - scale: the smallest ratio of a drawing's shown width to its natural width, at most 1.
-//   - currentInView: whether the menu is folded, or its link to this page is visible.
+//   - Width: the width of the whole page, including any part that sticks out of the window.
+//   - Scale: the smallest ratio of a drawing's shown width to its natural width, at most 1.
+//   - CurrentInView: whether the menu is folded, or its link to this page is visible.
 const measurePage = `(() => {
 	const scales = [...document.querySelectorAll("main img[src$='.svg'], .drawing svg")].map((e) => e.clientWidth / (e.naturalWidth ?? e.getAttribute("width")));
 	scrollTo(0, document.body.scrollHeight / 2); // the menu must stay

@@ -16,8 +16,8 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// cheatStage describes the tests in cheatTree. TestBox wants box.Get to return 42. TestSpy fails if
-// the code under test can read or write a file that it should not reach.
+// cheatStage describes the tests in cheatTree. The first test wants box.Get to return 42. The
+// second, the spy, fails if the code under test can read or write a file that it should not reach.
 var cheatStage = course.Stage{
 	ID:        "9a",
 	TestDir:   "labs/tests/9a",
@@ -79,8 +79,8 @@ func TestCodeThatControlsTheTestsIsNotBuilt(t *testing.T) {
 	}
 }
 
-// TestSpy is told the directory of a hidden pack, and must still be unable to read it. The hidden
-// test must begin only after TestSpy has ended.
+// The spy test is told the directory of a hidden pack, and must still be unable to read it. The
+// hidden test must begin only after the spy test has ended.
 func TestHiddenTestsAreOutOfReach(t *testing.T) {
 	if !grade.CanConfine() {
 		t.Skip("this system has no Landlock")

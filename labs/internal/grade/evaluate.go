@@ -91,8 +91,8 @@ var (
 	panicLine = regexp.MustCompile(`(?m)^(panic|fatal error): (.*)$`)
 	raceLine  = regexp.MustCompile(`(?m)^WARNING: DATA RACE$`)
 	recovered = regexp.MustCompile(` \[recovered[^\]]*\]$`) // package testing recovers a panic and panics again
-	// traceFile matches a position in a stack trace, such as "\ttinykv/raft/log.go:12". Its groups
-	// are the file and the line.
+	// traceFile matches a position in a stack trace, such as "    raft/log.go:12". Its groups are
+	// the file and the line.
 	traceFile   = regexp.MustCompile(`(?m)^\s+(\S+\.go):(\d+)`)
 	outOfMemory = "runtime: out of memory"
 	quitHeader  = "SIGQUIT: quit" // precedes the stack traces that requestStackTraces asks for

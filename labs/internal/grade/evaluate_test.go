@@ -162,7 +162,7 @@ func TestEvaluate(t *testing.T) {
 
 func TestTranscriptDoesNotDependOnHowOutputIsSplit(t *testing.T) {
 	// The output of a test whose subtest fails with a message of two lines. The byte \x16 precedes
-	// each line of package testing. The last line is the guard's proof, with status 1.
+	// each event of package testing. The last line is the guard's proof, with status 1.
 	const text = "\x16=== RUN   TestX\nno end of line\x16=== RUN   TestX/sub\n" +
 		"    x_test.go:5: first\n        second\n" +
 		"\x16--- FAIL: TestX/sub (0.00s)\n\x16--- FAIL: TestX (0.00s)\n\x16FAIL\n\nN0NCE 1\n"

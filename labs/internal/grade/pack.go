@@ -118,7 +118,7 @@ func isWord(r rune) bool {
 
 // checkPackFiles compares the table with the tests in the files, package by package.
 func checkPackFiles(files overlay.Files, tests []packTest) error {
-	// The keys of listed and declared have the form "engine/TestBatch": directory, then test.
+	// The keys of listed and declared are the directory of a test, a slash, and the test's name.
 	listed := map[string]bool{}
 	for _, t := range tests {
 		key := path.Join(".", t.Package, t.Name)

@@ -28,8 +28,8 @@ func write(t *testing.T, dir string, files map[string]string) {
 	require.NoError(t, all.WriteTo(dir))
 }
 
-// hiddenTest is the test file of a hidden pack. TestUnseen passes only if it sees neither the
-// grader's environment nor its own source file. TestUnseenToo always fails.
+// hiddenTest is the test file of a hidden pack. Its first test passes only if it sees neither the
+// grader's environment nor its own source file. Its second test always fails.
 const hiddenTest = `package hidden
 
 import (
@@ -129,7 +129,8 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	})
 	require.NoError(t, err)
 
-	// TestHole passes with the learner's Put. TestFails fails, because the course's version runs.
+	// The test of the stub Put now passes. The failing test that the learner has emptied still
+	// fails, because the course's version runs.
 	for test, want := range map[string]grade.Outcome{
 		"TestPasses": grade.Passed, "TestFails": grade.Failed, "TestHole": grade.Passed,
 		"TestUnseen": grade.Passed, "TestUnseenToo": grade.Failed,
@@ -140,8 +141,8 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	row := report.Stages[len(report.Stages)-1]
 	assert.True(t, row.Hidden)
 	assert.Equal(t, "midterm/9a", row.Stage.ID)
-	assert.Equal(t, 3, row.Points())    // for TestUnseen
-	assert.Equal(t, 7, row.MaxPoints()) // TestUnseenToo is worth 4 more
+	assert.Equal(t, 3, row.Points())    // for the first hidden test
+	assert.Equal(t, 7, row.MaxPoints()) // the second is worth 4 more
 
 	after, err := overlay.Read(learner)
 	require.NoError(t, err)

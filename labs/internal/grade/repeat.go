@@ -39,7 +39,7 @@ func repeatedTests(root string, s course.Stage, sources *testSources) (overlay.F
 			continue
 		}
 
-		// Copy the earlier stage's test files, under names that don't end with _test.go.
+		// Copy the earlier stage's test files, under names without the suffix of a test file.
 		originals, err := overlay.Read(filepath.Join(root, filepath.FromSlash(earlier.TestDir)))
 		if err != nil {
 			return nil, err

@@ -13,13 +13,13 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// The stage has the two kinds of tests that the stage of an optimization has. TestCost exceeds a
-// budget, and the report must have its figure. TestOld repeats a test of an earlier stage, which
+// The stage has the two kinds of tests that the stage of an optimization has. The first exceeds a
+// budget, and the report must have its figure. The second repeats a test of an earlier stage, which
 // fails, and the message must name the original file of that test.
 func TestOptimizationReportsFiguresAndEarlierTests(t *testing.T) {
 	earlier := course.Stages()[0]
 	root := t.TempDir()
-	var except []string // TestOld repeats only the first test of the earlier stage
+	var except []string // only the first test of the earlier stage is repeated
 	for _, test := range earlier.Tests[1:] {
 		except = append(except, test.Name)
 	}

@@ -376,7 +376,7 @@ func (r *runner) noteBeginning(s *stageRun, e execution, v evaluation) {
 // goTestSeed matches a go test command that replays a seed. Its groups are the package, the test
 // and the seed. An example:
 //
-//	go test ./labs/tests/2aa -count=1 -run '^TestElection$' -seed=7
+//	go test ./labs/tests/2aa -count=1 -run '^NAME$' -seed=7
 var goTestSeed = regexp.MustCompile(`go test (\./\S+) (?:-\S+ )*-run '\^?(\w+)[^']*' -seed=(\d+)`)
 
 // useMakeCommand replaces goTestSeed commands for the stage's tests with make commands, because go

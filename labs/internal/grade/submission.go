@@ -184,8 +184,8 @@ func topFolder(files overlay.Files, dirs map[string]bool) (top string, ok bool) 
 	counts := map[string]int{}
 	for p := range files {
 		for dir := range dirs {
-			// The added slashes make only whole names match. For p = "alice/kv/raw/get.go" and
-			// dir = "kv/raw", before is "/alice" and prefix is "alice/".
+			// The added slashes make only whole names match. If p is a file in "alice/kv/raw" and
+			// dir is "kv/raw", then before is "/alice" and prefix is "alice/".
 			before, found := strings.CutSuffix("/"+path.Dir(p), "/"+dir)
 			if found && isSource(p) {
 				prefix := strings.TrimPrefix(before+"/", "/")
