@@ -1,3 +1,6 @@
+// Tests of Progress, Summary and Last. Many use the report that sample returns (report_test.go).
+// Its stage 1a has a test for each outcome but "not built". Only the first of them passes.
+
 package report_test
 
 import (
@@ -19,6 +22,7 @@ import (
 	"tinykv/labs/internal/report"
 )
 
+// shown is the table's entry for stage 1a of sample, without the test that never begins.
 var shown = []course.Stage{{ID: "1a", Title: "The engine", Tests: []course.Test{
 	{Name: "TestRight", Points: 5},
 	{Name: "TestWrong", Points: 4},
@@ -51,9 +55,10 @@ func TestProgressIsInTheOrderOfTheCourse(t *testing.T) {
 		return "out/" + stage + "/" + test
 	}
 	selected := func(test string) bool { return test != "TestNever" }
+	// Progress holds the last stage back until Finish, so an empty stage must follow 1a.
 	stages := append(shown, course.Stage{ID: "1z"})
 	p := report.NewProgress(&out, stages, selected, report.ProgressOptions{Saved: save})
-	for _, i := range []int{1, 0, 4, 2, 3} {
+	for _, i := range []int{1, 0, 4, 2, 3} { // the five selected tests, shuffled
 		assert.Empty(t, out.String())
 		result := r.Stages[0].Tests[i]
 		p.Observe(grade.Event{Stage: "1a", Started: result.Test})
@@ -63,7 +68,8 @@ func TestProgressIsInTheOrderOfTheCourse(t *testing.T) {
 	assert.ElementsMatch(t, []string{"TestWrong", "TestLate", "TestBoom"}, saved)
 }
 
-// printed returns the output of a run of one stage with these results.
+// printed returns the output of a run of one stage with these results. It names the tests by their
+// index: the names end with 00, 01, and so on.
 func printed(t *testing.T, opts report.ProgressOptions, results ...grade.TestResult) string {
 	stage := course.Stage{ID: "1a"}
 	for i := range results {
@@ -79,6 +85,7 @@ func printed(t *testing.T, opts report.ProgressOptions, results ...grade.TestRes
 	return out.String()
 }
 
+// failureOf returns a failure whose message has the given number of lines, at least 2.
 func failureOf(lines int) grade.TestResult {
 	return grade.TestResult{
 		Outcome: grade.Failed,
@@ -89,7 +96,8 @@ func failureOf(lines int) grade.TestResult {
 func TestAnyFailingRunFitsTheScreen(t *testing.T) {
 	for _, tests := range []int{1, 2, 21, 99} {
 		for lines := 2; lines < 70; lines++ {
-			out := printed(t, report.ProgressOptions{}, slices.Repeat([]grade.TestResult{failureOf(lines)}, tests)...)
+			failures := slices.Repeat([]grade.TestResult{failureOf(lines)}, tests)
+			out := printed(t, report.ProgressOptions{}, failures...)
 			require.LessOrEqual(t, strings.Count(out, "\n"), report.ScreenLines-report.TrailerLines, out)
 			require.Equal(t, 1, strings.Count(out, "a rule is broken"), out)
 			require.Contains(t, out, "got 3")
@@ -98,15 +106,17 @@ func TestAnyFailingRunFitsTheScreen(t *testing.T) {
 }
 
 func TestManyTestsThatStopAtStubsAreCounted(t *testing.T) {
-	out := printed(t, report.ProgressOptions{},
-		slices.Repeat([]grade.TestResult{{Outcome: grade.NotImplemented}}, 65)...)
+	results := slices.Repeat([]grade.TestResult{{Outcome: grade.NotImplemented}}, 65) // more than ScreenLines
+	out := printed(t, report.ProgressOptions{}, results...)
 	assert.Contains(t, out, "○ 65 tests not implemented")
 }
 
 func TestOneFailureIsWholeAndTheOthersAreNamed(t *testing.T) {
-	out := printed(t, report.ProgressOptions{}, slices.Repeat([]grade.TestResult{failureOf(35)}, 21)...)
-	assert.Equal(t, 33, strings.Count(out, "a step"))
-	for i := range 21 {
+	const tests, lines = 21, 35
+	failures := slices.Repeat([]grade.TestResult{failureOf(lines)}, tests)
+	out := printed(t, report.ProgressOptions{}, failures...)
+	assert.Equal(t, lines-2, strings.Count(out, "a step")) // all lines of one message but its first and last
+	for i := range tests {
 		assert.Contains(t, out, fmt.Sprintf("Length%02d", i))
 	}
 }
@@ -114,7 +124,7 @@ func TestOneFailureIsWholeAndTheOthersAreNamed(t *testing.T) {
 func TestTimeoutsAndLongFailuresGiveWayToAShortOne(t *testing.T) {
 	out := printed(t, report.ProgressOptions{}, grade.TestResult{Outcome: grade.TimedOut}, failureOf(90),
 		failureOf(5), failureOf(3))
-	assert.Contains(t, out, "✗ TestWithANameOfUsualLength02")
+	assert.Contains(t, out, "✗ TestWithANameOfUsualLength02") // the first short failure
 }
 
 func TestVerboseRunShowsEachFailure(t *testing.T) {
@@ -130,12 +140,14 @@ func TestFinishedStageStaysFinishedAfterAFailure(t *testing.T) {
 		require.NoError(t, err)
 		results := []grade.TestResult{{Stage: "1a", Test: "TestGet", Outcome: outcome}}
 		last.Add(&grade.Report{Stages: []grade.StageResult{{Stage: stage, Tests: results}}}, nil, time.Unix(1, 0))
-		assert.Equal(t, i > 0, last.Finished["1a"])
+		hasPassedOnce := i > 0
+		assert.Equal(t, hasPassedOnce, last.Finished["1a"])
 		require.NoError(t, last.Write(root))
 	}
 }
 
-// The output is not a terminal, which counts as 80 columns.
+// An output that is not a terminal counts as 80 columns wide. Each case has the stubs that a test
+// called, and the end of the test's row. The longest list of stubs is cut.
 func TestProgressFitsTheTerminal(t *testing.T) {
 	for want, stubs := range map[string][]string{
 		"0/2  needs walk\n":                        {"walk in kv/engine/badger/scan.go"},
@@ -184,7 +196,7 @@ func TestFinishRemovesTheLastLine(t *testing.T) {
 	p := report.NewProgress(&out, shown, nil, report.ProgressOptions{Live: true})
 	p.Observe(grade.Event{Stage: "1a", Started: "TestRight"})
 	p.Finish(r)
-	assert.Contains(t, out.String(), "0/6")
+	assert.Contains(t, out.String(), "0/6") // the last line counts 0 of 6 tests as ended
 	lastErase := strings.LastIndex(out.String(), "\x1b[2K")
 	assert.NotContains(t, out.String()[lastErase:], "0/6")
 }
@@ -250,11 +262,15 @@ func TestSummaryListsStubs(t *testing.T) {
 	assert.NotContains(t, out.String(), "\x1b", "the summary has colours although it is not written to a terminal")
 }
 
+// A stage's line on the board must be the same whether it comes from the report of a run or from
+// the stored results of that run.
 func TestStoredResultsGiveTheSameBoard(t *testing.T) {
 	r := sample()
 	root := t.TempDir()
 	last, err := report.ReadLast(root)
 	require.NoError(t, err)
+
+	// Give the tests of 1a mixed outcomes and arbitrary durations, and list the tests in the stage.
 	stage := r.Stages[0].Stage
 	outcomes := []grade.Outcome{grade.Passed, grade.NotBuilt, grade.Failed}
 	for i := range r.Stages[0].Tests {
@@ -267,6 +283,7 @@ func TestStoredResultsGiveTheSameBoard(t *testing.T) {
 		}
 		stage.Tests = append(stage.Tests, course.Test{Name: test.Test, Points: test.MaxPoints})
 	}
+
 	last.Add(r, nil, time.Unix(1, 0))
 	require.NoError(t, last.Write(root))
 	last, err = report.ReadLast(root)
@@ -281,10 +298,14 @@ func TestLastResultsAreStored(t *testing.T) {
 	root := t.TempDir()
 	last, err := report.ReadLast(root)
 	require.NoError(t, err)
+
+	// "then" and "now" stand for the fingerprints of the sources before and after an edit.
 	sources := func(course.Stage) string { return "then" }
 	line := last.Lines(shown, sources)[0]
 	assert.Equal(t, "not run yet", line.State)
-	assert.Equal(t, 16, line.MaxPoints)
+	assert.Equal(t, 16, line.MaxPoints) // the sum of the points in shown
+
+	// Store a run, and read it back.
 	last.Add(sample(), map[string]string{"1a": "then"}, time.Unix(1, 0))
 	require.NoError(t, last.Write(root))
 	last, err = report.ReadLast(root)
@@ -295,9 +316,12 @@ func TestLastResultsAreStored(t *testing.T) {
 	assert.Equal(t, 6, line.Tests)
 	assert.Equal(t, "1 of 6 tests", line.State)
 	assert.Empty(t, line.Note)
+
+	// After an edit the points stay, with a note.
 	line = last.Lines(shown, func(course.Stage) string { return "now" })[0]
 	assert.Equal(t, 5, line.Points)
 	assert.Equal(t, "edited since", line.Note)
+
 	assert.True(t, last.Failed("1a", "TestWrong"), "of the three, only TestWrong is known to have failed")
 	assert.False(t, last.Failed("1a", "TestRight"), "of the three, only TestWrong is known to have failed")
 	assert.False(t, last.Failed("1a", "TestNever"), "of the three, only TestWrong is known to have failed")
@@ -309,6 +333,8 @@ func TestPartialRunKeepsOtherResults(t *testing.T) {
 	last, err := report.ReadLast(t.TempDir())
 	require.NoError(t, err)
 	last.Add(sample(), map[string]string{"1a": "then"}, time.Unix(1, 0))
+
+	// After an edit, only the test that failed runs again, and passes.
 	again := sample()
 	again.Stages = again.Stages[:1]
 	again.Stages[0].Tests = again.Stages[0].Tests[1:2]
@@ -316,7 +342,7 @@ func TestPartialRunKeepsOtherResults(t *testing.T) {
 	again.Stages[0].Tests[0].Points = 4
 	last.Add(again, map[string]string{"1a": "now"}, time.Unix(2, 0))
 	line := last.Lines(shown, func(course.Stage) string { return "now" })[0]
-	assert.Equal(t, 9, line.Points)
+	assert.Equal(t, 9, line.Points) // 5 from the first run, and 4 from the second
 	assert.Equal(t, "edited since", line.Note)
 }
 

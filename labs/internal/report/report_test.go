@@ -1,3 +1,5 @@
+// Tests of the formats for programs: JSON, JUnit's XML, and Gradescope's results.json.
+
 package report_test
 
 import (
@@ -21,14 +23,14 @@ import (
 	"tinykv/labs/internal/report"
 )
 
-// sample has every outcome, a stage that does not compile, a hidden stage, and text that needs
-// quoting.
+// sample returns a report with every outcome, a stage that does not compile, a hidden stage, and
+// text that needs quoting. Its nine tests earn 12 of 29 points.
 func sample() *grade.Report {
-	result := func(stage, test string, max int, o grade.Outcome, message string) grade.TestResult {
+	result := func(stage, test string, maxPoints int, o grade.Outcome, message string) grade.TestResult {
 		r := grade.TestResult{
 			Stage:       stage,
 			Test:        test,
-			MaxPoints:   max,
+			MaxPoints:   maxPoints,
 			Outcome:     o,
 			Message:     message,
 			Duration:    120 * time.Millisecond,
@@ -37,7 +39,7 @@ func sample() *grade.Report {
 			Output:      message + "\n<&>]]>\x00 “ü”",
 		}
 		if o == grade.Passed {
-			r.Points = max
+			r.Points = maxPoints
 		}
 		return r
 	}
@@ -74,6 +76,7 @@ func sample() *grade.Report {
 	}
 }
 
+// schema compiles one of report.Schemas.
 func schema(t *testing.T, name string) *jsonschema.Schema {
 	t.Helper()
 	data, err := report.Schemas.ReadFile("schema/" + name)
@@ -87,6 +90,7 @@ func schema(t *testing.T, name string) *jsonschema.Schema {
 	return s
 }
 
+// text returns what the function write prints for the report.
 func text(t *testing.T, write func(io.Writer, *grade.Report) error, r *grade.Report) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -97,7 +101,7 @@ func text(t *testing.T, write func(io.Writer, *grade.Report) error, r *grade.Rep
 func TestJSONMatchesItsSchema(t *testing.T) {
 	empty := &grade.Report{}
 	for _, c := range []struct {
-		schema, required string
+		schema, required string // the name of the schema's file, and a field that the schema requires
 		write            func(io.Writer, *grade.Report) error
 	}{
 		{"report.schema.json", `"outcome"`, report.JSON},
@@ -112,7 +116,8 @@ func TestJSONMatchesItsSchema(t *testing.T) {
 			}
 			assert.NoError(t, err, c.schema)
 		}
-		// The schema rejects unknown fields.
+
+		// The schema must reject a document in which a field has another name.
 		broken := strings.Replace(text(t, c.write, sample()), c.required, `"renamed"`, 1)
 		value, err := jsonschema.UnmarshalJSON(strings.NewReader(broken))
 		require.NoError(t, err, c.schema)
@@ -149,7 +154,8 @@ type problem struct {
 	Type    string `xml:"type,attr"`
 }
 
-// junitNames maps each element to its parent and its attributes.
+// junitNames maps each element to the parents and the attributes that it may have. The parent "" is
+// the document.
 var junitNames = map[string]struct {
 	parents    []string
 	attributes []string
@@ -165,11 +171,11 @@ var junitNames = map[string]struct {
 	"system-out": {[]string{"testcase", "testsuite"}, nil},
 }
 
-// checkJUnitNames checks that the document has no other elements and attributes.
+// checkJUnitNames checks that the document has only the elements and attributes in junitNames.
 func checkJUnitNames(t *testing.T, doc string) {
 	t.Helper()
 	d := xml.NewDecoder(strings.NewReader(doc))
-	open := []string{""}
+	open := []string{""} // the stack of the enclosing elements
 	for {
 		token, err := d.Token()
 		if errors.Is(err, io.EOF) {
@@ -197,16 +203,16 @@ func TestJUnit(t *testing.T) {
 	var j junit
 	require.NoError(t, xml.Unmarshal([]byte(doc), &j))
 	assert.Equal(t, 9, j.Tests)
-	assert.Equal(t, 3, j.Failures)
-	assert.Equal(t, 3, j.Errors)
-	assert.Equal(t, 1, j.Skipped)
+	assert.Equal(t, 3, j.Failures) // failed, not implemented, timed out
+	assert.Equal(t, 3, j.Errors)   // crashed, never began, not built
+	assert.Equal(t, 1, j.Skipped)  // not run
 	wrong := j.Suites[0].Cases[1]
 	require.NotNil(t, wrong.Failure)
 	assert.Equal(t, "got <nil> & 3\nwant 4\nat labs/tests/1a/get_test.go:12", wrong.Failure.Message)
-	c := j.Suites[0].Cases[0]
-	assert.Nil(t, c.Failure)
-	assert.Nil(t, c.Error)
-	assert.Nil(t, c.Skipped)
+	right := j.Suites[0].Cases[0]
+	assert.Nil(t, right.Failure)
+	assert.Nil(t, right.Error)
+	assert.Nil(t, right.Skipped)
 }
 
 func TestWithoutAGradeThereAreNoPoints(t *testing.T) {
@@ -229,6 +235,8 @@ func TestWithoutAGradeThereAreNoPoints(t *testing.T) {
 // score is the points that a format states, or a sum of them.
 type score struct{ earned, possible float64 }
 
+// The test reads the total that each format states, and adds up the points of each format's tests.
+// All these numbers must agree.
 func TestAllFormatsHaveTheSamePoints(t *testing.T) {
 	r := sample()
 	sums := map[string]score{}
@@ -297,6 +305,7 @@ func decode(t *testing.T, doc string, into any) {
 	require.NoError(t, err)
 }
 
+// add returns sum plus the points in the properties of a JUnit suite or case.
 func add(t *testing.T, sum score, properties []property) score {
 	t.Helper()
 	for _, p := range properties {
@@ -323,7 +332,7 @@ func TestGradescopeHidesHiddenPacks(t *testing.T) {
 		Tests  []struct{ Name, Visibility, Status string }
 	}
 	r := sample()
-	r.Stages[2].BuildError = "secret_test.go:1:1: no"
+	r.Stages[2].BuildError = "secret_test.go:1:1: no" // in the hidden stage
 	decode(t, text(t, report.Gradescope, r), &scope)
 	for _, test := range scope.Tests {
 		want := "visible"

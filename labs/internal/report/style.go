@@ -17,7 +17,8 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// style contains the colours for a writer. lipgloss checks whether it is a terminal, and NO_COLOR.
+// style contains the colours for a writer. The library lipgloss leaves the colours out if the
+// writer is no terminal, or if NO_COLOR is set.
 type style struct {
 	bold, faint, good, bad, todo lipgloss.Style
 	renderer                     *lipgloss.Renderer
@@ -29,9 +30,9 @@ func newStyle(w io.Writer) style {
 		renderer: r,
 		bold:     r.NewStyle().Bold(true),
 		faint:    r.NewStyle().Faint(true),
-		good:     r.NewStyle().Foreground(lipgloss.Color("2")),
-		bad:      r.NewStyle().Foreground(lipgloss.Color("1")),
-		todo:     r.NewStyle().Foreground(lipgloss.Color("3")),
+		good:     r.NewStyle().Foreground(lipgloss.Color("2")), // green
+		bad:      r.NewStyle().Foreground(lipgloss.Color("1")), // red
+		todo:     r.NewStyle().Foreground(lipgloss.Color("3")), // yellow
 	}
 }
 
@@ -72,19 +73,21 @@ func Wrap(text string, columns int) []string {
 func Note(w io.Writer, text string) error {
 	const mark = "note: "
 	lines := Wrap(text, Columns(w)-len(margin))
-	_, err := fmt.Fprintln(w, newStyle(w).todo.Render(strings.TrimSpace(mark))+" "+strings.Join(lines, "\n"+margin))
+	label := newStyle(w).todo.Render(strings.TrimSpace(mark))
+	_, err := fmt.Fprintln(w, label+" "+strings.Join(lines, "\n"+margin))
 	return err
 }
 
 // Cut shortens a text to the given width.
 func Cut(text string, columns int) string {
 	if runes := []rune(text); len(runes) > columns {
-		return strings.TrimRight(string(runes[:max(columns-1, 0)]), " ,:") + "…"
+		kept := runes[:max(columns-1, 0)] // one column is for the ellipsis
+		return strings.TrimRight(string(kept), " ,:") + "…"
 	}
 	return text
 }
 
-// mark returns the sign before a test, which is different for each outcome.
+// mark returns the sign that shows the outcome before the name of a test.
 func (s style) mark(o grade.Outcome) string {
 	switch o {
 	case grade.Passed:
@@ -114,7 +117,8 @@ func indent(text, prefix string) string {
 	return prefix + strings.ReplaceAll(strings.TrimRight(text, "\n"), "\n", "\n"+prefix)
 }
 
-// fold keeps the beginning and the end of a text, and cuts long lines.
+// fold keeps the first head lines and the last tail lines of a text, and replaces the lines between
+// them by one line with their number. It also cuts long lines.
 func fold(text string, head, tail int) string {
 	all := strings.Split(text, "\n")
 	for i, line := range all {
@@ -122,8 +126,8 @@ func fold(text string, head, tail int) string {
 			all[i] = string(runes[:maxColumns-1]) + "…"
 		}
 	}
-	if left := len(all) - head - tail; left > 1 {
-		all = slices.Concat(all[:head], []string{fmt.Sprintf("… %d more lines", left)}, all[len(all)-tail:])
+	if omitted := len(all) - head - tail; omitted > 1 {
+		all = slices.Concat(all[:head], []string{fmt.Sprintf("… %d more lines", omitted)}, all[len(all)-tail:])
 	}
 	return strings.Join(all, "\n")
 }

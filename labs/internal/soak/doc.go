@@ -1,4 +1,5 @@
-// Package soak runs the seeded tests of a stage with thousands of seeds.
+// Package soak runs the seeded tests of a stage with thousands of seeds. A span is a range of
+// consecutive seeds of one test, which one process runs.
 //
 //	tests x seeds -- take a span --> one process: -seed=A -seeds=N
 //	     ^                              |
@@ -21,6 +22,6 @@
 //	result := soak.Run(ctx, soak.Options{Tests: stage.Tests, Seeds: 10_000, RunSpan: runSpan, Failed: keep})
 //	fmt.Println(result.Done, "seeds,", result.Failures, "failures")
 //
-// Tests may also require that something happens in at least one of their seeds. soak ignores this,
-// because it does not concern a single seed.
+// A test may also require that something happens with at least one of its seeds. soak ignores such
+// a requirement, because no single seed violates it.
 package soak

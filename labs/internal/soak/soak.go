@@ -17,14 +17,16 @@ import (
 )
 
 const (
-	// For a span: short enough to stop soon, long compared with the start of a process.
+	// spanTime is how long a span should take: short enough that the run can stop soon, and long
+	// compared with the start of a process.
 	spanTime           = 3 * time.Second
-	firstSpan          = 8 // seeds in a span, while the speed is not known
-	maxSpan            = 5000
+	firstSpan          = 8                // seeds in a span, while the speed is not known
+	maxSpan            = 5000             // the most seeds in a span
 	minLimit           = 30 * time.Second // minimum time limit of a process
 	firstLimit         = 2 * time.Minute  // minimum while the speed is not known
 	slowness           = 10               // time limit, as a multiple of the expected time
 	defaultMaxFailures = 5
+	defaultJobs        = 2
 )
 
 // Span is the work of one process: the seeds First, First+1, ... of a test. Test.Timeout is its
@@ -75,14 +77,16 @@ func (r Result) Good() bool { return r.Failures == 0 && !r.Interrupted }
 // cancelled.
 func Run(ctx context.Context, opts Options) Result {
 	r := newRun(opts)
+	// When ctx is cancelled, wake the workers that wait in take.
 	stopWaking := context.AfterFunc(ctx, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.changed.Broadcast()
 	})
 	defer stopWaking()
+
 	var workers sync.WaitGroup
-	for range cmp.Or(opts.Jobs, 2) {
+	for range cmp.Or(opts.Jobs, defaultJobs) {
 		workers.Go(func() {
 			for {
 				span, ok := r.take(ctx)
@@ -108,9 +112,9 @@ type run struct {
 	began time.Time
 
 	mu      sync.Mutex // guards the fields below, and calls of Failed and Progress
-	changed *sync.Cond
+	changed *sync.Cond // wakes the workers that wait for a span
 	tests   []*progress
-	running int // spans
+	running int // counts the running spans of all tests
 	result  Result
 }
 
@@ -119,7 +123,7 @@ type progress struct {
 	test    course.Test
 	next    uint64  // the first seed that has not been in a span
 	end     uint64  // the seed after the last; 0 without a limit
-	queue   []Span  // spans to run first
+	queue   []Span  // spans to run again, before any new seeds; the last one runs first
 	handed  uint64  // seeds in spans so far: the test with the fewest is next
 	rate    float64 // seeds per second; 0 if unknown
 	running int     // running spans
@@ -154,6 +158,8 @@ func (r *run) take(ctx context.Context) (Span, bool) {
 		if ctx.Err() != nil || over {
 			return Span{}, false
 		}
+
+		// Choose the test that has had the fewest seeds, so that all tests advance together.
 		var best *progress
 		for _, p := range r.tests {
 			if p.hasWork() && (best == nil || p.handed < best.handed) {
@@ -173,8 +179,10 @@ func (r *run) take(ctx context.Context) (Span, bool) {
 	}
 }
 
+// hasWork reports whether the test has a span to hand out.
 func (p *progress) hasWork() bool {
-	return !p.givenUp && (len(p.queue) > 0 || p.end == 0 || p.next < p.end)
+	hasNewSeeds := p.end == 0 || p.next < p.end
+	return !p.givenUp && (len(p.queue) > 0 || hasNewSeeds)
 }
 
 // take returns the next span of the test.
@@ -186,7 +194,8 @@ func (p *progress) take() Span {
 	} else {
 		span.Seeds = firstSpan
 		if p.rate > 0 {
-			span.Seeds = uint64(min(max(p.rate*spanTime.Seconds(), 1), maxSpan))
+			seedsInSpanTime := p.rate * spanTime.Seconds()
+			span.Seeds = uint64(min(max(seedsInSpanTime, 1), maxSpan))
 		}
 		if p.end > 0 {
 			span.Seeds = min(span.Seeds, p.end-p.next)
@@ -194,10 +203,12 @@ func (p *progress) take() Span {
 		p.next += span.Seeds
 		p.handed += span.Seeds
 	}
+
 	span.Test = p.test
 	limit := firstLimit
 	if p.rate > 0 {
-		limit = max(minLimit, time.Duration(slowness*float64(span.Seeds)/p.rate*float64(time.Second)))
+		limitSeconds := slowness * float64(span.Seeds) / p.rate
+		limit = max(minLimit, time.Duration(limitSeconds*float64(time.Second)))
 	}
 	span.Test.TimeoutSeconds = int(limit / time.Second)
 	return span
@@ -216,6 +227,7 @@ func (r *run) finish(ctx context.Context, span Span, result grade.TestResult, to
 	if p.givenUp || interrupted {
 		return
 	}
+
 	switch result.Outcome {
 	case grade.Passed:
 		suspects := r.failSuspectsIn(p, span)
@@ -224,6 +236,7 @@ func (r *run) finish(ctx context.Context, span Span, result grade.TestResult, to
 			p.rate = float64(span.Seeds) / took.Seconds()
 		}
 	case grade.NotImplemented, grade.NotBuilt, grade.NeverBegan, grade.NotRun:
+		// These outcomes don't depend on the seed.
 		r.fail(Failure{Test: p.test, Result: result})
 		p.giveUp(&r.result)
 	default:
@@ -243,7 +256,7 @@ func (r *run) failed(p *progress, span Span, result grade.TestResult) {
 	case len(seeds) > 0 && span.Seeds > 1:
 		// Several seeds may have failed. The first runs again alone, to get output for this seed
 		// only. The seeds after it run again as one span.
-		good := seeds[0] - span.First
+		good := seeds[0] - span.First // the seeds before the first failure have passed
 		r.result.Done += good
 		if good+1 < span.Seeds {
 			p.queue = append(p.queue, Span{First: seeds[0] + 1, Seeds: span.Seeds - good - 1})
@@ -252,7 +265,7 @@ func (r *run) failed(p *progress, span Span, result grade.TestResult) {
 		for _, seed := range seeds {
 			p.suspects[seed] = result
 		}
-	case span.Seeds > 1:
+	case span.Seeds > 1: // the output names no seed, so bisect the span
 		half := span.Seeds / 2
 		p.queue = append(p.queue,
 			Span{First: span.First + half, Seeds: span.Seeds - half}, Span{First: span.First, Seeds: half})
@@ -267,7 +280,9 @@ func (r *run) failedWith(p *progress, seed uint64, result grade.TestResult) {
 	p.failures++
 	r.result.Done++
 	r.fail(Failure{Test: p.test, Seed: seed, Result: result})
-	if p.failures >= r.opts.MaxFailures && (p.hasWork() || p.running > 0) {
+	// A test whose seeds have all run doesn't count as given up.
+	isUnfinished := p.hasWork() || p.running > 0
+	if p.failures >= r.opts.MaxFailures && isUnfinished {
 		p.giveUp(&r.result)
 	}
 }
@@ -314,7 +329,7 @@ func (p *progress) giveUp(result *Result) {
 	}
 }
 
-// seedFlag matches a seed in a command.
+// seedFlag matches a seed in a command: "-seed=7" or "-seed 7".
 var seedFlag = regexp.MustCompile(`-seed[= ](\d+)`)
 
 // seedsOf returns the seeds of the span in the replay commands of a failed test, sorted.
@@ -326,7 +341,8 @@ func seedsOf(result grade.TestResult, span Span) []uint64 {
 			continue
 		}
 		seed, err := strconv.ParseUint(m[1], 10, 64)
-		if err == nil && seed >= span.First && seed-span.First < span.Seeds {
+		inSpan := seed >= span.First && seed-span.First < span.Seeds
+		if err == nil && inSpan {
 			seeds = append(seeds, seed)
 		}
 	}

@@ -1,3 +1,5 @@
+// The tests run in virtual time, with fake tests in place of processes.
+
 package soak
 
 import (
@@ -24,10 +26,11 @@ type fakeTests struct {
 	crash, hang []uint64
 
 	mu     sync.Mutex
-	passed map[string]map[uint64]int // by seed, how often it passed
-	most   time.Duration             // the longest span
+	passed map[string]map[uint64]int // by test and seed, how often the seed passed
+	most   time.Duration             // the duration of the longest span
 }
 
+// runSpan implements Options.RunSpan. It stops at the first seed that doesn't pass.
 func (fake *fakeTests) runSpan(ctx context.Context, span Span) grade.TestResult {
 	begin := time.Now()
 	defer func() {
@@ -72,6 +75,7 @@ func (fake *fakeTests) count(test course.Test, first, end uint64) {
 	}
 }
 
+// sleep waits for d. It returns false if ctx is cancelled first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -83,6 +87,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 
 var two = []course.Test{{Name: "TestOne"}, {Name: "TestTwo"}}
 
+// Two tests run 1000 seeds each, and six seeds of each test go wrong. Each of these six must be
+// reported once, and every other seed must pass once.
 func TestEverySeedRunsOnce(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		fake := &fakeTests{named: []uint64{7, 8, 700}, crash: []uint64{20, 1000}, hang: []uint64{333}}
@@ -136,6 +142,8 @@ func TestFailingTestIsGivenUp(t *testing.T) {
 		assert.Equal(t, 3, result.Failures)
 		assert.Equal(t, uint64(3), result.Done)
 		assert.Equal(t, []string{"TestOne"}, result.GivenUp)
+
+		// With an outcome that doesn't depend on the seed, each test is given up after one failure.
 		for _, outcome := range []grade.Outcome{grade.NotImplemented, grade.NotRun} { // a stub, or a full disk
 			always := func(context.Context, Span) grade.TestResult { return grade.TestResult{Outcome: outcome} }
 			result = Run(t.Context(), Options{Tests: two, Seeds: 100, Jobs: 1, RunSpan: always})
@@ -153,7 +161,7 @@ func TestRunEndsAtItsTimeLimitOrWhenCancelled(t *testing.T) {
 		assert.True(t, result.Good(), "after a minute, the result is %+v", result)
 		assert.GreaterOrEqual(t, result.Took, time.Minute)
 		assert.LessOrEqual(t, result.Took, time.Minute+2*spanTime)
-		assert.GreaterOrEqual(t, result.Done, uint64(10_000))
+		assert.GreaterOrEqual(t, result.Done, uint64(10_000)) // two jobs at 100 seeds a second do 12,000
 
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
@@ -201,6 +209,8 @@ func TestFailureIsReportedFromARunOfItsSeedAlone(t *testing.T) {
 		assert.Equal(t, 3, result.Failures)
 		assert.Equal(t, uint64(100), result.Done)
 
+		// The run ends after its first span, the seeds 24 to 31. Seeds 25 and 30 have no time to
+		// run again alone, and must still be reported.
 		clear(reported)
 		o.Seeds = 0
 		o.For = 10 * time.Millisecond // ends during the first span

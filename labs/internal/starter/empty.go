@@ -32,7 +32,8 @@ func Empty(reference overlay.Files, s course.Stage) (overlay.Files, error) {
 		for _, d := range parsed.Decls {
 			if stub, ok := d.(*ast.FuncDecl); ok && keys(stub)[0] == f.Name {
 				body := e.body(stub.Type)
-				files[f.File] = []byte(strings.Replace(string(files[f.File]), panicBody(s, f.Name), body, 1))
+				text := string(files[f.File]) // only now, because e.body may have added to the file
+				files[f.File] = []byte(strings.Replace(text, panicBody(s, f.Name), body, 1))
 			}
 		}
 	}
@@ -42,8 +43,8 @@ func Empty(reference overlay.Files, s course.Stage) (overlay.Files, error) {
 // emptier writes empty functions for one package.
 type emptier struct {
 	files overlay.Files // the result
-	tree  overlay.Files
-	dir   string
+	tree  overlay.Files // the reference with files laid over it
+	dir   string        // the directory of the package
 }
 
 // body returns the return statement of an empty function.
@@ -60,7 +61,9 @@ func (e emptier) body(f *ast.FuncType) string {
 	return "return " + strings.Join(values, ", ")
 }
 
-// value returns an expression for the empty value of a type.
+// value returns an expression for the empty value of a type. For an interface X of the package that
+// is a value of a type named "empty" plus X, which value adds at its first use. For any other type
+// it is the zero value.
 func (e emptier) value(typeName string) string {
 	for _, file := range e.tree.Paths() {
 		if path.Dir(file) != e.dir || !strings.Contains(string(e.tree[file]), "\ntype "+typeName+" interface {") {
@@ -74,13 +77,16 @@ func (e emptier) value(typeName string) string {
 	return "*new(" + typeName + ")"
 }
 
-// implement adds a type with empty methods to the file of an interface, which has the imports.
+// implement adds a type that implements the named interface with empty methods. The type goes into
+// the file of the interface, because that file has the imports that the methods need.
 func (e emptier) implement(file, name string) {
 	parsed, _ := parser.ParseFile(token.NewFileSet(), file, e.tree[file], 0) // the reference compiles
 	add := func(format string, args ...any) {
 		e.files[file] = []byte(string(e.tree[file]) + fmt.Sprintf(format, args...))
 		e.tree[file] = e.files[file]
 	}
+	// The struct embeds the interface, so it also has the methods of embedded interfaces, which the
+	// loop below skips.
 	add("\ntype empty%s struct{ %[1]s }\n", name)
 	ast.Inspect(parsed, func(n ast.Node) bool {
 		spec, ok := n.(*ast.TypeSpec)

@@ -1,4 +1,5 @@
-// The outline: the reference's helpers, added to a learner's files.
+// The outline: the reference's helpers, added to a learner's files. It shows how the reference
+// divides the work, but not the bodies of the functions.
 
 package starter
 
@@ -24,7 +25,9 @@ import (
 type Outlined struct {
 	Changes overlay.Files
 	Added   []course.Function // in the order of the source
-	Skipped []course.Function // the tree has the name already, or has no type of a name that the helper needs
+	// Skipped has the helpers that would not compile in the tree: their name is taken, or they need
+	// a declaration that can't be added.
+	Skipped []course.Function
 }
 
 // Outline adds the helpers of a stage to a learner's tree: functions that have a doc comment as
@@ -74,7 +77,7 @@ func takenNames(tree overlay.Files, dir string) (map[string]bool, error) {
 		if err != nil {
 			return nil, err
 		}
-		if strings.HasSuffix(file.Name.Name, "_test") {
+		if strings.HasSuffix(file.Name.Name, "_test") { // an external test is another package
 			continue
 		}
 		for _, s := range file.Imports {
@@ -82,8 +85,9 @@ func takenNames(tree overlay.Files, dir string) (map[string]bool, error) {
 		}
 		for _, d := range file.Decls {
 			g, _ := d.(*ast.GenDecl)
+			isType := g != nil && g.Tok == token.TYPE
 			for _, key := range keys(d) {
-				taken[key] = g != nil && g.Tok == token.TYPE
+				taken[key] = isType
 			}
 			if owner, fields := structOf(d); fields != nil {
 				for _, field := range fields.List {
@@ -109,17 +113,20 @@ func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []a
 			return false
 		}
 	}
+
 	fits := true
 	inspectOutline(n, func(id *ast.Ident) {
 		for other, names := range p.absent {
-			d, ok := other.(ast.Decl)
+			d, isDecl := other.(ast.Decl)
 			if f, _ := d.(*ast.FuncDecl); f != nil && f.Name.IsExported() {
-				continue // it is listed under the name of its type
+				continue // p.absent lists an exported method under the name of its type
 			}
-			if !ok || other == n || slices.Contains(visiting, other) {
+			isUnderWay := other == n || slices.Contains(visiting, other)
+			if !isDecl || isUnderWay {
 				continue
 			}
-			if !p.refersToAny(id, names) || taken[id.Name] {
+			learnerHasType := taken[id.Name]
+			if !p.refersToAny(id, names) || learnerHasType {
 				continue
 			}
 			fits = fits && isOutlined(d) && p.fits(d, keys(d), taken, append(visiting, n))
@@ -128,8 +135,8 @@ func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []a
 	return fits
 }
 
-// isOutlined reports whether the outline has a helper. A stub without a comment would not say what
-// to write.
+// isOutlined reports whether the helper d belongs in the outline. A function without a doc comment
+// doesn't, because its stub would not tell the learner what to write.
 func isOutlined(d ast.Decl) bool {
 	f, ok := d.(*ast.FuncDecl)
 	return !ok || f.Doc != nil
@@ -142,16 +149,18 @@ func inspectOutline(root ast.Node, visit func(*ast.Ident)) {
 		if id, ok := n.(*ast.Ident); ok {
 			visit(id)
 		}
-		return f == nil || n != ast.Node(f.Body)
+		isBody := f != nil && n == ast.Node(f.Body)
+		return !isBody
 	})
 }
 
-// outline adds the helpers of one file to the learner's text of it.
+// outline adds the helpers of one file to text, which is the learner's version of that file. It
+// records the new text, and the added and skipped helpers, in result.
 func (p *pkg) outline(name, text string, taken map[string]bool, result *Outlined) error {
 	var added []ast.Node
 	for _, d := range p.files[name].Decls {
+		// Fill in the fields of a struct that is still as empty as in the starter.
 		owner, fields := structOf(d)
-		f, isFunction := d.(*ast.FuncDecl)
 		empty := owner + " struct {\n\t" + yourFields + "\n}"
 		if p.absent[fields] != nil && strings.Contains(text, empty) {
 			var own []string
@@ -164,9 +173,12 @@ func (p *pkg) outline(name, text string, taken map[string]bool, result *Outlined
 				result.Added = append(result.Added, course.Function{File: name, Name: "the fields of " + owner})
 			}
 		}
+
+		// Append a helper to the file.
 		if p.absent[d] == nil || !isOutlined(d) {
 			continue
 		}
+		f, isFunction := d.(*ast.FuncDecl)
 		helper := course.Function{File: name, Name: keys(d)[0]}
 		switch {
 		case !p.fits(d, keys(d), taken, nil):
@@ -197,6 +209,7 @@ func (p *pkg) writeWithImports(name, text string, added []ast.Node, changes over
 	}
 	for _, n := range added {
 		inspectOutline(n, func(id *ast.Ident) {
+			// loadDir doesn't load imports, so an unresolved name may be a package too.
 			_, isPackage := p.info.Uses[id].(*types.PkgName)
 			mayBePackage := isPackage || p.info.ObjectOf(id) == nil
 			if !mayBePackage {

@@ -29,8 +29,8 @@ type pkg struct {
 	entries map[*ast.FuncDecl]string // the entry points, with their names in the course table
 	called  map[*ast.FuncDecl]bool   // the entry points that given code uses
 
-	// absent has what the starter leaves out, with the names that it declares. A key is a
-	// declaration, or the fields of a struct.
+	// absent has the nodes that the starter leaves out, each with the names that the node declares.
+	// A node is a declaration, or the list of the fields of a struct.
 	absent map[ast.Node][]*ast.Ident
 }
 
@@ -75,10 +75,12 @@ func loadDir(reference overlay.Files, dir string, s course.Stage) (*pkg, error) 
 			files = append(files, file)
 		}
 	}
-	// Without imports, most of the errors say that something of another package is unknown. Names
-	// of this package are resolved all the same.
+
+	// The type checker gets no imported packages, so it reports many unknown names. These errors
+	// are ignored: it still resolves the names of this package, and only those matter here.
 	config := types.Config{Importer: noImports{}, Error: func(error) {}, FakeImportC: true}
 	_, _ = config.Check(dir, p.fset, files, &p.info)
+
 	for _, f := range s.Functions {
 		if path.Dir(f.File) != dir {
 			continue
@@ -91,10 +93,12 @@ func loadDir(reference overlay.Files, dir string, s course.Stage) (*pkg, error) 
 	return p, nil
 }
 
+// noImports is a types.Importer that refuses every import.
 type noImports struct{}
 
 func (noImports) Import(string) (*types.Package, error) { return nil, errors.New("not loaded") }
 
+// findFunction adds the declaration of the entry point f to p.entries.
 func (p *pkg) findFunction(f course.Function) error {
 	file := p.files[f.File]
 	if file == nil {
@@ -145,7 +149,9 @@ func declared(d ast.Decl) (names []*ast.Ident) {
 
 // structOf returns the name and the fields of the struct that a declaration declares, or nil.
 func structOf(d ast.Decl) (string, *ast.FieldList) {
-	if g, ok := d.(*ast.GenDecl); ok && g.Tok == token.TYPE && len(g.Specs) == 1 {
+	g, ok := d.(*ast.GenDecl)
+	declaresOneType := ok && g.Tok == token.TYPE && len(g.Specs) == 1
+	if declaresOneType {
 		spec := g.Specs[0].(*ast.TypeSpec)
 		if s, ok := spec.Type.(*ast.StructType); ok {
 			return spec.Name.Name, s.Fields
@@ -164,6 +170,7 @@ func (p *pkg) findAbsent() {
 		}
 	}
 	p.bindMethods()
+
 	for name, file := range p.files {
 		if !isTest(name) {
 			p.keepUsed(file)
@@ -176,7 +183,8 @@ func (p *pkg) findAbsent() {
 			return slices.Contains(slow, id.Name) || mentions(contract, n, id.Name)
 		})
 	}
-	// The fields of an absent struct are not absent by themselves.
+
+	// If a whole struct is absent, its fields need no entry of their own.
 	for n := range p.absent {
 		if d, ok := n.(ast.Decl); ok {
 			_, fields := structOf(d)
@@ -185,8 +193,8 @@ func (p *pkg) findAbsent() {
 	}
 }
 
-// leaveOutIfPrivate makes a declaration absent if all its names are private. It does the same for
-// the fields of a struct.
+// leaveOutIfPrivate makes a declaration absent if it is no entry point and all its names are
+// private. It also makes the fields of a struct absent if they are all private.
 func (p *pkg) leaveOutIfPrivate(d ast.Decl) {
 	f, _ := d.(*ast.FuncDecl)
 	if names := declared(d); p.entries[f] == "" && allPrivate(names) {
@@ -227,10 +235,14 @@ func (p *pkg) bindMethods() {
 	}
 	for _, name := range p.own {
 		for _, d := range p.files[name].Decls {
-			if f, ok := d.(*ast.FuncDecl); ok && f.Name.IsExported() && p.entries[f] == "" {
-				if receiver, _, _ := strings.Cut(functionName(f), "."); absentTypes[receiver] != nil {
-					p.absent[f] = []*ast.Ident{absentTypes[receiver]}
-				}
+			f, isFunction := d.(*ast.FuncDecl)
+			if !isFunction || !f.Name.IsExported() {
+				continue
+			}
+			isEntry := p.entries[f] != ""
+			receiver, _, _ := strings.Cut(functionName(f), ".")
+			if !isEntry && absentTypes[receiver] != nil {
+				p.absent[f] = []*ast.Ident{absentTypes[receiver]}
 			}
 		}
 	}
@@ -246,7 +258,7 @@ func mentions(contract string, n ast.Node, name string) bool {
 	}
 	isLinked := strings.Contains(contract, "["+name+"]")
 	isCamelCase := strings.ToLower(name) != name
-	return isLinked || isCamelCase && slices.Contains(Words(contract), name)
+	return isLinked || (isCamelCase && slices.Contains(Words(contract), name))
 }
 
 // inspectGiven is like [ast.Inspect] for the parts of a node that the starter keeps.
@@ -274,7 +286,8 @@ func (p *pkg) keep(matches func(ast.Node, *ast.Ident) bool) {
 	}
 }
 
-// keepUsed removes from p.absent all that is used by the parts of root that the starter keeps.
+// keepUsed removes from p.absent all that is used by the parts of root that the starter keeps. It
+// also notes in p.called which entry points these parts use.
 func (p *pkg) keepUsed(root ast.Node) {
 	p.inspectGiven(root, func(n ast.Node) {
 		id, ok := n.(*ast.Ident)
@@ -288,8 +301,8 @@ func (p *pkg) keepUsed(root ast.Node) {
 	})
 }
 
-// refers reports whether id may stand for the declared name. An identifier that is not resolved,
-// and a method of an interface, stand for everything of their name.
+// refers reports whether id may stand for the declared name. An identifier that the type checker
+// has not resolved may stand for every declaration of that name. So may a method of an interface.
 func (p *pkg) refers(id, name *ast.Ident) bool {
 	if id == name || id.Name != name.Name {
 		return false
@@ -299,7 +312,8 @@ func (p *pkg) refers(id, name *ast.Ident) bool {
 		return true
 	case *types.Func:
 		receiver := object.Signature().Recv()
-		return object.Pos() == name.Pos() || receiver != nil && types.IsInterface(receiver.Type())
+		isInterfaceMethod := receiver != nil && types.IsInterface(receiver.Type())
+		return object.Pos() == name.Pos() || isInterfaceMethod
 	default:
 		return object.Pos() == name.Pos()
 	}
@@ -312,10 +326,11 @@ func (p *pkg) refersToAny(id *ast.Ident, names []*ast.Ident) bool {
 // brokenTests returns the test files that don't compile in the starter: they use something absent,
 // or something that another broken test file declares.
 func (p *pkg) brokenTests() (broken []string) {
-	var gone []*ast.Ident
+	var gone []*ast.Ident // the names that the starter lacks
 	for _, names := range p.absent {
 		gone = append(gone, names...)
 	}
+	// Each broken file takes its own names away, so repeat until no more files break.
 	for more := true; more; {
 		more = false
 		for name, file := range p.files {

@@ -1,3 +1,5 @@
+// The stubs of a stage, the roles of its declarations, and which stages a learner has implemented.
+
 package starter
 
 import (
@@ -65,7 +67,7 @@ func Declarations(reference overlay.Files, s course.Stage) ([]Declaration, error
 	for _, p := range packages {
 		for _, file := range p.own {
 			for _, d := range p.files[file].Decls {
-				if len(declared(d)) == 0 {
+				if len(declared(d)) == 0 { // imports
 					continue
 				}
 				next := Declaration{
@@ -77,12 +79,13 @@ func Declarations(reference overlay.Files, s course.Stage) ([]Declaration, error
 					next.IsFunction = true
 					next.Doc = f.Doc.Text()
 				}
+				inTable := p.entries[f] != ""
 				switch {
 				case p.absent[d] != nil:
 					next.Role = Helper
-				case p.entries[f] != "" && (p.called[f] || f.Name.IsExported()):
+				case inTable && (p.called[f] || f.Name.IsExported()):
 					next.Role = Entry
-				case p.entries[f] != "":
+				case inTable:
 					next.Role = Uncalled
 				}
 				list = append(list, next)
@@ -114,7 +117,7 @@ func Unimplemented(tree overlay.Files, s course.Stage) []course.Function {
 func isStub(tree overlay.Files, s course.Stage, f course.Function) bool {
 	text := string(tree[f.File])
 	body := stubBody(s, f.Name)
-	if s.IsOptimization() {
+	if s.IsOptimization() { // the starter is formatted, so its white space may differ from the table's
 		return strings.Contains(withoutSpaces(text), withoutSpaces("{"+body+"}"))
 	}
 	return strings.Contains(text, body)
@@ -137,7 +140,7 @@ func Complete(learner, reference overlay.Files, table []course.Stage, stage stri
 	changes := overlay.Files{}
 	later := course.After(table, stage)
 	for i, s := range table {
-		isLater := i >= len(table)-len(later)
+		isLater := i >= len(table)-len(later) // later is the end of table
 		mustBeFast := s.IsOptimization() && stage != ""
 		staysOwn := !isLater && !mustBeFast && len(Unimplemented(learner, s)) == 0
 		if s.ID == stage || staysOwn {
@@ -152,6 +155,8 @@ func Complete(learner, reference overlay.Files, table []course.Stage, stage stri
 	return changes
 }
 
+// stubBody returns the body that an entry point has in the starter: a panic or, in an optimization,
+// the slow version from the course table.
 func stubBody(s course.Stage, function string) string {
 	if s.IsOptimization() {
 		return strings.TrimSpace(fmt.Sprintf(

@@ -55,6 +55,7 @@ func TestStubs(t *testing.T) {
 	}
 }
 
+// table parses the lines "stage ID FILE FUNCTION..." and "error TEXT" of a comment.
 func table(comment string) (stages []course.Stage, wantError string) {
 	for line := range strings.Lines(comment) {
 		words := strings.Fields(line)
@@ -62,8 +63,9 @@ func table(comment string) (stages []course.Stage, wantError string) {
 		case len(words) == 0:
 		case words[0] == "stage":
 			s := course.Stage{ID: words[1]}
-			for _, name := range words[3:] {
-				s.Functions = append(s.Functions, course.Function{File: words[2], Name: name})
+			file, functions := words[2], words[3:]
+			for _, name := range functions {
+				s.Functions = append(s.Functions, course.Function{File: file, Name: name})
 			}
 			stages = append(stages, s)
 		case words[0] == "error":
@@ -73,6 +75,7 @@ func table(comment string) (stages []course.Stage, wantError string) {
 	return stages, wantError
 }
 
+// A course of three stages with one function each, and its reference.
 var (
 	stage1 = course.Stage{ID: "1a", Functions: []course.Function{{File: "a/one.go", Name: "One"}}}
 	stage2 = course.Stage{ID: "1b", Functions: []course.Function{{File: "a/two.go", Name: "Two"}}}
@@ -108,6 +111,8 @@ func Given() { called() }
 		roles)
 }
 
+// outlined is a reference of stage1 with each kind of helper: the fields of a given struct, a
+// method, a type, a function, and a function without a doc comment, which the outline leaves out.
 var outlined = overlay.Files{"a/one.go": []byte(`package a
 
 import "io"
@@ -132,7 +137,8 @@ func first(m mark) int { return m.at }
 func tiny() int { return 0 }
 `)}
 
-// outlineOf returns the outline of a starter that the learner has changed. The result must compile.
+// outlineOf makes the starter of outlined, changes its text with edit as a learner would, and adds
+// the outline. It returns the result of Outline and the final files, which must compile.
 func outlineOf(t *testing.T, edit func(string) string) (Outlined, overlay.Files) {
 	t.Helper()
 	mine, err := Stubs(outlined, stage1)
@@ -197,6 +203,8 @@ func first(m mark) int {
 	assert.Empty(t, again.Changes)
 }
 
+// Each case has a declaration of the learner, and the helpers that the outline must skip for it.
+// The helper first needs a type mark: the learner's type will do, but not a function of that name.
 func TestOutlineSkipsNamesThatAreTaken(t *testing.T) {
 	for mine, want := range map[string][]string{
 		"func first() {}":                          {"first"},
@@ -228,6 +236,7 @@ func TestCompleteTakesLaterAndUnimplementedStages(t *testing.T) {
 	table := []course.Stage{stage1, stage2, stage3}
 	starter, err := Stubs(reference, table...)
 	require.NoError(t, err)
+	// The learner has implemented only 1b. Each assertion lists the files from the reference.
 	mine := overlay.Files{"a/two.go": []byte("package a\n\nfunc Two() int { return 1 + 1 }\n")}.Over(starter)
 
 	assert.Equal(t, []string{"a/three.go", "a/two.go"}, Complete(mine, reference, table, "1a").Paths())
@@ -237,6 +246,7 @@ func TestCompleteTakesLaterAndUnimplementedStages(t *testing.T) {
 	assert.Empty(t, Complete(reference, reference, table, "1a"))
 }
 
+// optimization turns a stage into an optimization in which each function has the given slow body.
 func optimization(s course.Stage, body string) course.Stage {
 	s.Slow = map[string]string{}
 	for _, f := range s.Functions {
@@ -267,8 +277,9 @@ func TestOptimizationIsTheLearnersAfterOneChange(t *testing.T) {
 	table := []course.Stage{optimization(both, "return 0"), optimization(stage3, "")}
 	mine, err := Stubs(reference, table...)
 	require.NoError(t, err)
-	assert.Len(t, Complete(mine, reference, table, ""), 3)
+	assert.Len(t, Complete(mine, reference, table, ""), 3) // all files come from the reference
 
+	// The learner changes one of the two functions of 1a. Then both of its files are the learner's.
 	mine["a/two.go"] = []byte(strings.Replace(string(mine["a/two.go"]), "return 0", "return 0 + 2", 1))
 	assert.Equal(t, []string{"a/three.go"}, Complete(mine, reference, table, "").Paths())
 	assert.Equal(t, []string{"a/one.go", "a/two.go"}, Complete(mine, reference, table, "1c").Paths(),

@@ -26,7 +26,9 @@ const yourFields = "// The fields are yours to choose."
 // absent.
 func (p *pkg) stub(name string) ([]byte, error) {
 	file, source := p.files[name], p.reference[name]
-	used := map[string]bool{}
+
+	// Find the imports that the stub still needs.
+	used := map[string]bool{} // each name that stands before a dot
 	p.inspectGiven(file, func(n ast.Node) {
 		if s, ok := n.(*ast.SelectorExpr); ok {
 			if id, ok := s.X.(*ast.Ident); ok {
@@ -42,6 +44,8 @@ func (p *pkg) stub(name string) ([]byte, error) {
 			used[m[1]] = true
 		}
 	}
+
+	// Copy the source with replacements, which must come in the order of the text.
 	var out bytes.Buffer
 	rest := 0 // start of the text that has not been copied yet
 	replace := func(from, to int, text string) {
@@ -72,6 +76,7 @@ func (p *pkg) stub(name string) ([]byte, error) {
 	return format.Source(emptyImports.ReplaceAll(out.Bytes(), nil))
 }
 
+// emptyImports matches an import declaration from which all imports were removed.
 var emptyImports = regexp.MustCompile(`(?m)^import \(\s*\)`)
 
 // qualifier matches the package in a name such as fmt.Errorf.
@@ -111,12 +116,12 @@ func start(d ast.Decl) token.Pos {
 
 func (p *pkg) offset(pos token.Pos) int { return p.fset.Position(pos).Offset }
 
-// lines returns the range of the whole lines that hold a piece of the source.
+// lines returns the start and end offsets of the whole lines that hold a piece of the source.
 func (p *pkg) lines(source []byte, from, to token.Pos) (int, int) {
 	start := bytes.LastIndexByte(source[:p.offset(from)], '\n') + 1
-	end := bytes.IndexByte(source[p.offset(to):], '\n')
-	if end < 0 {
+	toNewline := bytes.IndexByte(source[p.offset(to):], '\n')
+	if toNewline < 0 {
 		return start, len(source)
 	}
-	return start, p.offset(to) + end + 1
+	return start, p.offset(to) + toNewline + 1
 }

@@ -33,8 +33,11 @@ func exports(pkg *types.Package) map[string]string {
 	for _, name := range pkg.Scope().Names() {
 		object := pkg.Scope().Lookup(name)
 		add("", object)
+
+		// An exported type also exports its methods and fields.
 		named, isNamed := object.Type().(*types.Named)
-		if !isNamed || named.Obj() != object || !object.Exported() {
+		declaresType := isNamed && named.Obj() == object // not an alias, or a value of a named type
+		if !declaresType || !object.Exported() {
 			continue
 		}
 		for method := range named.Methods() {

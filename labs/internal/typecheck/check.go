@@ -1,4 +1,5 @@
-// Check: the packages that one change reaches.
+// Check type-checks the changed packages. A change also reaches the packages that depend on them;
+// those are checked again only if a changed package imports them.
 
 package typecheck
 
@@ -42,15 +43,15 @@ type check struct {
 	*Module
 	changes overlay.Files
 	visit   Visitor
-	changed map[string]bool
-	reached map[string]bool // caches the results of reaches
-	checked map[string]*types.Package
+	changed map[string]bool           // the packages that have a changed file
+	reached map[string]bool           // caches the results of reaches
+	checked map[string]*types.Package // caches the results of Import; nil while a check is under way
 }
 
 // reaches reports whether a package has changed, or depends on a package that has.
 func (c *check) reaches(importPath string) bool {
 	if c.files[importPath] == nil {
-		return false // another module doesn't import this one
+		return false // the package is in another module, and other modules don't import ours
 	}
 	if result, known := c.reached[importPath]; known {
 		return result
@@ -63,8 +64,8 @@ func (c *check) reaches(importPath string) bool {
 	return result
 }
 
-// Import implements types.Importer. A package that the change reaches can't come from export data,
-// because that refers to the types of the unchanged packages.
+// Import implements types.Importer. It type-checks a package that the change reaches from source.
+// The compiler's export data of such a package would refer to the types from before the change.
 func (c *check) Import(importPath string) (*types.Package, error) {
 	if !c.reaches(importPath) {
 		return c.compiled.Import(importPath)
@@ -82,14 +83,18 @@ func (c *check) Import(importPath string) (*types.Package, error) {
 	return pkg, err
 }
 
+// checkPackage type-checks a package with the changes, and returns the first error. It is also an
+// error if an exported declaration has changed.
 func (c *check) checkPackage(importPath string) (*types.Package, error) {
 	files, declarationsChanged, err := c.syntax(importPath)
 	if err != nil {
 		return nil, err
 	}
+
 	var first error
 	config := types.Config{Importer: c, Error: func(err error) {
-		// An outline has errors of its own: missing bodies, and unused imports.
+		// Unless a declaration has changed, the unchanged files come without function bodies (see
+		// syntax). Ignore their errors, which are about missing bodies and unused imports.
 		file := c.fset.Position(err.(types.Error).Pos).Filename
 		if first == nil && (declarationsChanged || c.changes.Has(file)) {
 			first = err
@@ -106,6 +111,7 @@ func (c *check) checkPackage(importPath string) (*types.Package, error) {
 	}
 	c.visitAll(info.Defs)
 	c.visitAll(info.Uses)
+
 	if !declarationsChanged {
 		return pkg, nil
 	}
@@ -119,8 +125,9 @@ func (c *check) checkPackage(importPath string) (*types.Package, error) {
 	return pkg, nil
 }
 
-// syntax returns the files of a package. While no declaration has changed, the functions of the
-// unchanged files still compile, so those files are outlines.
+// syntax returns the files of a package. If no declaration has changed, the functions of the
+// unchanged files still compile. Then syntax returns those files without function bodies, which
+// saves checking them.
 func (c *check) syntax(importPath string) (files []*ast.File, declarationsChanged bool, err error) {
 	var unchanged []*source
 	for _, file := range c.files[importPath] {
@@ -149,6 +156,7 @@ func (c *check) syntax(importPath string) (files []*ast.File, declarationsChange
 	return files, declarationsChanged, nil
 }
 
+// visitAll calls c.visit for each of the identifiers that is in a changed file.
 func (c *check) visitAll(objects map[*ast.Ident]types.Object) {
 	for id, object := range objects {
 		if at := c.fset.Position(id.Pos()); object != nil && c.changes.Has(at.Filename) {

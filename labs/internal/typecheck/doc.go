@@ -3,7 +3,8 @@
 // known bugs can be checked after every change of the reference.
 //
 //	packages that the change doesn't reach    come from the compiler's export data
-//	packages between two changed ones         their declarations are checked again
+//	packages between two changed ones         their declarations are checked again (such a package
+//	                                          imports one changed package, and another imports it)
 //	changed packages                          the changed files are checked; all files, if a
 //	                                          declaration has changed
 //

@@ -68,6 +68,7 @@ func Load(ctx context.Context, root string, tree overlay.Files) (*Module, error)
 	return m, nil
 }
 
+// openExportData opens the file in which the compiler has described the API of a package.
 func (m *Module) openExportData(importPath string) (io.ReadCloser, error) {
 	p := m.byPath[importPath]
 	if p == nil {
@@ -98,8 +99,11 @@ func (m *Module) parse(file string, text []byte) (*source, error) {
 			decl = &header
 		}
 		outline.Decls = append(outline.Decls, decl)
-		if group, ok := decl.(*ast.GenDecl); !ok || group.Tok != token.IMPORT {
-			declarations = append(declarations, text[decl.Pos()-whole.FileStart:decl.End()-whole.FileStart]...)
+		group, isGroup := decl.(*ast.GenDecl)
+		isImport := isGroup && group.Tok == token.IMPORT
+		if !isImport {
+			from, to := decl.Pos()-whole.FileStart, decl.End()-whole.FileStart // offsets in text
+			declarations = append(declarations, text[from:to]...)
 		}
 	}
 	return &source{whole: whole, outline: &outline, declarations: string(declarations)}, nil

@@ -10,7 +10,7 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Package top imports low directly, and through middle.
+// tree is a module of three packages. Package top imports low directly, and through middle.
 var tree = overlay.Files{
 	"go.mod": []byte("module m\n\ngo 1.26\n"),
 	"low/a.go": []byte(`package low
@@ -89,6 +89,7 @@ func TestVisitorGetsTheIdentifiersOfChangedFiles(t *testing.T) {
 	got := map[int]string{}
 	visit := func(file string, offset int, object types.Object) { got[offset] = file + " " + object.Name() }
 	require.NoError(t, module.Check(overlay.Files{"low/b.go": []byte(text)}, visit))
+	// 17 and 21 are the offsets of x and double in text.
 	assert.Equal(t, map[int]string{17: "low/b.go x", 21: "low/b.go double"}, got)
 }
 

@@ -37,8 +37,8 @@ func NewFiles(root string) (*Files, error) {
 // Changes returns the channel of changed files, relative to root, with slashes. Close closes it.
 func (f *Files) Changes() <-chan string { return f.changes }
 
-// Watch replaces the watched directories by these, relative to root, and root itself for go.mod. It
-// ignores directories that do not exist.
+// Watch replaces the watched directories by dirs, which are relative to root. It always watches
+// root itself too, for go.mod. It ignores directories that do not exist.
 func (f *Files) Watch(dirs []string) {
 	wanted := map[string]bool{f.root: true}
 	for _, dir := range dirs {
@@ -63,16 +63,22 @@ func (f *Files) forward() {
 			if !ok {
 				return
 			}
-			name, err := filepath.Rel(f.root, event.Name)
-			if err != nil || !isSource(filepath.ToSlash(name)) || event.Op == fsnotify.Chmod {
+			relative, err := filepath.Rel(f.root, event.Name)
+			if err != nil {
+				continue
+			}
+			name := filepath.ToSlash(relative)
+			if !isSource(name) || event.Op == fsnotify.Chmod {
 				continue
 			}
 			select {
-			case f.changes <- filepath.ToSlash(name):
+			case f.changes <- name:
 			case <-f.stop:
 				return
 			}
-		case _, ok := <-f.watcher.Errors: // an overflow loses events, but those that arrive suffice
+		case _, ok := <-f.watcher.Errors:
+			// Errors are ignored. If the queue of events overflows, the events that do arrive still
+			// cause a run.
 			if !ok {
 				return
 			}
@@ -80,7 +86,8 @@ func (f *Files) forward() {
 	}
 }
 
-// isSource reports whether the file is a source file.
+// isSource reports whether the file is a Go file, or the root's go.mod or go.sum. Names that begin
+// with "." or "#" are temporary files of editors.
 func isSource(name string) bool {
 	base := name[strings.LastIndexByte(name, '/')+1:]
 	if strings.HasPrefix(base, ".") || strings.HasPrefix(base, "#") {

@@ -12,16 +12,16 @@ import (
 // rename a file, and too short to notice.
 const Quiet = 150 * time.Millisecond
 
-// Loop calls run at once, and again after changes, with their names sorted. It returns when ctx is
-// cancelled or changes is closed, after the last call has returned. A change cancels the context of
-// a call in progress.
+// Loop calls run at once. After changes it waits for Quiet, cancels the context of a call in
+// progress, and calls run again with the sorted names of the changed files. It returns when ctx is
+// cancelled or changes is closed, after the last call has returned.
 func Loop(ctx context.Context, changes <-chan string, run func(ctx context.Context, changed []string)) {
 	r := runner{run: run}
 	defer r.stop()
 	r.start(ctx, nil)
-	var pending []string
+	var pending []string // the files that have changed since the last call began
 	quiet := time.NewTimer(Quiet)
-	quiet.Stop()
+	quiet.Stop() // the first change starts the timer
 	for {
 		select {
 		case <-ctx.Done():
@@ -67,6 +67,7 @@ func (r *runner) stop() {
 	r.wait()
 }
 
+// wait waits until the call has returned, and then releases its context.
 func (r *runner) wait() {
 	<-r.done
 	r.cancel()

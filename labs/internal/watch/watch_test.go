@@ -17,11 +17,11 @@ import (
 
 // recorder is a run that takes some time, and records its calls.
 type recorder struct {
-	takes   time.Duration
-	going   int
-	began   [][]string
-	stopped int // cancelled runs
-	most    int // maximum number of concurrent runs
+	takes   time.Duration // the duration of a run that is not cancelled
+	going   int           // runs in progress
+	began   [][]string    // the changed files of each run
+	stopped int           // cancelled runs
+	most    int           // maximum number of concurrent runs
 }
 
 func (r *recorder) run(ctx context.Context, changed []string) {
@@ -37,7 +37,9 @@ func (r *recorder) run(ctx context.Context, changed []string) {
 	r.going--
 }
 
-// script runs Loop in virtual time while the steps send changes. It returns when Loop is idle.
+// script runs Loop in virtual time while the steps send changes. Each run takes the given time.
+// steps calls save to report a changed file, and wait to let time pass. script then lets the last
+// run end, stops Loop, and returns the record of the runs.
 func script(t *testing.T, takes time.Duration, steps func(save func(string), wait func(time.Duration))) *recorder {
 	r := &recorder{takes: takes}
 	virtualtime.Test(t, func(t *testing.T) {
@@ -78,7 +80,7 @@ func TestChangesWithinQuietAreOneRun(t *testing.T) {
 			wait(watch.Quiet / 2)
 		}
 	})
-	require.Len(t, r.began, 2)
+	require.Len(t, r.began, 2) // the run at the start, and one for all ten saves
 	assert.Equal(t, []string{"a.go", "b.go"}, r.began[1])
 	assert.Zero(t, r.stopped)
 }
@@ -90,7 +92,7 @@ func TestChangeCancelsTheCurrentRun(t *testing.T) {
 		wait(time.Second)
 		save("b.go")
 	})
-	assert.Len(t, r.began, 3)
+	assert.Len(t, r.began, 3) // the run at the start, and one for each save
 	assert.Equal(t, 2, r.stopped)
 	assert.Equal(t, 1, r.most)
 }
@@ -131,6 +133,9 @@ func TestFilesReportsSaves(t *testing.T) {
 		t.Helper()
 		require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte("package kv\n"), 0o644))
 	}
+
+	// None of these five files may be reported: the first is in a directory that is no longer
+	// watched, and the others are no Go files. Only the rename must be reported.
 	save("other/a.go")
 	save("kv/.a.go.swp")
 	save("kv/a.go~")

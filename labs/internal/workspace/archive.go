@@ -31,7 +31,7 @@ func tracked(root string) (overlay.Files, error) {
 	list.Env = withoutGit(os.Environ())
 	output, err := list.Output()
 	names := strings.FieldsFunc(string(output), func(r rune) bool { return r == 0 })
-	if err != nil || !slices.Contains(names, "go.mod") {
+	if err != nil || !slices.Contains(names, "go.mod") { // git doesn't track this tree
 		files, err := overlay.Read(root)
 		if err != nil {
 			return nil, err
@@ -86,6 +86,7 @@ func unpack(file string) (overlay.Files, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the reference: %w", err)
 	}
+
 	zip, err := gzip.NewReader(bytes.NewReader(packed))
 	if err != nil {
 		return nil, damaged(err)
@@ -107,7 +108,7 @@ func unpack(file string) (overlay.Files, error) {
 		if err != nil {
 			return nil, damaged(err)
 		}
-		files[header.Name] = append([]byte{}, content...)
+		files[header.Name] = append([]byte{}, content...) // never nil, which would mean a deleted file
 	}
 	if !files.Has("go.mod") {
 		return nil, damaged(errors.New("it has no go.mod"))
@@ -127,12 +128,13 @@ func resolved(p string) string {
 	if err != nil {
 		return p
 	}
+	// Go up from abs until dir exists. rest is the part of the path below dir.
 	rest := ""
 	for dir := abs; ; dir = filepath.Dir(dir) {
 		if real, err := filepath.EvalSymlinks(dir); err == nil {
 			return filepath.Join(real, rest)
 		}
-		if filepath.Dir(dir) == dir {
+		if filepath.Dir(dir) == dir { // the root of the file system
 			return abs
 		}
 		rest = filepath.Join(filepath.Base(dir), rest)

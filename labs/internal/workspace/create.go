@@ -24,8 +24,9 @@ import (
 //go:embed template
 var templates embed.FS
 
-// Files returns the files of a workspace that begins at the stage, the record and the archive
-// included.
+// Files returns the files of a workspace that begins at the stage from. That stage and all later
+// ones have stubs; earlier stages keep the reference's code. The files include recordFile, and the
+// archive of the reference.
 func Files(reference overlay.Files, stages []course.Stage, from string) (overlay.Files, error) {
 	rest := course.From(stages, from)
 	if len(rest) == 0 {
@@ -44,10 +45,12 @@ func Files(reference overlay.Files, stages []course.Stage, from string) (overlay
 	if reference.Has(plainTestFile) {
 		addEditorFiles(files, stages)
 	}
+
 	if files[referenceFile], err = pack(reference); err != nil {
 		return nil, err
 	}
 	files[recordFile] = fmt.Appendf(nil, "{\n  \"format\": %d,\n  \"from\": %q\n}\n", format, from)
+
 	// The template of .gitignore has another name, so that git does not apply it to the clone.
 	fileOfTemplate := map[string]string{
 		"Makefile":    "Makefile",
@@ -74,7 +77,8 @@ const editorSource = `package %s
 import _ "tinykv/labs/tests/editor"
 `
 
-// addEditorFiles adds an EditorFile to the packages whose code needs other stages.
+// addEditorFiles adds an EditorFile to the packages of the stages that are part of the database.
+// Their code needs the code of other stages.
 func addEditorFiles(files overlay.Files, stages []course.Stage) {
 	for _, s := range stages {
 		for _, f := range s.Functions {
@@ -92,16 +96,21 @@ func render(name string, stages []course.Stage) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	var out bytes.Buffer
-	err = t.Execute(&out, struct {
+	data := struct {
 		First, Second course.Stage // the same if there is only one
 		Stages        []course.Stage
-	}{stages[0], stages[min(1, len(stages)-1)], stages})
+	}{
+		First:  stages[0],
+		Second: stages[min(1, len(stages)-1)],
+		Stages: stages,
+	}
+	var out bytes.Buffer
+	err = t.Execute(&out, data)
 	return out.Bytes(), err
 }
 
-// Create lays out a workspace in dir that begins at the stage. It reports progress to logf, one
-// line at a time. If it fails, it leaves dir as it was.
+// Create lays out a workspace in dir that begins at the stage from. It reports progress to logf,
+// one line at a time. If it fails, it leaves dir as it was.
 func (t *Tree) Create(ctx context.Context, dir, from string, logf func(format string, args ...any)) (err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return fmt.Errorf("create a workspace: %w", err)
@@ -118,6 +127,7 @@ func (t *Tree) Create(ctx context.Context, dir, from string, logf func(format st
 	if err != nil {
 		return fmt.Errorf("create a workspace: %w", err)
 	}
+
 	defer func() {
 		if err != nil {
 			clean(dir, existed)
@@ -165,6 +175,8 @@ func clean(dir string, existed bool) {
 
 // download downloads the modules that the workspace needs, unless the module cache has them.
 func download(ctx context.Context, dir string, logf func(string, ...any)) error {
+	// list lists all dependencies, which makes the go command download the missing modules unless
+	// GOPROXY is off. It returns the command's messages.
 	list := func(env ...string) ([]byte, error) {
 		cmd := exec.CommandContext(ctx, "go", "list", "-deps", "-test", "-f", "{{.ImportPath}}", "./...")
 		cmd.Dir = dir
@@ -192,12 +204,13 @@ func commit(ctx context.Context, dir, from string, logf func(string, ...any)) er
 		logf("git is not installed: the workspace is not a repository, and git diff can't show your work")
 		return nil
 	}
+	repo := repository{ctx: ctx, root: dir}
 	for _, args := range [][]string{
 		{"init", "-q", "-b", "main"},
 		{"add", "-A"},
 		{"commit", "-q", "-m", "The starter of the TinyKV course, from stage " + from},
 	} {
-		if _, err := (repository{ctx, dir}).git(args...); err != nil {
+		if _, err := repo.git(args...); err != nil {
 			return fmt.Errorf("make the workspace a git repository: git %s: %w", args[0], err)
 		}
 	}

@@ -31,5 +31,5 @@
 //
 // The reference is what git tracks. Without git, it is all source files. Nested modules
 // (benchmarks, the interop tests) are left out, except for the files that build TiDB. Only "make
-// sql" downloads that.
+// sql" downloads TiDB.
 package workspace

@@ -1,3 +1,7 @@
+// An editor's test button runs plain go test, without the overlay that puts other stages' solutions
+// in place of their stubs. The editor settings of a workspace set an environment variable. With it,
+// the tests rebuild themselves with the overlay. Without it, they name the make command to use.
+
 package workspace
 
 import (
@@ -45,7 +49,10 @@ func editorWorkspace(t *testing.T, pkg string) (w *Tree, goTest func(variable st
 
 func TestEditorRunsAGradedTestWithTheOverlay(t *testing.T) {
 	w, goTest := editorWorkspace(t, "labs/tests/1a")
-	variable := regexp.MustCompile(`TINYKV_\w+`).FindString(string(read(t, w, ".vscode/settings.json")))
+
+	// The settings of VS Code and of GoLand must name the same variable.
+	settings := string(read(t, w, ".vscode/settings.json"))
+	variable := regexp.MustCompile(`TINYKV_\w+`).FindString(settings)
 	assert.Contains(t, string(read(t, w, ".run/tests.run.xml")), `<env name="`+variable+`" value="1" />`)
 
 	out, err := goTest(variable + "=")

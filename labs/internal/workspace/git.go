@@ -26,6 +26,7 @@ type repository struct {
 // git runs git and returns its output.
 func (r repository) git(args ...string) (string, error) { return r.gitWith(nil, args...) }
 
+// gitWith is like git, with more variables in the environment.
 func (r repository) gitWith(env []string, args ...string) (string, error) {
 	// The learner's configuration could make a commit fail: a missing name, signing, or hooks.
 	args = append([]string{
@@ -50,6 +51,7 @@ func withoutGit(env []string) []string {
 	for _, e := range env {
 		switch name, _, _ := strings.Cut(e, "="); name {
 		case "GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_PREFIX", "GIT_OBJECT_DIRECTORY", "GIT_COMMON_DIR":
+			// Drop the variable.
 		default:
 			kept = append(kept, e)
 		}

@@ -1,4 +1,5 @@
-// What a workspace gets of the reference. The rest is only in its archive.
+// Which files of the reference a workspace gets. The other files are only in the workspace's
+// archive of the reference.
 
 package workspace
 
@@ -39,7 +40,8 @@ func IsHandedOut(name string) bool {
 	return !slices.ContainsFunc(leftOut, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-// link matches a link of a page to a file or directory: its text, and the path.
+// link matches a Markdown link to a file or directory, such as "[log](../raft/log.go#L1)". Its
+// groups are the text and the path without the anchor. A URL doesn't match, because it has a colon.
 var link = regexp.MustCompile(`\[([^\[\]]*)\]\(([^)#:\s]+)(?:#[^)]*)?\)`)
 
 // removeDeadLinks replaces each link to something that the files lack by the link's text. The
@@ -58,10 +60,11 @@ func removeDeadLinks(files overlay.Files) {
 		}
 		files[page] = link.ReplaceAllFunc(text, func(whole []byte) []byte {
 			parts := link.FindSubmatch(whole)
-			if exists[path.Join(path.Dir(page), string(parts[2]))] {
+			linkText, target := parts[1], string(parts[2])
+			if exists[path.Join(path.Dir(page), target)] {
 				return whole
 			}
-			return parts[1]
+			return linkText
 		})
 	}
 }

@@ -43,8 +43,8 @@ func TestOnlyDeadLinksAreRemoved(t *testing.T) {
 }
 
 func TestWorkspaceHasExactlyThePackagesThatItImports(t *testing.T) {
-	libraries := map[string]bool{}
-	imported := map[string]bool{}
+	libraries := map[string]bool{} // the workspace's packages, except programs and graded tests
+	imported := map[string]bool{}  // the packages of the module that a file of the workspace imports
 	for name, content := range realWorkspace(t) {
 		if path.Ext(name) != ".go" {
 			continue

@@ -34,7 +34,7 @@ func (t *Tree) Overlay(stage string) (overlay.Files, error) {
 }
 
 // Own returns the stages whose code is the learner's when Overlay(stage) is laid over the
-// workspace.
+// workspace: their files differ from the reference, and the overlay doesn't replace them.
 func (t *Tree) Own(stage string) ([]course.Stage, error) {
 	if !t.Learner {
 		return nil, nil
@@ -77,6 +77,7 @@ func (t *Tree) Current() (string, error) {
 }
 
 // plainTestFile is the file whose code rebuilds tests that were built without an overlay.
+// OverlayFile deletes it, so that tests that are built with the overlay don't rebuild themselves.
 const plainTestFile = "labs/tests/editor/rebuild.go"
 
 // OverlayFile writes Overlay for the flag -overlay of the go command and returns the path of its
@@ -87,7 +88,8 @@ func (t *Tree) OverlayFile(stage string) (string, error) {
 		return "", err
 	}
 	changes.Delete(plainTestFile)
-	mounted, err := overlay.MountIn(filepath.Join(t.Root, overlayDir, cmp.Or(stage, "program")), t.Root, changes)
+	dir := filepath.Join(t.Root, overlayDir, cmp.Or(stage, "program"))
+	mounted, err := overlay.MountIn(dir, t.Root, changes)
 	if err != nil {
 		return "", err
 	}

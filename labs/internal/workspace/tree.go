@@ -29,7 +29,7 @@ const format = 2
 type Tree struct {
 	Root    string
 	Learner bool   // it is a workspace
-	From    string // workspace: the first stage that has stubs
+	From    string // in a workspace, the first stage that has stubs
 
 	stages    []course.Stage
 	reference overlay.Files // nil until it is read
@@ -71,7 +71,8 @@ func isRoot(dir string) bool {
 	return has("go.mod") && (has("labs/tests") || has(Dir))
 }
 
-// open reads the record of the workspace at root.
+// open returns the tree at root. The tree is a workspace if it has a recordFile, and otherwise the
+// reference.
 func open(root string, stages []course.Stage) (*Tree, error) {
 	var r record
 	found, err := jsonfile.Read(filepath.Join(root, recordFile), &r)

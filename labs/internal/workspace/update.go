@@ -43,7 +43,8 @@ func (t *Tree) Update(ctx context.Context, dir string, logf func(format string, 
 	if err != nil {
 		return fmt.Errorf("update the workspace: %w", err)
 	}
-	repo := repository{ctx, w.Root}
+
+	repo := repository{ctx: ctx, root: w.Root}
 	changed, err := repo.git("status", "--porcelain", "--untracked-files=no")
 	if err != nil {
 		return fmt.Errorf("update the workspace: it needs git, which merges your work with the new version: %w", err)
@@ -53,6 +54,8 @@ func (t *Tree) Update(ctx context.Context, dir string, logf func(format string, 
 			"the workspace has changes that are not committed: run git commit -am 'my work' there first, so that " +
 				"nothing can get lost")
 	}
+
+	// The previous starter is the newest commit of the course. The new starter becomes its child.
 	old, err := repo.git("log", "-1", "--topo-order", "--no-merges", "--author="+courseEmail, "--format=%H")
 	if err != nil || old == "" {
 		return errors.New(
@@ -77,6 +80,8 @@ func (r repository) commitFiles(files overlay.Files, parent string) (string, err
 	if err := files.WriteTo(tree); err != nil {
 		return "", err
 	}
+	// git uses the repository's objects with a temporary work tree and index, so the learner's
+	// files and index don't change.
 	env := []string{"GIT_WORK_TREE=" + tree, "GIT_INDEX_FILE=" + filepath.Join(dir, "index"),
 		"GIT_DIR=" + filepath.Join(r.root, ".git")}
 	if _, err := r.gitWith(env, "add", "-A", tree); err != nil {
@@ -89,7 +94,8 @@ func (r repository) commitFiles(files overlay.Files, parent string) (string, err
 	return r.gitWith(env, "commit-tree", hash, "-p", parent, "-m", "The starter of the TinyKV course, updated")
 }
 
-// merge merges the new starter. old is the previous starter.
+// merge merges the commit starter into the learner's branch. old is the commit of the previous
+// starter. As in git, "ours" is the learner's side and "theirs" is the course's.
 func (r repository) merge(old, starter string, logf func(string, ...any)) error {
 	theirs, err := r.changed(old, starter)
 	if err != nil {

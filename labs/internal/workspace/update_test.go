@@ -1,3 +1,5 @@
+// Tests of Update, on the small course and with the helpers of workspace_test.go.
+
 package workspace
 
 import (
@@ -18,8 +20,8 @@ const (
 	givenFile   = "kv/both/both.go"
 )
 
-// newerClone changes the course: a test, a given file, the contract of 1b's function and its
-// solution, a new stage 2b.
+// newerClone changes the files of the clone old, and returns it with a new table of stages. It
+// changes a test, a given file, and the contract and solution of 1b's function. It adds a stage 2b.
 func newerClone(t *testing.T, old *Tree) *Tree {
 	t.Helper()
 	err := overlay.Files{
@@ -48,6 +50,7 @@ func write(t *testing.T, w *Tree, name, content string) {
 	git(t, w.Root, "-c", "user.name=me", "-c", "user.email=me@example.com", "commit", "-q", "-m", "my work")
 }
 
+// update updates the workspace w from the clone, and returns what Update has logged.
 func update(t *testing.T, clone, w *Tree) (said string) {
 	t.Helper()
 	require.NoError(t, clone.Update(t.Context(), w.Root, logTo(&said)))
@@ -98,6 +101,7 @@ func TestUpdateThatCannotMergeChangesNothing(t *testing.T) {
 	newer := newerClone(t, clone)
 	assert.ErrorContains(t, newer.Update(t.Context(), w.Root, t.Logf), "git commit", "work that is not committed")
 
+	// The learner removes a file that the course has changed, which git can't merge.
 	require.NoError(t, os.Remove(changed))
 	git(t, w.Root, "add", "-A")
 	git(t, w.Root, "-c", "user.name=me", "-c", "user.email=me@example.com", "commit", "-q", "-m", "removed")
@@ -110,9 +114,12 @@ func TestUpdateThatCannotMergeChangesNothing(t *testing.T) {
 func TestUpdateNeedsAWorkspaceWithItsHistory(t *testing.T) {
 	clone := clone(t)
 	w := made(t, clone, "1a")
+
+	// The target is no workspace, and then the source is no clone.
 	assert.ErrorContains(t, clone.Update(t.Context(), clone.Root, t.Logf), "make update DIR=")
 	assert.ErrorContains(t, w.Update(t.Context(), w.Root, t.Logf), "make update DIR=")
 
+	// The workspace has no repository, and then a repository without the commit of the starter.
 	require.NoError(t, os.RemoveAll(filepath.Join(w.Root, ".git")))
 	assert.ErrorContains(t, clone.Update(t.Context(), w.Root, t.Logf), "needs git")
 	git(t, w.Root, "init", "-q")

@@ -1,3 +1,5 @@
+// The tests write a small clone of a course, and create workspaces from it.
+
 package workspace
 
 import (
@@ -55,7 +57,7 @@ var cloneFiles = overlay.Files{
 	"kv/b/c.go": []byte("package b\n\n// C is of 2a.\nfunc C() string { return \"2a solved\" }\n"),
 }
 
-// clone writes the tree.
+// clone writes cloneFiles to a new directory, and returns that tree.
 func clone(t *testing.T) *Tree {
 	t.Helper()
 	root := filepath.Join(t.TempDir(), "clone")
@@ -70,7 +72,7 @@ func find(t *testing.T, dir string) *Tree {
 	return tree
 }
 
-// made lays out a workspace beside the clone.
+// made creates a workspace beside the clone. The workspace begins at the stage from.
 func made(t *testing.T, clone *Tree, from string) *Tree {
 	t.Helper()
 	dir := filepath.Join(filepath.Dir(clone.Root), "workspace-"+from)
@@ -89,13 +91,16 @@ func git(t *testing.T, dir string, args ...string) string {
 }
 
 func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
-	// The defaults of the caches depend on HOME, and a cold cache would only cost time.
+	// The test changes HOME below, which would move Go's caches. Pin them, because a cold cache
+	// would only cost time.
 	for _, name := range []string{"GOCACHE", "GOMODCACHE"} {
 		value, err := exec.Command("go", "env", name).Output()
 		require.NoError(t, err)
 		t.Setenv(name, strings.TrimSpace(string(value)))
 	}
-	// The person's own configuration must not matter: no name, signing on, hooks that refuse.
+
+	// The learner's git configuration must not matter. This one has no user name, demands signed
+	// commits, and has a hook that refuses every commit.
 	home := t.TempDir()
 	t.Setenv("HOME", home)
 	t.Setenv("XDG_CONFIG_HOME", home)
@@ -107,6 +112,7 @@ func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
 	clone := clone(t)
 	w := made(t, clone, "1a")
 
+	// The workspace has one commit, with the files for a learner and without solutions.
 	assert.True(t, w.Learner, "the workspace is %+v", w)
 	assert.Equal(t, "1a", w.From)
 	assert.Equal(t, "1", git(t, w.Root, "rev-list", "--count", "--all"))
@@ -122,14 +128,18 @@ func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
 	} {
 		assert.NotContains(t, tracked, unwanted)
 	}
-	solved := git(t, w.Root, "log", "-p", "--all", "--", "*.go")
-	assert.NotContains(t, solved, "solved", "a solution stands in the history")
+	history := git(t, w.Root, "log", "-p", "--all", "--", "*.go")
+	assert.NotContains(t, history, "solved", "a solution stands in the history")
+
+	// Its archive has the whole reference.
 	reference, err := w.Reference()
 	require.NoError(t, err)
 	original, err := clone.Reference()
 	require.NoError(t, err)
 	assert.Empty(t, reference.Changes(original), "the packed reference differs in %v",
 		reference.Changes(original).Paths())
+
+	// It compiles, and doesn't name the place where it was made.
 	output, err := goVet(w.Root)
 	assert.NoError(t, err, "%s", output)
 	everything, err := overlay.Read(w.Root)
@@ -156,7 +166,7 @@ func logTo(text *string) func(format string, args ...any) {
 func TestCreateWithoutGit(t *testing.T) {
 	goCommand, err := exec.LookPath("go")
 	require.NoError(t, err)
-	path := t.TempDir()
+	path := t.TempDir() // a PATH that has only the go command
 	require.NoError(t, os.Symlink(goCommand, filepath.Join(path, "go")))
 	clone := clone(t)
 	t.Setenv("PATH", path)
@@ -177,7 +187,7 @@ func TestEqualFilesGiveEqualArchives(t *testing.T) {
 	}
 	one, err := pack(files)
 	require.NoError(t, err)
-	two, err := pack(files.Over(nil))
+	two, err := pack(files.Over(nil)) // a copy of the map
 	require.NoError(t, err)
 	assert.Equal(t, two, one)
 }
@@ -203,9 +213,11 @@ func TestCreateRejectsBadDirectories(t *testing.T) {
 		assert.ErrorContains(t, err, c.want, name)
 		assert.NotContains(t, err.Error(), "\n", name)
 	}
+
+	// Nothing was created.
 	entries, err := os.ReadDir(beside)
 	require.NoError(t, err)
-	assert.Len(t, entries, 3)
+	assert.Len(t, entries, 3) // clone, full and link
 	tree, _ := overlay.Read(clone.Root)
 	assert.False(t, tree.Has("kv/w/go.mod"), "the clone was written to")
 	assert.Empty(t, tree.Under("w"))
@@ -245,7 +257,7 @@ func TestSolutionReplacesTheFilesOfItsStages(t *testing.T) {
 	mine := []byte("package b\n\n// mine\n")
 	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/b/b.go"), mine, 0o644))
 
-	solution, err := w.Solution(table[:2]...)
+	solution, err := w.Solution(table[:2]...) // 1a and 1b
 	require.NoError(t, err)
 	assert.Equal(t, []string{"kv/a/a.go", "kv/b/b.go"}, solution.Changes.Paths())
 	assert.Equal(t, mine, read(t, w, "kv/b/b.go"), "nothing changes before Write")
@@ -296,14 +308,15 @@ func TestOverlayTakesLaterStagesFromTheReference(t *testing.T) {
 func TestWorkspaceFromALaterStage(t *testing.T) {
 	w := made(t, clone(t), "2a")
 	assert.Contains(t, string(read(t, w, "kv/b/b.go")), "1b solved")
-	stubs, err := w.Unimplemented(table[2])
+	stubs, err := w.Unimplemented(table[2]) // 2a
 	require.NoError(t, err)
 	assert.Equal(t, table[2].Functions, stubs)
-	stubs, err = w.Unimplemented(table[1])
+	stubs, err = w.Unimplemented(table[1]) // 1b
 	require.NoError(t, err)
 	assert.Empty(t, stubs)
 }
 
+// Each case gives one file of a workspace a wrong content, or removes the file if content is "".
 func TestErrorsAboutDamagedFilesNameTheRemedy(t *testing.T) {
 	for name, c := range map[string]struct{ file, content, want string }{
 		"record cut off":    {recordFile, "{\"format\": 2", "git checkout"},
@@ -347,6 +360,7 @@ func TestReferenceIsWhatGitTracks(t *testing.T) {
 	require.NoError(t, os.Remove(filepath.Join(clone.Root, "README.md"))) // deleted, but not committed yet
 	reference, err := clone.Reference()
 	require.NoError(t, err)
+	// kv/tests/bench is tracked, but it is a nested module.
 	assert.Equal(t, []string{"Makefile", "go.mod"}, reference.Paths())
 }
 

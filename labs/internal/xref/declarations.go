@@ -18,8 +18,13 @@ import (
 )
 
 var (
+	// pathWord matches a path, such as "./raft/" or "raft/log.go:12". Its group is the path without
+	// "./" and without the line number.
 	pathWord = regexp.MustCompile(`^(?:\./)?([\w.-]+(?:/[\w.-]+)*/?)(?::\d+)?$`)
+	// nameWord matches a qualified name, such as "badger.Open" or "(*snapshot).Get(key)". Its
+	// groups are the names before and after the dot.
 	nameWord = regexp.MustCompile(`^\(?\*?([A-Za-z_]\w*)\)?\.([A-Za-z_]\w*)(?:\(.*\))?$`)
+	// callWord matches a call without arguments, such as "Open()". Its group is the name.
 	callWord = regexp.MustCompile(`^([A-Za-z_]\w*)\(\)$`)
 )
 
@@ -30,7 +35,7 @@ type Declarations struct {
 	dirs      map[string]bool
 	bases     map[string]bool            // the names of files, without directory
 	packages  map[string]map[string]bool // by package: its top-level names
-	members   map[string]map[string]bool // by type: its methods and fields
+	members   map[string]map[string]bool // by type: its methods and fields, and "*" if it embeds a type
 	all       map[string]bool            // the names of declarations, methods and fields, without package and type
 	libraries map[string]bool            // the names of imported packages outside the module: badger, context
 }
@@ -57,6 +62,7 @@ func DeclarationsOf(tree overlay.Files) *Declarations {
 	return t
 }
 
+// put adds value to the set m[key].
 func put(m map[string]map[string]bool, key, value string) {
 	if m[key] == nil {
 		m[key] = map[string]bool{}
@@ -88,6 +94,7 @@ func (t *Declarations) addFile(file *ast.File) {
 	}
 }
 
+// addSpec records the names of a constant, a variable or a type, and the members of a type.
 func (t *Declarations) addSpec(pkg string, s ast.Spec) {
 	switch s := s.(type) {
 	case *ast.ValueSpec:
@@ -121,6 +128,7 @@ func (t *Declarations) addSpec(pkg string, s ast.Spec) {
 	}
 }
 
+// receiverName returns the name of a method's type, without a star or type parameters.
 func receiverName(d *ast.FuncDecl) string {
 	t := d.Recv.List[0].Type
 	for {
@@ -149,10 +157,12 @@ func (t *Declarations) Unknown(text string) string {
 	if m := pathWord.FindStringSubmatch(text); m != nil {
 		name := strings.TrimSuffix(m[1], "/")
 		top, _, hasSlash := strings.Cut(name, "/")
+		isPath := t.tree.Has(name) || t.dirs[name]
+		isFileName := !hasSlash && t.bases[name]
 		switch {
-		case t.tree.Has(name) || t.dirs[name] || !hasSlash && t.bases[name]:
+		case isPath || isFileName:
 			return ""
-		case hasSlash && (t.dirs[top] || top == "cmd"):
+		case hasSlash && (t.dirs[top] || top == "cmd"): // the path begins like one of ours
 			if dir, symbol, ok := cutSymbol(name); ok && t.dirs[dir] {
 				return t.Unknown(path.Base(dir) + "." + symbol)
 			}
@@ -161,6 +171,7 @@ func (t *Declarations) Unknown(text string) string {
 			return fmt.Sprintf("names the file %s, which does not exist", name)
 		}
 	}
+
 	if m := nameWord.FindStringSubmatch(text); m != nil {
 		left, right := m[1], m[2]
 		pkg, isPackage := t.packages[left]
@@ -172,8 +183,11 @@ func (t *Declarations) Unknown(text string) string {
 		}
 		return fmt.Sprintf("names %s.%s, but %s has no %s", left, right, left, right)
 	}
-	if m := callWord.FindStringSubmatch(text); m != nil && !t.all[m[1]] && !builtin[m[1]] {
-		return fmt.Sprintf("names the function %s, which does not exist", m[1])
+
+	if m := callWord.FindStringSubmatch(text); m != nil {
+		if name := m[1]; !t.all[name] && !builtin[name] {
+			return fmt.Sprintf("names the function %s, which does not exist", name)
+		}
 	}
 	return ""
 }
@@ -187,6 +201,7 @@ func cutSymbol(name string) (dir, symbol string, ok bool) {
 	return name[:i], name[i+1:], true
 }
 
+// builtin has the functions that a text may name although the tree doesn't declare them.
 var builtin = map[string]bool{
 	"append": true, "cap": true, "clear": true, "close": true, "copy": true, "delete": true, "len": true, "make": true,
 	"max": true, "min": true, "new": true, "panic": true, "print": true, "println": true, "recover": true, "main": true,

@@ -10,7 +10,8 @@
 // Check reports the references that lead nowhere; make test runs it. Rename renames a function in
 // the Go files and in all those references.
 //
-// A name of another project, such as RocksDB, looks like one of ours. foreign.txt lists those.
+// A name of another project, such as RocksDB, looks like one of our names. foreign.txt lists such
+// names.
 //
 // # Invariants
 //
@@ -21,8 +22,10 @@
 //
 // # What it leaves out
 //
-// An ordinary word outside of backticks, such as "seek", is taken for English. A bare name is found
-// if any package has it; only a private camel-case name in a handout must be in the stage's
-// packages. Rename doesn't follow the symbolic link by which two modules of kv/tests import
-// kv/sys/launcher.
+// An ordinary word outside of backticks, such as "seek", is taken for English.
+//
+// A name without a qualifier counts as found if any package has it. The exception is a private
+// camel-case name in a handout, which must be in the packages of the handout's stage.
+//
+// Rename doesn't follow the symbolic link by which two modules of kv/tests import kv/sys/launcher.
 package xref

@@ -26,16 +26,17 @@ type function struct {
 	importPath, packageName string
 	receiver                string // the name of its type, or ""
 	name                    string
-	signature               string
-	ofInterface             bool
+	signature               string // see typecheck.TypeText
+	ofInterface             bool   // the function is a method of an interface
 }
 
+// functionOf returns the function that an object is, or the zero value if it is no function.
 func functionOf(object types.Object) function {
 	f, ok := object.(*types.Func)
 	if !ok || f.Pkg() == nil {
 		return function{}
 	}
-	f = f.Origin()
+	f = f.Origin() // all instances of a generic function are the same function
 	result := function{
 		importPath: f.Pkg().Path(), packageName: f.Pkg().Name(), name: f.Name(),
 		signature: typecheck.TypeText(f.Type()),
@@ -45,7 +46,7 @@ func functionOf(object types.Object) function {
 		if pointer, ok := t.(*types.Pointer); ok {
 			t = types.Unalias(pointer.Elem())
 		}
-		result.receiver = "interface"
+		result.receiver = "interface" // stays only for a method of an interface without a name
 		result.ofInterface = types.IsInterface(t)
 		if named, ok := t.(*types.Named); ok {
 			result.receiver = named.Obj().Name()
@@ -67,8 +68,8 @@ type use struct {
 	file     string
 	text     []byte // the content of that version
 	offset   int
-	function function
-	declares bool
+	function function // what the identifier names
+	declares bool     // the identifier is the name in a declaration
 	methods  []string // if function is a method: the names of all methods of its receiver
 }
 
@@ -84,9 +85,10 @@ func newUse(file string, text []byte, offset int, object types.Object) use {
 	return u
 }
 
-// implements reports whether u is a method of a type that seems to implement the interface of
-// another method. Types can't be compared, because a package is loaded once with its tests and once
-// without.
+// implements reports whether other is a method of an interface, and u seems to implement that
+// method. It compares only the signature and the names of all methods. The types themselves can't
+// be compared, because a package is loaded twice, with and without its tests, and each load has
+// types of its own.
 func (u use) implements(other use) bool {
 	f, g := u.function, other.function
 	visible := ast.IsExported(f.name) || f.importPath == g.importPath
@@ -103,6 +105,7 @@ func (t Tree) usesInTree(ctx context.Context, name string) ([]use, error) {
 		return nil, err
 	}
 	for _, p := range loaded {
+		const declaration, reference = true, false
 		add := func(objects map[*ast.Ident]types.Object, declares bool) {
 			for id, object := range objects {
 				if id.Name != name {
@@ -110,15 +113,15 @@ func (t Tree) usesInTree(ctx context.Context, name string) ([]use, error) {
 				}
 				at := p.Fset.Position(id.Pos())
 				file := filepath.ToSlash(strings.TrimPrefix(at.Filename, t.Root+string(filepath.Separator)))
-				if t.Files.Has(file) { // the go command generates the main file of a test
+				if t.Files.Has(file) { // false for the generated main file of a test
 					u := newUse(file, t.Files[file], at.Offset, object)
 					u.declares = declares
 					uses = append(uses, u)
 				}
 			}
 		}
-		add(p.TypesInfo.Defs, true)
-		add(p.TypesInfo.Uses, false)
+		add(p.TypesInfo.Defs, declaration)
+		add(p.TypesInfo.Uses, reference)
 	}
 	return uses, nil
 }
@@ -161,9 +164,12 @@ func (t Tree) compile(ctx context.Context, changes overlay.Files) error {
 	return err
 }
 
-// survey returns the directories that may use a function with a name, and the identifiers with that
-// name in all other directories. Only the type checker can tell more, and loading is slow.
+// survey finds the identifiers with a name without the type checker, because loading packages is
+// slow. dirs are the directories in which such an identifier may name a function; the caller must
+// type-check them. others are the identifiers in all other directories, which name no function.
 func survey(name string, files overlay.Files) (dirs []string, others []use) {
+	// declaration matches text that may declare a function of this name: "func push(", a method
+	// ") push(", or a method of an interface. "[" in place of "(" begins type parameters.
 	declaration := regexp.MustCompile(`(?m)(^func |\) |^\s+|interface\{ )` + name + `[([]`)
 	var uses []use
 	for _, file := range files.Paths() {
@@ -177,6 +183,7 @@ func survey(name string, files overlay.Files) (dirs []string, others []use) {
 			}
 		}
 		hasIdentifier := len(uses) > 0 && uses[len(uses)-1].file == file
+		// Any package may use an exported function. A private one is used only where it's declared.
 		if hasIdentifier && (ast.IsExported(name) || declaration.Match(text)) {
 			dirs = append(dirs, path.Dir(file))
 		}
@@ -184,7 +191,8 @@ func survey(name string, files overlay.Files) (dirs []string, others []use) {
 	return dirs, slices.DeleteFunc(uses, func(u use) bool { return slices.Contains(dirs, path.Dir(u.file)) })
 }
 
-// byModule returns the patterns for some directories, by the directory of their module.
+// byModule groups directories by the directory of their module. It turns each directory into a
+// pattern for the go command, such as "./raft/", relative to that module.
 func byModule(dirs []string, files overlay.Files) map[string][]string {
 	patterns := map[string][]string{}
 	for _, dir := range dirs {
@@ -197,7 +205,8 @@ func byModule(dirs []string, files overlay.Files) map[string][]string {
 	return patterns
 }
 
-// usesInPrograms returns the identifiers with a name in the files that the programs change.
+// usesInPrograms returns the identifiers with a name in the files that mutants, variants, known
+// bugs and starters change.
 func (t Tree) usesInPrograms(ctx context.Context, name string) (uses []use, err error) {
 	module, err := typecheck.Load(ctx, t.Root, t.Files)
 	if err != nil {
@@ -206,7 +215,8 @@ func (t Tree) usesInPrograms(ctx context.Context, name string) (uses []use, err 
 	programs, _ := t.programs() // Check reports the programs that are broken
 	for _, p := range programs {
 		hasName := func(text []byte) bool { return bytes.Contains(text, []byte(name)) }
-		if !slices.ContainsFunc(slices.Collect(maps.Values(p.changes)), hasName) {
+		texts := slices.Collect(maps.Values(p.changes))
+		if !slices.ContainsFunc(texts, hasName) {
 			continue
 		}
 		_ = module.Check(p.changes, func(file string, offset int, object types.Object) {

@@ -1,8 +1,9 @@
 // Mentions: whether a word means the function that is renamed.
 //
-// The type checker decides for identifiers. Edits of the corpus, slow bodies and many hints quote
-// code, so they follow the identifier whose surroundings they repeat. Other mentions follow their
-// qualifier, or the package that their file is about.
+// For an identifier of a Go file, the type checker decides. Edits of mutants, the slow bodies of
+// optimizations and many hints quote code. Such a mention means the same as the identifier whose
+// surrounding text it repeats. For any other mention, the qualifier before it decides, or else the
+// package that its file is about.
 
 package xref
 
@@ -56,11 +57,11 @@ type position struct {
 // renamer decides about the mentions of one name.
 type renamer struct {
 	Tree
-	name      string
-	targets   map[function]bool
-	anyTarget function
-	uses      []use // in the tree and in its programs
-	resolved  map[position]function
+	name      string                // the old name
+	targets   map[function]bool     // the functions that are renamed
+	anyTarget function              // an arbitrary one of targets
+	uses      []use                 // the identifiers with the name, in the tree and in its programs
+	resolved  map[position]function // what each of these identifiers in the tree names
 }
 
 func newRenamer(t Tree, name string, targets map[function]bool, inTree, inPrograms []use) *renamer {
@@ -81,33 +82,42 @@ func (r *renamer) mentionsIn(file string) (mentions []mention) {
 	for _, p := range passages(file, r.Files[file]) {
 		for _, w := range p.words() {
 			if w.text == r.name {
-				mentions = append(mentions, mention{file, r.Files[file], w.offset, p.kind})
+				mentions = append(mentions, mention{file: file, text: r.Files[file], offset: w.offset, kind: p.kind})
 			}
 		}
 	}
 	return mentions
 }
 
-// decide tries the strongest evidence first.
+// decide returns whether a mention means a target. It tries the strongest evidence first.
 func (r *renamer) decide(m mention) verdict {
+	// The mention is an identifier, and the type checker knows what it names.
 	if f, ok := r.resolved[position{m.file, m.offset}]; ok {
 		return r.agree([]use{{function: f}})
 	}
+
+	// The mention is in an edit, which quotes the edited file.
 	if m.kind == edit {
 		quoted := closest(m, r.name, r.quotable(editedFile(m)))
 		if v := r.agree(quoted); v != undecided {
 			return v
 		}
 	}
+
+	// The mention begins a doc comment.
 	if declaration, ok := r.documented(m); ok {
 		return r.agree([]use{{function: declaration}})
 	}
+
 	if !r.isCode(m) {
 		return no
 	}
 	if r.agree(r.uses) == yes {
 		return yes // nothing else has this name
 	}
+
+	// Several things have the name. Go by the qualifier, then by the packages that the text is
+	// about, and last by the text around the mention.
 	nearby := r.usesIn(r.subjects(m))
 	if len(nearby) == 0 {
 		nearby = r.uses
@@ -168,12 +178,19 @@ func (r *renamer) isCode(m mention) bool {
 	if bytes.HasPrefix(after, []byte(".go")) || bytes.HasSuffix(before, []byte("/")) {
 		return false // a part of a path
 	}
-	return isCamelCase(r.name) || m.kind == identifier || isAlone || isCall || isDocLink ||
-		qualifier(before) != "" || r.beginsAnEntry(m)
+	if isCamelCase(r.name) || m.kind == identifier {
+		return true
+	}
+	isMarkedAsCode := isAlone || isCall || isDocLink
+	return isMarkedAsCode || qualifier(before) != "" || r.beginsAnEntry(m)
 }
 
 // entryStart matches the text before a function's name in the table of stages, or in an excuse for
-// a mechanical mutant.
+// a mechanical mutant. It matches up to the quote before Get in each of these lines:
+//
+//	{"raft/log.go", "Get"},
+//	    "Get": ...
+//	name = "Get: ...
 var entryStart = regexp.MustCompile(`(\.go", |^\s+|^name = )"$`)
 
 func (r *renamer) beginsAnEntry(m mention) bool {
@@ -190,7 +207,9 @@ func (r *renamer) documented(m mention) (function, bool) {
 	if m.kind != prose || string(bytes.TrimSpace(m.before())) != "//" {
 		return function{}, false
 	}
-	previousLine := lineUpTo(m.text, max(0, m.offset-len(m.before())-1))
+	// If the line above is a comment too, the mention is in the middle of a comment.
+	lineStart := m.offset - len(m.before())
+	previousLine := lineUpTo(m.text, max(0, lineStart-1))
 	if bytes.HasPrefix(bytes.TrimSpace(previousLine), []byte("//")) {
 		return function{}, false
 	}
@@ -200,6 +219,7 @@ func (r *renamer) documented(m mention) (function, bool) {
 }
 
 var (
+	// editedFileKey matches the line of an edit that names its file: file = "raft/log.go".
 	editedFileKey = regexp.MustCompile(`(?m)^\s*file = "(.*)"`)
 	// stageKey matches the id of a stage in the table of stages, and in an excuse.
 	stageKey = regexp.MustCompile(`(?:\bID:\s+|stage = )"(\w+)"`)
@@ -214,6 +234,7 @@ func lastMatch(pattern *regexp.Regexp, m mention) string {
 	return string(matches[len(matches)-1][1])
 }
 
+// editedFile returns the file to which the edit around a mention applies.
 func editedFile(m mention) string { return lastMatch(editedFileKey, m) }
 
 // subjects returns the directories of the packages that the text around a mention is about.
@@ -225,13 +246,13 @@ func (r *renamer) subjects(m mention) []string {
 	if !strings.HasPrefix(m.file, "labs/") {
 		return dirs
 	}
-	// A stage has a handout and a corpus of its name, a directory of tests, and a part of the
-	// table.
+	// The text may belong to a stage. Then the stage's id is the name of the file (a handout, or a
+	// file of mutants), the name of its directory (tests), or the last id before the mention.
 	fileName := strings.TrimSuffix(path.Base(m.file), path.Ext(m.file))
 	ids := []string{fileName, path.Base(path.Dir(m.file)), lastMatch(stageKey, m)}
 	for _, s := range r.Stages {
 		if slices.Contains(ids, s.ID) {
-			if path.Dir(m.file) != s.TestDir {
+			if path.Dir(m.file) != s.TestDir { // only tests may also be about their own package
 				dirs = nil
 			}
 			dirs = append(dirs, packagesOf(s)...)
@@ -261,7 +282,10 @@ func (r *renamer) usesIn(places []string) (uses []use) {
 // qualifiedBy returns the uses of the functions that a type or a package has.
 func qualifiedBy(qualifier string, uses []use) (named []use) {
 	for _, u := range uses {
-		if f := u.function; f.receiver == qualifier || f.receiver == "" && f.packageName == qualifier {
+		f := u.function
+		isMethodOfType := f.receiver == qualifier
+		isFunctionOfPackage := f.receiver == "" && f.packageName == qualifier
+		if isMethodOfType || isFunctionOfPackage {
 			named = append(named, u)
 		}
 	}
@@ -278,6 +302,7 @@ func closest(m mention, name string, uses []use) []use {
 	var best []use
 	longest := minQuoteBytes
 	for _, u := range uses {
+		// Count the equal bytes directly before the name and directly after it.
 		shared := commonSuffix(m.text[:m.offset], u.text[:u.offset]) +
 			commonPrefix(m.text[m.offset+len(name):], u.text[u.offset+len(name):])
 		if shared > longest {

@@ -29,6 +29,7 @@ type vocabulary struct {
 
 var testName = regexp.MustCompile(`^(Test|Benchmark|Fuzz)[A-Z]`)
 
+// vocabulary collects the names of the tree. parts has the passages of each file.
 func (t Tree) vocabulary(parts map[string][]passage) *vocabulary {
 	v := &vocabulary{
 		Declarations: DeclarationsOf(t.Files), names: map[string]bool{}, words: map[string]bool{},
@@ -57,9 +58,10 @@ func (t Tree) vocabulary(parts map[string][]passage) *vocabulary {
 	return v
 }
 
+// add records the names and words in the passages of a file.
 func (v *vocabulary) add(file string, parts []passage) {
-	// The strings of the product are names too: keys of JSON, commands. Those in labs refer to
-	// names.
+	// A string in the product may define a name, such as a key of JSON or a command. A string below
+	// labs only refers to names, so it doesn't prove that a name exists.
 	stringsAreNames := !strings.HasPrefix(file, "labs/")
 	for _, p := range parts {
 		switch p.kind {
@@ -86,6 +88,7 @@ func (t Tree) checkNames() (problems []string) {
 		parts[file] = passages(file, text)
 	}
 	v := t.vocabulary(parts)
+
 	for _, file := range t.Files.Paths() {
 		if !describesThePresentCode(file) || isTranslation(file) {
 			continue
@@ -97,7 +100,8 @@ func (t Tree) checkNames() (problems []string) {
 		for _, p := range parts[file] {
 			// The failure messages of graded tests tell learners which function to look at.
 			isMessage := p.kind == literal && strings.HasPrefix(file, "labs/tests/")
-			if p.kind == prose || p.kind == inline || p.kind == block || isMessage {
+			isForReaders := p.kind == prose || p.kind == inline || p.kind == block
+			if isForReaders || isMessage {
 				v.checkPassage(p, text, report)
 			}
 		}
@@ -110,6 +114,7 @@ func (t Tree) checkNames() (problems []string) {
 			}
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(v.foreign)) {
 		if !v.foreign[name] {
 			problems = append(problems, fmt.Sprintf("%s: no text needs %s: remove it", ForeignFile, name))
@@ -133,14 +138,15 @@ var (
 	goFile = regexp.MustCompile(`[\w./*-]*\w\.go\b`)
 	// placeholder matches a path that stands for several: "stage*.go", "labs/tests/ID".
 	placeholder = regexp.MustCompile(`\*.*\.go|[/_](ID|NAME)\b`)
-	// bareName matches inline code that is one word, or a call.
+	// bareName matches inline code that is one word, or a call: "seek" or "seek(key)".
 	bareName = regexp.MustCompile(`^([A-Za-z][a-z0-9]*)(\(.*\))?$`)
-	// selectsTests matches the text before a pattern for the names of tests.
+	// selectsTests matches the text before a pattern for the names of tests: "-run " or "RUN=".
 	selectsTests = regexp.MustCompile(`(-run|-bench|RUN|^test)[ =].*$`)
 )
 
 // checkPassage reports the unknown names in one passage of a file's text.
 func (v *vocabulary) checkPassage(p passage, text []byte, report reporter) {
+	// unknown reports a name that the tree lacks, unless ForeignFile lists the name.
 	unknown := func(offset int, name, problem string) {
 		if _, listed := v.foreign[name]; listed {
 			v.foreign[name] = true
@@ -148,13 +154,23 @@ func (v *vocabulary) checkPassage(p passage, text []byte, report reporter) {
 			report(offset, problem)
 		}
 	}
+
+	// Check camel-case words and members of types.
 	for _, w := range p.words() {
 		if isCamelCase(w.text) && !v.knows(w, text) {
 			unknown(w.offset, w.text, noSuchName(w.text))
-		} else if name := qualifiedName(w, text); name != "" && p.kind != inline && v.Unknown(name) != "" {
-			unknown(w.offset, name, v.Unknown(name))
+			continue
+		}
+		name := qualifiedName(w, text)
+		if name == "" || p.kind == inline { // inline code is checked as a whole below
+			continue
+		}
+		if problem := v.Unknown(name); problem != "" {
+			unknown(w.offset, name, problem)
 		}
 	}
+
+	// Check the paths of Go files.
 	if strings.Contains(p.text, ".go") {
 		for _, match := range goFile.FindAllStringIndex(p.text, -1) {
 			file := strings.TrimLeft(p.text[match[0]:match[1]], "./")
@@ -163,24 +179,29 @@ func (v *vocabulary) checkPassage(p passage, text []byte, report reporter) {
 			}
 		}
 	}
+
+	// Check inline code as a whole. There, even an ordinary word must be a name.
 	if p.kind != inline || strings.HasSuffix(p.text, ".go") || placeholder.MatchString(p.text) {
 		return
 	}
 	if problem := v.Unknown(p.text); problem != "" && !v.names[p.text] {
 		unknown(p.offset, p.text, problem)
 	} else if match := bareName.FindStringSubmatch(p.text); match != nil {
-		if name := match[1]; !v.names[name] && !v.words[strings.ToLower(name)] && !v.suffixes[name] {
+		name := match[1]
+		exists := v.names[name] || v.words[strings.ToLower(name)] || v.suffixes[name]
+		if !exists {
 			unknown(p.offset, name, noSuchName(name))
 		}
 	}
 }
 
-// typeBefore matches the end of a text that the member of a type continues. A qualifier in lower
-// case may be a variable, and one that is qualified itself may be a field.
+// typeBefore matches the name of a type and a dot at the end of a text, such as "RawNode.". It
+// doesn't match a name in lower case, which may be a variable. Nor does it match a name after
+// another dot, which may be a field.
 var typeBefore = regexp.MustCompile(`(?:^|[^\w.])([a-z]*[A-Z][A-Za-z0-9]*\.)$`)
 
-// qualifiedName returns a name such as "RawNode.Step" if a word of text is its end, and otherwise
-// "".
+// qualifiedName returns a name such as "RawNode.Step" if the word w follows the name of a type and
+// a dot in text. Otherwise it returns "".
 func qualifiedName(w word, text []byte) string {
 	if w.offset > 0 && text[w.offset-1] == '.' {
 		if match := typeBefore.FindSubmatch(lineUpTo(text, w.offset)); match != nil {
@@ -202,11 +223,15 @@ func (v *vocabulary) knows(w word, text []byte) bool {
 			return true
 		}
 	}
+
+	// The word may be a flag of a command, or a name in an imported library.
 	before := lineUpTo(text, w.offset)
 	isFlag := bytes.HasSuffix(before, []byte(" -"))
 	if isFlag || v.libraries[qualifier(before)] {
 		return true
 	}
+
+	// A pattern that selects tests, or a name that ends with "…", is only a part of a test's name.
 	isPartOfName := selectsTests.Match(before) || bytes.HasPrefix(text[w.offset+len(w.text):], []byte("…"))
 	return isPartOfName &&
 		slices.ContainsFunc(v.tests, func(test string) bool { return strings.Contains(test, w.text) })
@@ -215,12 +240,12 @@ func (v *vocabulary) knows(w word, text []byte) bool {
 // place matches "`raftLog.term` in `raft/log.go`", also if the file is the text of a link.
 var place = regexp.MustCompile("`(?:\\w+\\.)?(\\w+)(?:\\(\\))?`\\s+in\\s+\\[?`([\\w/]+\\.go)`")
 
-// checkPlaces reports each name that a page places in a file that doesn't have it. This finds a
-// name that has moved, and an ordinary word that other files still have.
+// checkPlaces reports each name that a page places in a file that doesn't have it. The plain
+// lookup misses two cases: a function that has moved, and a removed name that other files have too.
 func (t Tree) checkPlaces(text []byte, report reporter) {
 	for _, match := range place.FindAllSubmatchIndex(text, -1) {
-		name := string(text[match[2]:match[3]])
-		file := string(text[match[4]:match[5]])
+		name := string(text[match[2]:match[3]]) // the first group
+		file := string(text[match[4]:match[5]]) // the second group
 		isName := func(p passage) bool { return p.kind == identifier && p.text == name }
 		if t.Files.Has(file) && !slices.ContainsFunc(goPassages(t.Files[file]), isName) {
 			report(match[0], fmt.Sprintf("names %s, which is not in %s", name, file))
@@ -233,7 +258,7 @@ func (t Tree) checkPlaces(text []byte, report reporter) {
 // hide a rename. If the path of a Go file follows a name in the same line, that name may belong to
 // another package.
 func (v *vocabulary) checkPrivateNames(s course.Stage, parts map[string][]passage, text []byte, report reporter) {
-	inStage := map[string]bool{}
+	inStage := map[string]bool{} // the passages of the stage's packages, which include all identifiers
 	dirs := packagesOf(s)
 	for file := range parts {
 		if slices.Contains(dirs, path.Dir(file)) {

@@ -36,11 +36,12 @@ func passages(file string, text []byte) []passage {
 	case path.Ext(file) == ".go":
 		return goPassages(text)
 	case path.Ext(file) == ".md":
+		// The three groups of markdownParts are a block, inline code, and a link's target.
 		return split(string(text), markdownParts, prose, block, inline, skipped)
 	case path.Ext(file) == ".toml" && strings.HasPrefix(file, "labs/"):
 		return split(string(text), tomlParts, prose, edit)
 	case path.Base(file) == "Makefile" || path.Dir(file) == ".ci":
-		return []passage{{block, 0, string(text)}}
+		return []passage{{kind: block, offset: 0, text: string(text)}}
 	}
 	return nil
 }
@@ -51,18 +52,22 @@ const skipped kind = -1
 var (
 	// markdownParts matches the text of a fenced block, inline code, and the target of a link.
 	markdownParts = regexp.MustCompile("(?m)^ *```.*\n((?s).*?)^ *```|`([^`\n]+)`|(\\]\\([^)]*\\))")
-	// tomlParts matches the text of an edit.
+	// tomlParts matches a line "old = ..." or "new = ..." of an edit. Its group is the value, which
+	// may have several lines if it is in triple quotes.
 	tomlParts = regexp.MustCompile(`(?m)^ *(?:old|new) = ('''(?s:.*?)'''|"""(?s:.*?)"""|.*)`)
 )
 
 // split divides a text at the matches of a pattern. The text between two matches is a passage of
 // the kind rest. In a match, the first group is a passage of the kind groups[0], and so on.
 func split(text string, pattern *regexp.Regexp, rest kind, groups ...kind) (list []passage) {
-	end := 0
+	end := 0 // the end of the previous match
 	for _, match := range pattern.FindAllStringSubmatchIndex(text, -1) {
 		list = append(list, passage{rest, end, text[end:match[0]]})
 		for i, k := range groups {
-			if from, to := match[2*i+2], match[2*i+3]; from >= 0 && k != skipped {
+			// match has two offsets for the whole match, and then two for each group. They are
+			// negative for a group that has not matched.
+			from, to := match[2*i+2], match[2*i+3]
+			if from >= 0 && k != skipped {
 				list = append(list, passage{k, from, text[from:to]})
 			}
 		}
@@ -71,6 +76,7 @@ func split(text string, pattern *regexp.Regexp, rest kind, groups ...kind) (list
 	return append(list, passage{rest, end, text[end:]})
 }
 
+// goPassages returns the identifiers, strings and comments of a Go file.
 func goPassages(text []byte) (list []passage) {
 	file := token.NewFileSet().AddFile("", -1, len(text))
 	var s scanner.Scanner
@@ -103,7 +109,7 @@ func (p passage) words() (list []word) {
 	for i < len(p.text) {
 		switch b := p.text[i]; {
 		case hasEscapes && (b == '\\' || b == '%'):
-			i += 2
+			i += 2 // skip the character after it too
 		case isWordByte(b):
 			start := i
 			for i < len(p.text) && isWordByte(p.text[i]) {
@@ -121,7 +127,8 @@ func isWordByte(b byte) bool { return isLower(b) || isUpper(b) || '0' <= b && b 
 func isLower(b byte) bool    { return 'a' <= b && b <= 'z' }
 func isUpper(b byte) bool    { return 'A' <= b && b <= 'Z' }
 
-// isCamelCase reports whether a word can only be a name, and not English.
+// isCamelCase reports whether a word can only be a name, and not English: it has a capital letter
+// directly after a small letter, begins with a letter, and has no underscore.
 func isCamelCase(word string) bool {
 	for i := 1; i < len(word); i++ {
 		if isLower(word[i-1]) && isUpper(word[i]) {
@@ -131,10 +138,11 @@ func isCamelCase(word string) bool {
 	return false
 }
 
-// qualified matches the end of a text that a qualified name continues: "raft.", "(*Replica).".
+// qualified matches a qualifier and its dot at the end of a text: "raft.", "(*Replica).".
 var qualified = regexp.MustCompile(`(\w+)\)?\.$`)
 
-// qualifier returns the package, type or variable that qualifies the word after a text, or "".
+// qualifier returns the package, type or variable that qualifies a word, or "". before is the text
+// up to that word.
 func qualifier(before []byte) string {
 	if match := qualified.FindSubmatch(before); match != nil {
 		return string(match[1])

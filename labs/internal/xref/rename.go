@@ -27,7 +27,7 @@ type Renaming struct {
 
 // Rename returns the changes that give a function or a method another name. It writes nothing.
 //
-// from is the end of the function's full name, as much as tells it from others: "push",
+// from is the end of the function's full name, long enough to be unambiguous: "push",
 // "raftLog.push" or "raft.raftLog.push". to is the new name alone. It is an error if from fits no
 // function or several, or if the Go files don't compile, with the old name or with the new one.
 func (t Tree) Rename(ctx context.Context, from, to string) (*Renaming, error) {
@@ -37,6 +37,8 @@ func (t Tree) Rename(ctx context.Context, from, to string) (*Renaming, error) {
 			"can't rename %q to %q: give a function such as raftLog.push, and a new name without a dot",
 			from, to)
 	}
+
+	// Find the functions to rename.
 	uses, err := t.usesInTree(ctx, name)
 	if err != nil {
 		return nil, fmt.Errorf("the code must compile before a rename: %w", err)
@@ -59,6 +61,8 @@ func (t Tree) Rename(ctx context.Context, from, to string) (*Renaming, error) {
 			return nil, fmt.Errorf("%s must keep its name: an interface ties it to %s, which is not ours", from, f)
 		}
 	}
+
+	// Rename their mentions, and check that the result compiles.
 	r := newRenamer(t, name, targets, uses, quoted)
 	for _, file := range t.Files.Paths() {
 		if err := r.renameIn(file, to, result); err != nil {
@@ -76,8 +80,8 @@ func (t Tree) importPrefix() string { return modfile.ModulePath(t.Files["go.mod"
 
 // findTargets returns the function that from names, with the methods that must change with it.
 func (t Tree) findTargets(from string, uses []use) (map[function]bool, error) {
-	byFunction := map[function]use{}
-	matches := map[string]function{}
+	byFunction := map[function]use{} // one use of each function
+	matches := map[string]function{} // the declared functions that from fits, by their full names
 	for _, u := range uses {
 		if _, seen := byFunction[u.function]; !seen && u.function.name != "" {
 			byFunction[u.function] = u
@@ -85,7 +89,9 @@ func (t Tree) findTargets(from string, uses []use) (map[function]bool, error) {
 		if !u.declares || u.function.name == "" {
 			continue
 		}
-		if full := "/" + u.function.String(); strings.HasSuffix(full, "."+from) || strings.HasSuffix(full, "/"+from) {
+		// from must begin after a dot or a slash. The added slash lets it be the whole name.
+		full := "/" + u.function.String()
+		if strings.HasSuffix(full, "."+from) || strings.HasSuffix(full, "/"+from) {
 			matches[u.function.String()] = u.function
 		}
 	}
@@ -93,10 +99,13 @@ func (t Tree) findTargets(from string, uses []use) (map[function]bool, error) {
 	if len(names) == 0 {
 		return nil, fmt.Errorf("there is no function or method %s", from)
 	}
+
+	// Several matches are fine if interfaces tie them all together.
 	targets := map[function]bool{}
 	tie(matches[names[0]], byFunction, targets)
 	isUnrelated := func(name string) bool { return !targets[matches[name]] }
 	if slices.ContainsFunc(names, isUnrelated) {
+		// One name on each line, without the path of the module.
 		list := strings.ReplaceAll("\n"+strings.Join(names, "\n"), "\n"+t.importPrefix(), "\n")
 		return nil, fmt.Errorf("%s fits several functions. Name one of them:%s", from, list)
 	}
@@ -122,7 +131,7 @@ func (r *renamer) renameIn(file, to string, result *Renaming) error {
 		return nil
 	}
 	var renamed []byte
-	end := 0
+	end := 0 // the end of the last renamed mention; text is copied up to here
 	for _, m := range r.mentionsIn(file) {
 		switch r.decide(m) {
 		case yes:
@@ -133,7 +142,7 @@ func (r *renamer) renameIn(file, to string, result *Renaming) error {
 			result.Undecided = append(result.Undecided, m.String())
 		}
 	}
-	if end == 0 {
+	if end == 0 { // nothing was renamed
 		return nil
 	}
 	renamed = append(renamed, text[end:]...)

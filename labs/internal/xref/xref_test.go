@@ -1,3 +1,7 @@
+// Tests of Check and Rename on the small course in testdata/tree.txtar. Its package log has two
+// types, log and queue, which both have a method last. A handout, a mutant, a variant and a known
+// bug refer to that package.
+
 package xref
 
 import (
@@ -68,6 +72,7 @@ func TestRenameByHandIsReportedAtEveryReference(t *testing.T) {
 
 func TestEachBrokenReferenceIsReported(t *testing.T) {
 	const handout = "labs/handouts/1a.md"
+	// Each replacement breaks one reference. Its key is a part of the problem that Check must find.
 	for want, edit := range map[string]replacement{
 		"subtracts: edit of log/log.go: the text occurs 0":   {"labs/mutants/1a.toml", "old = '''l.", "old = '''k."},
 		"1a.md:3: names the file log/sum.go":                 {handout, "log/log.go", "log/sum.go"},
@@ -84,6 +89,8 @@ func TestEachBrokenReferenceIsReported(t *testing.T) {
 	}
 }
 
+// The handout has a private name that only a graded test declares. The name exists in the
+// tree, but Check must report it, because the packages of the stage don't have it.
 func TestNameOfATestsModelDoesNotJustifyAHint(t *testing.T) {
 	tree := smallTree(t,
 		replacement{"labs/tests/1a/sum_test.go", "const message", "const addItems"},
