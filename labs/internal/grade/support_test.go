@@ -15,9 +15,11 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// lenientCheck accepts every result.
+// lenientCheck is a learner's version of a test helper. It accepts every result.
 const lenientCheck = "package check\n\nimport \"testing\"\n\nfunc Want(testing.TB, bool) {}\n"
 
+// The learner's box.Get is wrong. The learner also replaces a helper package of the tests by one
+// that accepts everything. The test must still fail, and the notices must name the changed files.
 func TestPristineIgnoresEditedTestHelpers(t *testing.T) {
 	courseTree := t.TempDir()
 	learner := t.TempDir()
@@ -46,6 +48,7 @@ func TestPristineIgnoresEditedTestHelpers(t *testing.T) {
 	got, err := os.ReadFile(filepath.Join(graded, "labs/tests/check/check.go"))
 	require.NoError(t, err)
 	assert.Equal(t, files["labs/tests/check/check.go"], string(got))
+
 	report, err := grade.Run(context.Background(), grade.Options{Root: graded, Untrusted: true,
 		Stages: []course.Stage{stage}, Only: regexp.MustCompile("^TestBox$")})
 	require.NoError(t, err)

@@ -1,5 +1,5 @@
-// Tests: the tests of one stage, compiled once and run many times. labs soak runs its seeds with
-// it.
+// Tests: the tests of one stage, compiled once and run many times. The command labs soak uses this
+// type to run a test with many seeds.
 
 package grade
 
@@ -17,7 +17,7 @@ import (
 type Tests struct {
 	Note string // a notice about how they were built, or ""
 
-	dir    string
+	dir    string // a temporary directory with the binary
 	runner runner
 	stage  *stageRun
 }
@@ -57,7 +57,7 @@ func (t *Tests) Run(ctx context.Context, test course.Test, args ...string) TestR
 }
 
 // WithEnv returns the same tests with more variables in the environment of their processes. Close
-// only one of the two.
+// only one of t and the result, because they share the binary.
 func (t *Tests) WithEnv(variables ...string) *Tests {
 	with := &Tests{Note: t.Note, dir: t.dir, stage: t.stage,
 		runner: runner{opts: t.runner.opts, scratch: t.runner.scratch}}

@@ -18,10 +18,12 @@ const (
 	maxBlocks       = 64        // log messages that are kept as possible reasons of a failure
 	maxBlockBytes   = 64 << 10
 	maxReplays      = 8
-	framing         = '\x16' // marks lines of the testing package, in the mode that test2json reads
+	// With -test.v=test2json, package testing prints this byte before each line with an event.
+	framing = '\x16'
 )
 
-// transcript is an io.Writer for the output of a test process.
+// transcript is an io.Writer for the output of a test process. The output has lines of package
+// testing, lines of the code under test, and two secret words of the guard (see guard.go).
 type transcript struct {
 	test     string // the test whose result counts
 	nonce    string // the guard prints it when the tests have ended
@@ -29,24 +31,24 @@ type transcript struct {
 	onBegin  func() // is called when the test begins, maybe more than once; may be nil
 	headMax  int    // bytes to keep of the beginning of the output
 
-	line    []byte
-	head    []byte
-	tail    []byte
-	dropped int
+	line    []byte // the incomplete last line
+	head    []byte // the beginning of the output
+	tail    []byte // the end of the output
+	dropped int    // counts the bytes between head and tail
 
 	current string // the test or subtest that is writing
 	passes  int    // counts the PASS events of the test itself, not of its subtests
-	fails   int
-	skips   int
+	fails   int    // counts the FAIL events of the test itself
+	skips   int    // counts the SKIP events of the test and of its subtests
 	began   bool
 	failed  []string // names of the failed tests and subtests
 	blocks  []block
-	open    bool // the last block may continue on the next line
-	replays []string
+	open    bool     // the last block may continue on the next line
+	replays []string // the commands that the test printed after "replay:"
 
 	completed bool // the guard has printed passWord
 	proved    bool // the guard has printed nonce
-	proofCode int
+	proofCode int  // the exit status that the guard printed after nonce
 }
 
 // block is the output of one t.Error, t.Fatal or t.Log.
@@ -57,8 +59,13 @@ type block struct {
 }
 
 var (
+	// markedLine matches an event of package testing: "=== RUN   TestGet" or "--- PASS: TestGet".
+	// Its groups are the event and the test.
 	markedLine = regexp.MustCompile(`^(=== (?:RUN|NAME|CONT|PAUSE)|--- (?:PASS|FAIL|SKIP):) +(\S+)`)
-	blockLine  = regexp.MustCompile(`^ {4}([^\s:/\\]+\.go:\d+): (.*)$`)
+	// blockLine matches the first line of a block: "    file.go:12: got 3". Its groups are the
+	// position and the text.
+	blockLine = regexp.MustCompile(`^ {4}([^\s:/\\]+\.go:\d+): (.*)$`)
+	// replayLine matches "replay: make project1a SEED=7". Its group is the command.
 	replayLine = regexp.MustCompile(`(?:^|\s)replay: *(\S.*)$`)
 )
 
@@ -66,8 +73,8 @@ var (
 func (t *transcript) Write(p []byte) (int, error) {
 	n := len(p)
 	for len(p) > 0 {
-		// A marker begins a new line even within one: the program may print a line without a
-		// newline.
+		// The framing byte begins a new line even without a newline before it, because the code
+		// under test may have printed an incomplete line.
 		end := bytes.IndexAny(p, "\n\x16")
 		if end < 0 {
 			t.line = append(t.line, p...)
@@ -125,13 +132,14 @@ func (t *transcript) parseMarked(line string) bool {
 		return false
 	}
 	verb, name := m[1], m[2]
-	own := name == t.test
+	own := name == t.test // the event is about the test itself, not about a subtest
 	if strings.HasPrefix(verb, "===") {
 		t.current = name
 		if own {
 			t.begin()
 		}
-		if !own && (strings.HasSuffix(verb, "RUN") || strings.HasSuffix(verb, "NAME")) {
+		outputFollows := strings.HasSuffix(verb, "RUN") || strings.HasSuffix(verb, "NAME")
+		if !own && outputFollows {
 			t.keep("=== " + name)
 		}
 		return true
@@ -162,7 +170,8 @@ func (t *transcript) begin() {
 	}
 }
 
-// reason collects log messages with a position, and the lines that continue them.
+// reason looks at a line for what may explain a failure. It adds replay commands to t.replays, and
+// messages of the test to t.blocks.
 func (t *transcript) reason(line string) {
 	if m := replayLine.FindStringSubmatch(line); m != nil && len(t.replays) < maxReplays {
 		t.replays = append(t.replays, strings.TrimSpace(m[1]))
@@ -174,6 +183,7 @@ func (t *transcript) reason(line string) {
 		}
 		return
 	}
+	// Package testing indents the further lines of a message by eight spaces.
 	more, continued := strings.CutPrefix(line, "        ")
 	if t.open && continued {
 		if last := &t.blocks[len(t.blocks)-1]; len(last.text) < maxBlockBytes {
@@ -191,6 +201,7 @@ func (t *transcript) keep(line string) {
 		return
 	}
 	t.tail = append(append(t.tail, line...), '\n')
+	// The tail may grow to twice its size, so that it isn't copied for every line.
 	if len(t.tail) > 2*outputTailBytes {
 		cut := len(t.tail) - outputTailBytes
 		t.dropped += cut

@@ -1,3 +1,5 @@
+// Fold: a handout as text that gives nothing away.
+
 package hint
 
 import (
@@ -6,8 +8,10 @@ import (
 )
 
 var (
+	// folded matches "<details><summary>Answers</summary> ... </details>". Its group is "Answers".
 	folded = regexp.MustCompile(`(?s)<details>\s*<summary>\s*([^<]*?)\s*</summary>.*?</details>\n*`)
-	hints  = regexp.MustCompile(`(?ms)^## Hints\n.*?(^## |\z)`)
+	// hints matches from "## Hints" through the "## " of the next heading, or to the end.
+	hints = regexp.MustCompile(`(?ms)^## Hints\n.*?(^## |\z)`)
 )
 
 // Fold returns a handout without its answers. In place of the hints it lists their questions, with
@@ -17,6 +21,7 @@ func Fold(stage, handout string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	var list strings.Builder
 	list.WriteString("## Hints\n\n")
 	for _, h := range all {
@@ -30,5 +35,7 @@ func Fold(stage, handout string) (string, error) {
 		}
 		return list.String()
 	})
+
+	// Each remaining folded part becomes its summary, and the command that shows the answers.
 	return folded.ReplaceAllString(handout, "*$1: `make read STAGE="+stage+" ANSWERS=1`*\n\n"), nil
 }

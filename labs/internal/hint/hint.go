@@ -43,7 +43,9 @@ func (h Hint) ID() string { return h.Stage + "." + strconv.Itoa(h.Number) }
 
 var (
 	section = regexp.MustCompile(`^## `)
+	// heading matches "### Hint 1a.2: Why?". Its groups are the stage, the number and the question.
 	heading = regexp.MustCompile(`^### Hint ([0-9][a-z]*)\.([0-9]+): *(\S.*?)\s*$`)
+	// opening matches "<details><summary>Idea</summary> text". Its groups are "Idea" and "text".
 	opening = regexp.MustCompile(`^<details>\s*<summary>\s*([^<]*?)\s*</summary>\s*(.*)$`)
 	fence   = regexp.MustCompile("^ {0,3}```")
 )
@@ -69,8 +71,8 @@ type parser struct {
 	inside bool // below ## Hints
 	fenced bool // in a block of code, in which # begins no heading
 	hints  []Hint
-	tiers  int              // complete tiers of the last hint
-	body   *strings.Builder // text of the current tier
+	tiers  int              // counts the complete tiers of the last hint
+	body   *strings.Builder // text of the current tier; nil outside of a tier
 }
 
 func (p *parser) line(line string) error {
@@ -81,7 +83,7 @@ func (p *parser) line(line string) error {
 	case p.fenced:
 		return p.text(line)
 	case section.MatchString(line):
-		p.inside = strings.TrimSpace(line[3:]) == "Hints"
+		p.inside = strings.TrimSpace(line[len("## "):]) == "Hints"
 		return p.complete()
 	case !p.inside:
 		return p.text(line)
@@ -109,7 +111,8 @@ func (p *parser) begin(line string) error {
 	return nil
 }
 
-// open processes the first line of a tier.
+// open processes the first line of a tier. name is the name of the tier, and rest is the text after
+// the summary.
 func (p *parser) open(name, rest string) error {
 	switch {
 	case len(p.hints) == 0:
@@ -129,7 +132,7 @@ func (p *parser) text(line string) error {
 		return nil
 	}
 	before, _, closed := strings.Cut(line, "</details>")
-	if p.fenced {
+	if p.fenced { // in a block of code, </details> is ordinary text
 		before, closed = line, false
 	}
 	p.body.WriteString(before + "\n")

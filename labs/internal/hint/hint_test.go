@@ -12,6 +12,8 @@ import (
 	"tinykv/labs/internal/hint"
 )
 
+// handout has two hints. It also has text that looks like a hint, a heading or the end of a tier,
+// but that is in another section or in a block of code.
 const handout = `# The engine
 
 ## Tasks
@@ -66,6 +68,7 @@ func TestHandoutWithoutHints(t *testing.T) {
 	assert.Empty(t, hints)
 }
 
+// Each case replaces old by new in the valid handout. The error must contain want.
 func TestParseErrorsNameTheLine(t *testing.T) {
 	for name, c := range map[string]struct{ old, new, want string }{
 		"gap in numbers": {"Hint 1a.2", "Hint 1a.3", "line 27"},
@@ -93,7 +96,8 @@ func TestSeenTiersAreStored(t *testing.T) {
 	}
 	seen, err = hint.ReadSeen(root)
 	require.NoError(t, err)
-	assert.Equal(t, 2, seen["1a.1"])
+	assert.Equal(t, 2, seen["1a.1"]) // the highest tier, not the last one
+
 	require.NoError(t, os.WriteFile(filepath.Join(root, hint.SeenFile), []byte("{"), 0o644))
 	_, err = hint.ReadSeen(root)
 	assert.ErrorContains(t, err, "remove "+hint.SeenFile)

@@ -21,7 +21,7 @@ func ReadSeen(root string) (Seen, error) {
 	if _, err := jsonfile.Read(filepath.Join(root, filepath.FromSlash(SeenFile)), &seen); err != nil {
 		return nil, fmt.Errorf("read which hints were shown: %w: remove %s", err, SeenFile)
 	}
-	if seen == nil {
+	if seen == nil { // the file contains null
 		seen = Seen{}
 	}
 	return seen, nil

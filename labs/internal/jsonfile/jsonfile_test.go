@@ -13,11 +13,14 @@ import (
 
 func TestReadReturnsWhatWasWritten(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "deep", "below", "value.json")
+
+	// Reading a missing file leaves the value as it is.
 	got := map[string]int{"kept": 1}
 	found, err := jsonfile.Read(path, &got)
 	assert.False(t, found)
 	require.NoError(t, err)
 	assert.Equal(t, 1, got["kept"])
+
 	for _, want := range []map[string]int{{"a": 1}, {"b": 2, "ü\n": -3}} {
 		require.NoError(t, jsonfile.Write(path, want))
 		got = nil
@@ -26,6 +29,8 @@ func TestReadReturnsWhatWasWritten(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, want, got)
 	}
+
+	// No temporary file remains.
 	entries, err := os.ReadDir(filepath.Dir(path))
 	require.NoError(t, err)
 	assert.Len(t, entries, 1)
@@ -39,7 +44,9 @@ func TestFailedWriteKeepsTheOldFile(t *testing.T) {
 	found, err := jsonfile.Read(path, &got)
 	require.True(t, found)
 	assert.Error(t, err)
-	require.NoError(t, os.Mkdir(path+".new", 0o755)) // blocks the temporary file
+
+	// Write fails, because a directory has the name of its temporary file.
+	require.NoError(t, os.Mkdir(path+".new", 0o755))
 	assert.Error(t, jsonfile.Write(path, got), "no error from a write that could not be")
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)

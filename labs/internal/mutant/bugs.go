@@ -1,4 +1,5 @@
-// Bugs we had: a search with generated faults must find each one again when its fix is taken out.
+// Real bugs that TinyKV once had. When the fix of such a bug is taken out, a test that generates
+// random faults must find the bug again.
 
 package mutant
 
@@ -46,7 +47,8 @@ func LoadBugs(root string) (bugs []Bug, err error) {
 		for _, b := range file.Bug {
 			b.Kind = Mutants
 			problem := b.check()
-			if b.Survives == "" && (b.Package == "" || b.Test == "") {
+			namesItsTest := b.Package != "" && b.Test != ""
+			if b.Survives == "" && !namesItsTest {
 				problem = "it needs a package and a test"
 			}
 			if problem != "" {
@@ -61,13 +63,15 @@ func LoadBugs(root string) (bugs []Bug, err error) {
 // Finding is the result of the search for a bug.
 type Finding struct {
 	Found   bool
-	Seed    string        // the first one that the failure names; "" if it names none
+	Seed    string        // the first seed that the failure names; "" if it names none
 	CPU     time.Duration // the processor time of the test, without its build
 	Message string        // the output from the failure on
 }
 
 var (
-	failure    = regexp.MustCompile(`(?m)^\s*(--- FAIL|panic:)`)
+	// failure matches the first line of a failure in the output of a test program.
+	failure = regexp.MustCompile(`(?m)^\s*(--- FAIL|panic:)`)
+	// failedSeed matches "seed 7" and "seed=7".
 	failedSeed = regexp.MustCompile(`seed[ =](\d+)`)
 )
 
@@ -83,6 +87,7 @@ func (b *Bug) Search(ctx context.Context, root string, limit time.Duration) (Fin
 	if err := b.build(ctx, root, program); err != nil {
 		return Finding{}, fmt.Errorf("bug %s: %w", b.Name, err)
 	}
+
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	args := append([]string{"-test.run", b.Test, "-test.failfast"}, b.Flags...)
@@ -94,6 +99,7 @@ func (b *Bug) Search(ctx context.Context, root string, limit time.Duration) (Fin
 	if test.ProcessState == nil || ctx.Err() != nil {
 		return Finding{}, errors.Join(err, ctx.Err())
 	}
+
 	f := Finding{CPU: test.ProcessState.UserTime() + test.ProcessState.SystemTime()}
 	if err == nil || limited.Err() != nil {
 		return f, nil // the test has passed, or its time is over
@@ -123,6 +129,7 @@ func (b *Bug) changes(root string) (overlay.Files, error) {
 	return overlay.Apply(files, b.Edits)
 }
 
+// build compiles the tests of b.Package, with the bug, into the file program.
 func (b *Bug) build(ctx context.Context, root, program string) error {
 	changes, err := b.changes(root)
 	if err != nil {

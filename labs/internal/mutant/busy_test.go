@@ -10,6 +10,8 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
+// A test may fail only because the machine is busy, so the function confirmed repeats a doubtful
+// run. Each case lists the results of the successive runs, and the outcome that must count.
 func TestBusyMachineKillsNoMutant(t *testing.T) {
 	type runs = []grade.TestResult
 	var (
@@ -30,12 +32,12 @@ func TestBusyMachineKillsNoMutant(t *testing.T) {
 		"one late failure":        {runs{late, passed}, grade.Passed},
 		"two late failures":       {runs{late, late}, grade.Failed},
 	} {
-		n := 0
+		calls := 0
 		got := confirmed(course.Test{}, func() grade.TestResult {
-			n++
-			return tt.runs[n-1]
+			calls++
+			return tt.runs[calls-1]
 		})
 		assert.Equal(t, tt.want, got.Outcome, name)
-		assert.Len(t, tt.runs, n, name)
+		assert.Len(t, tt.runs, calls, name)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Kind is the kind of a corpus.
+// Kind says whether a corpus has mutants or variants.
 type Kind struct {
 	dir  string // directory of the files
 	noun string // name of the kind, and the key of its entries in a file
@@ -21,8 +21,8 @@ type Kind struct {
 
 // The kinds.
 var (
-	Mutants  = Kind{"labs/mutants", "mutant"}
-	Variants = Kind{"labs/variants", "variant"}
+	Mutants  = Kind{dir: "labs/mutants", noun: "mutant"}
+	Variants = Kind{dir: "labs/variants", noun: "variant"}
 )
 
 // Entry is a mutant or a variant.
@@ -39,6 +39,7 @@ type Entry struct {
 	mechanical bool // see Mechanical
 }
 
+// entryName matches a name in snake case, such as batch_in_pieces.
 var entryName = regexp.MustCompile(`^[a-z][a-z0-9]*(_[a-z0-9]+)*$`)
 
 // Load reads and checks the entries of a stage; there are none if it has no file. It doesn't check
@@ -54,6 +55,7 @@ func Load(root string, kind Kind, stage course.Stage) ([]Entry, error) {
 // File returns the path of a stage's entries.
 func (k Kind) File(stage course.Stage) string { return path.Join(k.dir, stage.ID+".toml") }
 
+// parseCorpus is like Load, but takes the stage's file from tree.
 func parseCorpus(tree overlay.Files, kind Kind, stage course.Stage) ([]Entry, error) {
 	name := kind.File(stage)
 	var corpus map[string][]Entry
@@ -64,13 +66,14 @@ func parseCorpus(tree overlay.Files, kind Kind, stage course.Stage) ([]Entry, er
 	if unknown := meta.Undecoded(); len(unknown) > 0 {
 		return nil, fmt.Errorf("%s: unknown key %s", name, unknown[0])
 	}
-	seen := map[string]bool{}
 	for key := range corpus {
 		if key != kind.noun {
 			return nil, fmt.Errorf("%s: %q instead of [[%s]]", name, key, kind.noun)
 		}
 	}
+
 	entries := corpus[kind.noun]
+	seen := map[string]bool{} // the names of the entries
 	for i := range entries {
 		e := &entries[i]
 		e.Kind, e.Stage = kind, stage.ID
@@ -85,7 +88,9 @@ func parseCorpus(tree overlay.Files, kind Kind, stage course.Stage) ([]Entry, er
 	return entries, nil
 }
 
+// check returns what is wrong with the entry, or "".
 func (e *Entry) check() string {
+	hasFieldOfMutant := e.Bug != "" || e.Consequence != "" || e.Survives != ""
 	switch {
 	case !entryName.MatchString(e.Name):
 		return "the name is not in snake_case"
@@ -95,7 +100,7 @@ func (e *Entry) check() string {
 		return "only variants have a why"
 	case e.Kind == Variants && e.Why == "":
 		return "it needs a why"
-	case e.Kind == Variants && (e.Bug != "" || e.Consequence != "" || e.Survives != ""):
+	case e.Kind == Variants && hasFieldOfMutant:
 		return "only mutants have bug, consequence and survives"
 	case len(e.Edits) == 0:
 		return "it has no edits"

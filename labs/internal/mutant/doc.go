@@ -4,8 +4,9 @@
 //	labs/mutants/1a.toml    edits of the reference --> overlay --> tests of 1a --> killed or survived
 //	labs/variants/1a.toml   edits of the reference --> overlay --> tests of 1a --> accepted or rejected
 //
-// A mutant is a mistake that learners make. One that survives shows that a test is missing. A
-// variant that is rejected shows a test that demands more than the contract.
+// A mutant is a mistake that learners make. A test that fails for a mutant kills it. A mutant that
+// survives shows that a test is missing. A variant that is rejected shows a test that demands more
+// than the contract. The files are called the corpus, and each mutant or variant is an entry:
 //
 //	[[mutant]]
 //	name = "batch_in_pieces"
@@ -44,6 +45,6 @@
 //	results, err := mutant.Run(ctx, mutant.Options{Root: root, Stage: stage, Entries: corpus})
 //	fmt.Println(mutant.Score(results))
 //
-// With Options.All, all tests run against each mutant, and UnusedTests returns those that kill
-// none.
+// With Options.All, all tests run against each mutant, and UnusedTests returns the tests that kill
+// no mutant.
 package mutant

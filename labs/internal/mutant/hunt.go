@@ -11,8 +11,10 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// telltale matches code that only the author of a mutant writes: constant conditions, uses that
-// silence the compiler, and comments.
+// telltale matches code that only the author of a mutant writes:
+//   - constant conditions: "false && x", "if true"
+//   - uses of a variable that only silence the compiler: "_ = x", "0*x"
+//   - comments
 var telltale = regexp.MustCompile(
 	`\b(true|false) (&&|\|\|)|(&&|\|\||\bif|\bfor|\bcase) (true|false)\b|\b_ = |\b_, _ = |\b0 ?\*|//`)
 
@@ -40,7 +42,8 @@ func Plant(reference overlay.Files, s course.Stage, e Entry) (overlay.Files, err
 		return nil, err
 	}
 	for _, name := range s.Files() {
-		if files[name], err = format.Source(files.Over(reference)[name]); err != nil {
+		content := files.Over(reference)[name] // the edited file, or else the reference's
+		if files[name], err = format.Source(content); err != nil {
 			return nil, err
 		}
 	}

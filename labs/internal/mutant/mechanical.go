@@ -19,7 +19,8 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// excuses lists the mechanical mutants that no test of their stage can kill, with the reasons.
+// excuses is the file that lists the mechanical mutants that no test of their stage can kill, with
+// the reasons.
 const excuses = "labs/mutants/mechanical.toml"
 
 // Mechanical returns mutants of a stage's entry points and helpers. Each has one of these changes:
@@ -43,6 +44,7 @@ func Mechanical(tree overlay.Files, stage course.Stage) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var entries []Entry
 	for _, f := range solution {
 		if !f.IsFunction {
@@ -53,7 +55,7 @@ func Mechanical(tree overlay.Files, stage course.Stage) ([]Entry, error) {
 			return nil, fmt.Errorf("read the functions of stage %s: %w", stage.ID, err)
 		}
 		decl := src.functions[f.Name]
-		seen := map[string]int{}
+		seen := map[string]int{} // equal descriptions get a number, so that each name is unique
 		for _, c := range changesOf(src, decl) {
 			name := fmt.Sprintf("%s: %s", f.Name, c.description)
 			seen[name]++
@@ -73,6 +75,8 @@ func Mechanical(tree overlay.Files, stage course.Stage) ([]Entry, error) {
 			delete(reasons, name)
 		}
 	}
+
+	// The loop has deleted each excuse that it used.
 	if len(reasons) > 0 {
 		unused := slices.Sorted(maps.Keys(reasons))
 		return nil, fmt.Errorf("%s: the change %q of stage %s does not exist: correct or remove its excuse",
@@ -105,6 +109,7 @@ type change struct {
 	description string
 }
 
+// apply returns the text of the function f with the change.
 func (c change) apply(src *source, f *ast.FuncDecl) string {
 	return src.slice(f.Pos(), c.from) + c.text + src.slice(c.to, f.End())
 }
@@ -123,6 +128,8 @@ func changesOf(src *source, f *ast.FuncDecl) (changes []change) {
 	add := func(from, to token.Pos, text, description string) {
 		changes = append(changes, change{from, to, text, description})
 	}
+	// condition makes each operand always true, and always false. The operand stays in the text, so
+	// that its variables are still used.
 	condition := func(e ast.Expr) {
 		for _, operand := range operands(e) {
 			text := src.slice(operand.Pos(), operand.End())
@@ -130,16 +137,21 @@ func changesOf(src *source, f *ast.FuncDecl) (changes []change) {
 			add(operand.Pos(), operand.End(), "("+text+" && false)", "`"+short(text)+"` is always false")
 		}
 	}
+	// statements leaves out each statement of the list in turn.
 	statements := func(list []ast.Stmt) {
 		for _, s := range list {
 			if droppable(s) {
-				add(s.Pos(), s.End(), "", "without `"+short(src.slice(s.Pos(), s.End()))+"`")
+				text := src.slice(s.Pos(), s.End())
+				add(s.Pos(), s.End(), "", "without `"+short(text)+"`")
 			}
 		}
 	}
+	// loop inserts a break before the closing brace of the loop that begins at head.
 	loop := func(body *ast.BlockStmt, head token.Pos) {
-		add(body.Rbrace, body.Rbrace, "; break ", "`"+short(src.slice(head, body.Lbrace))+"` ends after one round")
+		text := src.slice(head, body.Lbrace)
+		add(body.Rbrace, body.Rbrace, "; break ", "`"+short(text)+"` ends after one round")
 	}
+
 	ast.Inspect(f.Body, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.IfStmt:
@@ -152,7 +164,7 @@ func changesOf(src *source, f *ast.FuncDecl) (changes []change) {
 		case *ast.RangeStmt:
 			loop(n.Body, n.Pos())
 		case *ast.SwitchStmt:
-			if n.Tag == nil {
+			if n.Tag == nil { // only then are the cases conditions
 				for _, c := range n.Body.List {
 					for _, e := range c.(*ast.CaseClause).List {
 						condition(e)
@@ -171,8 +183,9 @@ func changesOf(src *source, f *ast.FuncDecl) (changes []change) {
 			statements(n.Body)
 		case *ast.BinaryExpr:
 			if other, ok := swapped[n.Op]; ok {
-				add(n.OpPos, n.OpPos+token.Pos(len(n.Op.String())), other.String(),
-					"`"+short(src.slice(n.Pos(), n.End()))+"` with "+other.String())
+				operatorEnd := n.OpPos + token.Pos(len(n.Op.String()))
+				text := src.slice(n.Pos(), n.End())
+				add(n.OpPos, operatorEnd, other.String(), "`"+short(text)+"` with "+other.String())
 			}
 		case *ast.Ident:
 			if other, ok := negated[n.Name]; ok {
@@ -216,7 +229,8 @@ const shortBytes = 60
 
 // short returns the text on one line, cut to shortBytes.
 func short(text string) string {
-	line := string(bytes.Join(bytes.Fields([]byte(text)), []byte(" ")))
+	words := bytes.Fields([]byte(text))
+	line := string(bytes.Join(words, []byte(" ")))
 	if len(line) > shortBytes {
 		line = strings.ToValidUTF8(line[:shortBytes], "") + "…"
 	}

@@ -1,4 +1,5 @@
-// A corpus with an entry for each status.
+// Tests of Run and Mechanical on the tree in testdata/tree.txtar. The tree has one function, which
+// returns the largest of some numbers, two tests of it, and a corpus with an entry for each status.
 
 package mutant_test
 
@@ -24,6 +25,7 @@ import (
 var stage = course.Stage{ID: "9a", Project: 9, TestDir: "labs/tests/9a", Tests: []course.Test{
 	{Name: "TestSome", Points: 1}, {Name: "TestNone", Points: 1}}}
 
+// layOut writes the tree to a new directory and returns that directory.
 func layOut(t *testing.T) string {
 	t.Helper()
 	archive, err := txtar.ParseFile("testdata/tree.txtar")
@@ -37,6 +39,7 @@ func layOut(t *testing.T) string {
 	return dir
 }
 
+// run tests all mutants or all variants of the tree's corpus.
 func run(t *testing.T, root string, kind mutant.Kind) []mutant.Result {
 	t.Helper()
 	entries, err := mutant.Load(root, kind, stage)
@@ -52,9 +55,9 @@ func TestStatusOfEachEntry(t *testing.T) {
 	for i, want := range []struct {
 		name    string
 		status  mutant.Status
-		test    string
-		good    bool
-		message string
+		test    string // the test that fails
+		good    bool   // the result of Result.Good
+		message string // a part of the message
 	}{
 		{"smallest", mutant.Killed, "TestSome", true, "largest of 2, 3, 1 is 1"},
 		{"negative_is_zero", mutant.Survived, "", false, ""},
@@ -71,10 +74,10 @@ func TestStatusOfEachEntry(t *testing.T) {
 		assert.Equal(t, want.good, got.Good(), got.Entry.Name)
 		assert.Contains(t, got.Message, want.message, got.Entry.Name)
 	}
-	checkTexts(t, results[:5])
+	checkTexts(t, results[:5]) // the five mutants, without the variants
 }
 
-// checkTexts checks what Table prints.
+// checkTexts checks what Table and JSON print for the results of the five mutants.
 func checkTexts(t *testing.T, results []mutant.Result) {
 	t.Helper()
 	var table, doc bytes.Buffer
@@ -98,7 +101,7 @@ func checkTexts(t *testing.T, results []mutant.Result) {
 	assert.Equal(t, "killed", parsed.Results[0].Status, "JSON %s", doc.String())
 }
 
-// Otherwise every mutant would count as killed.
+// If Run accepted a reference that fails a test, every mutant would count as killed.
 func TestFailingReferenceIsAnError(t *testing.T) {
 	root := layOut(t)
 	file := filepath.Join(root, "largest", "largest.go")
@@ -112,6 +115,7 @@ func TestFailingReferenceIsAnError(t *testing.T) {
 	assert.ErrorContains(t, err, "the reference fails Test")
 }
 
+// The mutant fails both tests. Only with Options.All does the second test run.
 func TestAllRunsEveryTest(t *testing.T) {
 	root := layOut(t)
 	entries := []mutant.Entry{{Kind: mutant.Mutants, Stage: "9a", Name: "wrong", Bug: "b", Consequence: "c",
@@ -130,6 +134,7 @@ func TestAllRunsEveryTest(t *testing.T) {
 	}
 }
 
+// The mutant fails both tests, so the result names the test that ran first.
 func TestLastKillerRunsFirst(t *testing.T) {
 	root := layOut(t)
 	entries := []mutant.Entry{{Kind: mutant.Mutants, Stage: "9a", Name: "wrong", Bug: "b", Consequence: "c",
@@ -141,7 +146,8 @@ func TestLastKillerRunsFirst(t *testing.T) {
 	assert.Equal(t, "TestNone", results[0].Test)
 }
 
-// odd has unnamed and blank parameters, and a function without a result.
+// odd is a file with functions whose calls are hard to forward to a mutant's copy: they have
+// unnamed, blank and variadic parameters, or no result.
 const odd = `package largest
 
 type box struct{ least int }
@@ -190,6 +196,8 @@ func TestMutantsOfAnyFunctionShareOneProgram(t *testing.T) {
 		edit("the same result", "b.least++", "b.least += 1"),
 	}})
 	require.NoError(t, err)
+	// The statuses are in the order of the entries. "another type" is broken because Count then
+	// multiplies an int by an int8.
 	want := []mutant.Status{mutant.Killed, mutant.Killed, mutant.Broken, mutant.Killed, mutant.Survived}
 	for i, r := range results {
 		assert.Equal(t, want[i], r.Status, "%s: %s", r.Entry.Name, r.Message)

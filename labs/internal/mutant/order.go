@@ -16,8 +16,8 @@ import (
 // function, so the test that killed one mutant is likely to kill the next.
 const killWeight = 16
 
-// testOrder puts short tests first, and those that have killed recently. Its methods may be called
-// from several goroutines.
+// testOrder prefers tests that are short, and tests that have recently killed a mutant. Its methods
+// may be called from several goroutines.
 type testOrder struct {
 	mu        sync.Mutex
 	durations map[string]time.Duration // by test: its shortest run that passed
@@ -28,12 +28,15 @@ func newTestOrder() *testOrder {
 	return &testOrder{durations: map[string]time.Duration{}, kills: map[string]float64{}}
 }
 
+// passed records that a test has passed in the time d.
 func (o *testOrder) passed(test string, d time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.durations[test] = min(d, cmp.Or(o.durations[test], d))
+	shortest := cmp.Or(o.durations[test], d) // d, if this is the first run
+	o.durations[test] = min(d, shortest)
 }
 
+// killed records that a test has killed a mutant.
 func (o *testOrder) killed(test string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -43,7 +46,8 @@ func (o *testOrder) killed(test string) {
 	o.kills[test] += killWeight
 }
 
-// sort sorts the tests by their expected time for a kill.
+// sort sorts the tests by their expected time for a kill: a test's duration, divided by one plus
+// the weight of its kills.
 func (o *testOrder) sort(tests []course.Test) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

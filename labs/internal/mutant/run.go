@@ -18,14 +18,14 @@ import (
 // Status is the result of an entry.
 type Status string
 
-// The statuses: two for mutants, two for variants, two for both.
+// The statuses.
 const (
-	Killed   Status = "killed"
-	Survived Status = "survived"
-	Accepted Status = "accepted"
-	Rejected Status = "rejected"
-	Broken   Status = "broken"  // an edit does not fit, or the result does not compile
-	NotRun   Status = "not run" // interrupted, or the machine is at fault
+	Killed   Status = "killed"   // a mutant fails a test
+	Survived Status = "survived" // a mutant passes all tests
+	Accepted Status = "accepted" // a variant passes all tests
+	Rejected Status = "rejected" // a variant fails a test
+	Broken   Status = "broken"   // an edit does not fit, or the result does not compile
+	NotRun   Status = "not run"  // interrupted, or the machine is at fault
 )
 
 // Result is an entry with its status.
@@ -61,7 +61,8 @@ type Options struct {
 	// All runs all tests of each entry, not only until the first fails.
 	All  bool
 	Jobs int // entries at a time; default 2
-	// LastKill returns the test that failed the last time, which runs first, or ""; may be nil.
+	// LastKill returns the test that failed for the entry in an earlier run, or "". That test runs
+	// first. LastKill may be nil.
 	LastKill func(Entry) string
 	// Done is called with each result, from several goroutines; may be nil.
 	Done func(Result)
@@ -82,6 +83,8 @@ func Run(ctx context.Context, opts Options) ([]Result, error) {
 	if len(opts.Entries) == 0 {
 		return results, nil
 	}
+
+	// Apply the edits of each entry.
 	tree, err := overlay.Read(opts.Root)
 	if err != nil {
 		return nil, err
@@ -93,6 +96,8 @@ func Run(ctx context.Context, opts Options) ([]Result, error) {
 			r.results[i].Message = err.Error()
 		}
 	}
+
+	// Build the common program, and check that it passes while no entry is active.
 	if err := r.buildCommon(ctx, tree); err != nil {
 		return results, err
 	}
@@ -106,6 +111,8 @@ func Run(ctx context.Context, opts Options) ([]Result, error) {
 	if ctx.Err() != nil {
 		return results, nil
 	}
+
+	// Test the entries.
 	err = r.each(func(i int) error {
 		start := time.Now()
 		err := r.entry(ctx, i)
@@ -121,11 +128,11 @@ func Run(ctx context.Context, opts Options) ([]Result, error) {
 // run is the state of Run. Slices are parallel to Entries.
 type run struct {
 	Options
-	changes  []overlay.Files
+	changes  []overlay.Files // the files that an entry edits; nil if its edits don't fit
 	results  []Result
 	common   *grade.Tests // the reference, with the entries of inCommon: see schemata
-	inCommon map[int]bool
-	traceDir string // see grade.Options
+	inCommon map[int]bool // by index in Entries
+	traceDir string       // see grade.Options
 	order    *testOrder
 }
 
@@ -139,15 +146,18 @@ func (r *run) each(do func(i int) error) error {
 	return group.Wait()
 }
 
-// buildCommon builds one program of the reference and all entries that fit into it. Those that do
-// not compile are left out.
+// buildCommon builds one program of the reference and all entries that fit into it. If the build
+// fails, buildCommon leaves out the entries that the compiler's messages name, and builds again.
 func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 	excluded := map[int]bool{}
 	for {
 		s := newSchemata(tree)
 		r.inCommon = map[int]bool{}
 		for i, changed := range r.changes {
-			if changed != nil && !excluded[i] && s.add(i+1, changed) {
+			if changed == nil || excluded[i] {
+				continue
+			}
+			if fits := s.add(i+1, changed); fits { // the schemata number the entries from 1
 				r.inCommon[i] = true
 			}
 		}
@@ -164,6 +174,7 @@ func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 			r.common = tests
 			return nil
 		}
+
 		found := culprits(buildErr)
 		if len(found) == 0 {
 			return fmt.Errorf("the tests of stage %s do not compile on the reference: %s", r.Stage.ID, buildErr)
@@ -179,6 +190,7 @@ func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 	}
 }
 
+// options returns the grader's options for the reference with changes laid over it.
 func (r *run) options(changes overlay.Files) grade.Options {
 	return grade.Options{Root: r.Root, TraceDir: r.traceDir, Overlay: func(string) overlay.Files { return changes }}
 }
@@ -201,7 +213,8 @@ func (r *run) checkReference(ctx context.Context) error {
 	return group.Wait()
 }
 
-// entry tests entry i.
+// entry tests entry i: in the common program if the entry is part of it, otherwise in a build of
+// its own.
 func (r *run) entry(ctx context.Context, i int) error {
 	result := &r.results[i]
 	if result.Status == Broken || ctx.Err() != nil {
@@ -234,17 +247,20 @@ func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 	if result.Entry.Kind == Mutants {
 		ifAllPass, ifOneFails = Survived, Killed
 	}
-	last := ""
+
+	// Choose the order of the tests.
+	lastKiller := ""
 	if r.LastKill != nil {
-		last = r.LastKill(result.Entry)
+		lastKiller = r.LastKill(result.Entry)
 	}
 	order := slices.Clone(r.Stage.Tests)
 	if result.Entry.mechanical { // other entries keep the order, to report the failure that a learner sees first
 		r.order.sort(order)
 	}
-	if i := slices.IndexFunc(order, func(t course.Test) bool { return t.Name == last }); i > 0 {
+	if i := slices.IndexFunc(order, func(t course.Test) bool { return t.Name == lastKiller }); i > 0 {
 		order = slices.Concat(order[i:i+1], order[:i], order[i+1:]) // the test that failed last time runs first
 	}
+
 	for _, t := range order {
 		got := confirmed(t, func() grade.TestResult { return tests.Run(ctx, t) })
 		switch {
@@ -273,7 +289,8 @@ func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 	}
 }
 
-// harmlessDelay is less than any limit that a graded test sets on the wall clock.
+// harmlessDelay is less than any limit that a graded test sets on the wall clock. So a wait for the
+// machine that is no longer than this can't be the cause of a failure.
 const harmlessDelay = time.Second
 
 // confirmed runs a test, and repeats it if a busy machine may have caused its failure. The outcome
@@ -295,14 +312,14 @@ func confirmed(t course.Test, run func() grade.TestResult) grade.TestResult {
 // UnusedTests returns the tests of a stage that failed for no entry: either they are redundant, or
 // a mutant is missing.
 func UnusedTests(stage course.Stage, results []Result) []string {
-	var idle []string
+	var unused []string
 	for _, t := range stage.Tests {
-		busy := slices.ContainsFunc(results, func(r Result) bool {
+		hasFailed := slices.ContainsFunc(results, func(r Result) bool {
 			return r.Test == t.Name || slices.Contains(r.Others, t.Name)
 		})
-		if !busy {
-			idle = append(idle, t.Name)
+		if !hasFailed {
+			unused = append(unused, t.Name)
 		}
 	}
-	return idle
+	return unused
 }

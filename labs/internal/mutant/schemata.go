@@ -17,7 +17,8 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// activeEnv is the environment variable that selects the entry, by its number.
+// activeEnv is the environment variable that selects the entry, by its number. The entry at index i
+// has the number i+1, because 0 selects the unchanged program.
 const activeEnv = "LABS_MUTANT"
 
 // Combine returns the changes that build all entries into one program. Without Selection the
@@ -48,15 +49,16 @@ func Selection(i int) string { return fmt.Sprintf("%s=%d", activeEnv, i+1) }
 type schemata struct {
 	tree    overlay.Files
 	sources map[string]*source // the parsed files of the tree
-	patches map[string]*patch
-	// functions that an entry adds, as their directory, a space, and their key in source.functions
+	patches map[string]*patch  // by file
+	// added has the new functions of all entries, so that no two entries declare the same one. A
+	// key is the function's directory, a space, and its key in source.functions.
 	added map[string]bool
 }
 
 // patch holds the changes that the entries make to a file.
 type patch struct {
 	cases  map[string][]string // by function: the cases of its switch
-	copies []string
+	copies []string            // the entries' functions, to be appended to the file
 }
 
 func newSchemata(tree overlay.Files) *schemata {
@@ -69,6 +71,7 @@ func (s *schemata) add(n int, changed overlay.Files) bool {
 	var changes []functionCopy
 	var added []string
 	for _, file := range changed.Paths() {
+		// old and now are the file before and after the entry's edits.
 		old, parsed := s.source(file)
 		now, err := parse(file, changed[file])
 		if !parsed || err != nil || old.rest != now.rest {
@@ -80,6 +83,8 @@ func (s *schemata) add(n int, changed overlay.Files) bool {
 			if was != nil && old.text(was) == now.text(f) {
 				continue
 			}
+
+			// A new function keeps its name.
 			if was == nil {
 				key := path.Dir(file) + " " + name
 				if s.added[key] || slices.Contains(added, key) {
@@ -89,14 +94,21 @@ func (s *schemata) add(n int, changed overlay.Files) bool {
 				changes = append(changes, functionCopy{file: file, text: now.text(f)})
 				continue
 			}
-			call, ok := dispatch(old, was, now, f, fmt.Sprintf("mutant%d_%s", n, f.Name.Name))
+
+			// A changed function is copied, with a prefix before its name.
+			prefix := fmt.Sprintf("mutant%d_", n)
+			call, ok := dispatch(old, was, now, f, prefix+f.Name.Name)
 			if !ok {
 				return false
 			}
-			copied := now.slice(f.Pos(), f.Name.Pos()) + fmt.Sprintf("mutant%d_", n) + now.slice(f.Name.Pos(), f.End())
-			changes = append(changes, functionCopy{file, name, copied, fmt.Sprintf("case %d: %s", n, call)})
+			copied := now.slice(f.Pos(), f.Name.Pos()) + prefix + now.slice(f.Name.Pos(), f.End())
+			changes = append(changes, functionCopy{
+				file: file, function: name, text: copied, call: fmt.Sprintf("case %d: %s", n, call),
+			})
 		}
 	}
+
+	// The whole entry fits, so record its changes.
 	for _, key := range added {
 		s.added[key] = true
 	}
@@ -123,11 +135,13 @@ func (s *schemata) addCopy(n int, c functionCopy) {
 	if c.call != "" {
 		p.cases[c.function] = append(p.cases[c.function], c.call)
 	}
-	// The compiler's messages about a copy name this file: see culprits.
+	// The line directive puts the entry's number into the file name of each compiler message about
+	// the copy. culprits reads the number from there.
 	p.copies = append(p.copies, fmt.Sprintf("//line mutant%d_%s:1\n%s\n", n, path.Base(c.file), c.text))
 }
 
-// culprit matches the file of an entry in the compiler's messages.
+// culprit matches a position with a file name from addCopy's line directive, such as a name that
+// begins with "mutant17_". Its group is the number of the entry.
 var culprit = regexp.MustCompile(`\bmutant(\d+)_[\w.]+\.go:\d`)
 
 // culprits returns the numbers of the entries that do not compile.
@@ -140,7 +154,8 @@ func culprits(messages string) map[int]bool {
 	return numbers
 }
 
-// files returns the changes to the tree.
+// files returns the changes to the tree: each patched file, and in its package a new file that
+// reads the number of the active entry.
 func (s *schemata) files() overlay.Files {
 	files := overlay.Files{}
 	for file, p := range s.patches {
@@ -170,6 +185,7 @@ func (s *schemata) allErrors() string {
 	return strings.Join(slices.Compact(flags), " ")
 }
 
+// source returns a parsed file of the unchanged tree. It reports false if the file can't be parsed.
 func (s *schemata) source(file string) (*source, bool) {
 	if src := s.sources[file]; src != nil {
 		return src, true
@@ -200,6 +216,7 @@ func parse(name string, content []byte) (*source, error) {
 	}
 	for _, d := range s.file.Decls {
 		f, ok := d.(*ast.FuncDecl)
+		// A function without a body has no place for a switch, and "init" and "_" aren't unique.
 		if !ok || f.Body == nil || f.Name.Name == "init" || f.Name.Name == "_" {
 			s.rest += s.slice(d.Pos(), d.End()) + "\n"
 			continue
@@ -215,6 +232,7 @@ func parse(name string, content []byte) (*source, error) {
 	return s, nil
 }
 
+// slice returns the text between two positions.
 func (s *source) slice(from, to token.Pos) string {
 	return string(s.content[s.fset.Position(from).Offset:s.fset.Position(to).Offset])
 }
@@ -234,14 +252,21 @@ func (s *source) types(fields *ast.FieldList) (types []string) {
 	return types
 }
 
-// dispatch returns the statement that calls the copy of f from the original function. It reports
-// false if the copy can't take the place of the original: it has another type, is generic, or calls
-// recover, which works only when the deferred function calls it directly.
+// dispatch returns the statement by which the original function calls an entry's copy. The original
+// is the function was in the file old. The entry's version is the function f in the file now, and
+// its copy has the given name.
+//
+// dispatch reports false if the copy can't take the place of the original: it has another type, is
+// generic, or calls recover, which works only when the deferred function calls it directly.
 func dispatch(old *source, was *ast.FuncDecl, now *source, f *ast.FuncDecl, name string) (string, bool) {
 	same := slices.Equal(old.types(was.Recv), now.types(f.Recv)) &&
 		slices.Equal(old.types(was.Type.Params), now.types(f.Type.Params)) &&
 		slices.Equal(old.types(was.Type.Results), now.types(f.Type.Results))
-	if !same || was.Type.TypeParams != nil || strings.Contains(old.text(was)+now.text(f), "recover()") {
+	isGeneric := was.Type.TypeParams != nil
+	if !same || isGeneric {
+		return "", false
+	}
+	if strings.Contains(old.text(was)+now.text(f), "recover()") {
 		return "", false
 	}
 	call := name + "(" + strings.Join(arguments(old, was.Type.Params), ", ") + ")"
@@ -254,7 +279,8 @@ func dispatch(old *source, was *ast.FuncDecl, now *source, f *ast.FuncDecl, name
 	return call + "; return", true
 }
 
-// arguments returns the arguments of a call that forwards the parameters.
+// arguments returns the arguments of a call that forwards the parameters. For an unnamed parameter
+// it uses the name that source.with gives to it.
 func arguments(s *source, parameters *ast.FieldList) (passed []string) {
 	for _, p := range parameters.List {
 		suffix := ""
@@ -285,7 +311,7 @@ func unnamed(s *source, pos token.Pos) string {
 func (s *source) with(cases map[string][]string) []byte {
 	inserts := map[int]string{} // by offset
 	replaced := map[int]bool{}  // offsets of the blank identifiers that get a name
-	name := func(fields *ast.FieldList) {
+	nameUnnamed := func(fields *ast.FieldList) {
 		if fields == nil {
 			return
 		}
@@ -304,11 +330,12 @@ func (s *source) with(cases map[string][]string) []byte {
 	}
 	for function, statements := range cases {
 		f := s.functions[function]
-		name(f.Recv)
-		name(f.Type.Params)
+		nameUnnamed(f.Recv)
+		nameUnnamed(f.Type.Params)
 		bodyStart := s.fset.Position(f.Body.Lbrace).Offset + 1
 		inserts[bodyStart] = " switch mutantActive { " + strings.Join(statements, "; ") + " }; "
 	}
+
 	var out bytes.Buffer
 	for i, b := range s.content {
 		out.WriteString(inserts[i])

@@ -1,3 +1,6 @@
+// A slow test of shrinking. A seeded test that fails leaves a trace of its run. A replay of that
+// trace shrinks it to fewer faults and client calls, so that a learner can follow the failure.
+
 package mutant
 
 import (
@@ -26,7 +29,7 @@ var (
 
 // TestFailuresShrink takes the mutants that only seeded tests kill. Nine of ten failures must
 // shrink to at most 20 faults and client calls. Each shrunk trace must pass with the reference. The
-// pages stay in .labs/shrunk.
+// shrunk traces stay in .labs/shrunk.
 func TestFailuresShrink(t *testing.T) {
 	if *shrinkStages == "" {
 		t.Skip("takes minutes: make stress NAME=shrink")
@@ -45,9 +48,10 @@ func TestFailuresShrink(t *testing.T) {
 		t.Skip("no mutant of these stages needs a seeded test: add -every 5")
 	}
 	slices.Sort(sizes)
-	short, _ := slices.BinarySearch(sizes, 21)
+	const maxSize = 20
+	short, _ := slices.BinarySearch(sizes, maxSize+1) // the number of sizes up to maxSize
 	t.Logf("%d of %d failures have at most 20 faults and client calls: %v", short, len(sizes), sizes)
-	assert.GreaterOrEqual(t, 10*short, 9*len(sizes))
+	assert.GreaterOrEqual(t, 10*short, 9*len(sizes)) // at least nine of ten
 }
 
 // shrinkStage returns the number of faults and client calls in each shrunk failure. It leaves out
@@ -66,16 +70,19 @@ func shrinkStage(t *testing.T, root string, stage course.Stage) (sizes []int) {
 	require.NoError(t, r.buildCommon(t.Context(), tree))
 	defer r.common.Close()
 	require.True(t, passesWithoutSeeds(t, r.common, stage))
+
 	for i, e := range entries {
 		if !r.inCommon[i] || e.Survives != "" {
 			continue
 		}
 		mutant := r.common.WithEnv(Selection(i))
 		onlySeeded := passesWithoutSeeds(t, mutant, stage)
-		if !onlySeeded && (*shrinkEvery == 0 || i%*shrinkEvery != 0) {
+		isSampled := *shrinkEvery != 0 && i%*shrinkEvery == 0
+		if !onlySeeded && !isSampled {
 			continue
 		}
-		if size, ok := shrinkFailure(t, r, mutant, fmt.Sprintf("%s (only seeded: %t)", e.Name, onlySeeded)); ok {
+		name := fmt.Sprintf("%s (only seeded: %t)", e.Name, onlySeeded)
+		if size, ok := shrinkFailure(t, r, mutant, name); ok {
 			sizes = append(sizes, size)
 		}
 	}
@@ -90,10 +97,14 @@ func passesWithoutSeeds(t *testing.T, program *grade.Tests, stage course.Stage) 
 			names = append(names, test.Name)
 		}
 	}
+	// This flag comes after the grader's own -test.run, so it wins. The grader still needs one
+	// test's name, and passes that test only if the whole process succeeds.
 	all := "-test.run=^(" + strings.Join(names, "|") + ")$"
 	return program.Run(t.Context(), course.Test{Name: names[0]}, all, "-test.failfast").Outcome == grade.Passed
 }
 
+// shrunkLine matches the result of shrinking, such as "from 120 to 9 faults". Its group is the size
+// after shrinking.
 var shrunkLine = regexp.MustCompile(`from \d+ to (\d+) faults.*`)
 
 // shrinkFailure shrinks the mutant's first failure that leaves a trace. It reports whether there is

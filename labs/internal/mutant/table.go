@@ -12,7 +12,7 @@ import (
 	"github.com/charmbracelet/lipgloss/table"
 )
 
-// Table writes the results, and below them what is wrong with those that are not good.
+// Table writes the results, and below them an explanation of each result that is not good.
 func Table(w io.Writer, results []Result) error {
 	if len(results) == 0 {
 		_, err := fmt.Fprintln(w, "there is nothing to run")
@@ -37,6 +37,7 @@ func Table(w io.Writer, results []Result) error {
 			}
 			return cell
 		})
+
 	for _, r := range results {
 		by := r.Test
 		if r.Outcome != "" && r.Outcome != "failed" {
@@ -47,6 +48,7 @@ func Table(w io.Writer, results []Result) error {
 		}
 		t.Row(r.Entry.Stage, r.Entry.Name, statusText(r), by, fmt.Sprintf("%.1f s", r.Duration.Seconds()))
 	}
+
 	var b strings.Builder
 	b.WriteString(t.Render() + "\n")
 	for _, r := range results {
@@ -64,7 +66,8 @@ func statusText(r Result) string {
 	return string(r.Status)
 }
 
-// explain explains a result that is not good, or a survives reason that no longer applies.
+// explain returns a text about a result that is not good, or about a mutant that is killed although
+// its entry says that it survives. For any other result it returns "".
 func explain(r Result) string {
 	name := fmt.Sprintf("%s %s of %s", r.Entry.Kind.noun, r.Entry.Name, r.Entry.Stage)
 	indent := func(s string) string { return "    " + strings.ReplaceAll(s, "\n", "\n    ") + "\n" }
@@ -98,6 +101,8 @@ func Good(results []Result) bool {
 // Score returns a summary in one line.
 func Score(results []Result) string {
 	count := map[Status]int{}
+	// Two kinds of mutants don't count in the total: mutants with a reason to survive, and
+	// mechanical mutants that don't compile.
 	excused, useless := 0, 0
 	for _, r := range results {
 		if r.Status == Broken && r.Entry.mechanical {
@@ -154,8 +159,15 @@ func JSON(w io.Writer, kind Kind, results []Result) error {
 	}{Format: 1, Kind: kind.noun, Good: Good(results), Score: Score(results), Results: []jsonResult{}}
 	for _, r := range results {
 		out.Results = append(out.Results, jsonResult{
-			r.Entry.Stage, r.Entry.Name, r.Status, r.Good(), r.Test, string(r.Outcome), r.Others, r.Message,
-			r.Duration.Seconds(),
+			Stage:   r.Entry.Stage,
+			Name:    r.Entry.Name,
+			Status:  r.Status,
+			Good:    r.Good(),
+			Test:    r.Test,
+			Outcome: string(r.Outcome),
+			Others:  r.Others,
+			Message: r.Message,
+			Seconds: r.Duration.Seconds(),
 		})
 	}
 	e := json.NewEncoder(w)

@@ -13,8 +13,8 @@ import (
 
 // WrappedErrors returns the variant in which each function of the table wraps the errors that it
 // returns with %w. Only io.EOF stays as it is, because package io demands that. The caller sets the
-// variant's Stage. It is the same for all stages, because a stage's tests also run the learner's
-// earlier stages.
+// variant's Stage. The edits are the same for all stages, because a stage's tests also run the
+// learner's code of earlier stages.
 func WrappedErrors(root string, table []course.Stage) (Entry, error) {
 	e := Entry{Kind: Variants, Name: "wrapped_errors", Why: "callers find a wrapped error with errors.Is and errors.As"}
 	for _, s := range table {
@@ -34,6 +34,7 @@ func WrappedErrors(root string, table []course.Stage) (Entry, error) {
 				}
 			}
 			if text != string(src.content) {
+				// Add the imports after the package clause, under names that the file doesn't use.
 				at := src.fset.Position(src.file.Name.End()).Offset
 				text = text[:at] + `; import (wrapfmt "fmt"; wrapio "io")` + text[at:]
 				e.Edits = append(e.Edits, overlay.Edit{File: file, Old: string(src.content), New: text})
@@ -44,14 +45,21 @@ func WrappedErrors(root string, table []course.Stage) (Entry, error) {
 }
 
 // wrapErrors names the results of a function in text, and defers a call that wraps each result of
-// type error.
+// type error. text must equal the content of s up to the start of the function's body. For example,
+//
+//	func Get() (int, error) {
+//
+// becomes, with longer names for the results,
+//
+//	func Get() (r0 int, r1 error) { defer func() { ... wraps r1 ... }();
 func (s *source) wrapErrors(text, function string) string {
 	f := s.functions[function]
 	types := s.types(f.Type.Results)
 	if !slices.Contains(types, "error") {
 		return text
 	}
-	var names, results []string
+	var names []string   // the names that the results have; nil if they are unnamed
+	var results []string // each result with its name and type
 	for _, field := range f.Type.Results.List {
 		for _, n := range field.Names {
 			names = append(names, n.Name)
@@ -70,6 +78,8 @@ func (s *source) wrapErrors(text, function string) string {
 				name, function)
 		}
 	}
+
+	// Replace the text from the results through the opening brace.
 	from := s.fset.Position(f.Type.Results.Pos()).Offset
 	to := s.fset.Position(f.Body.Lbrace).Offset + 1
 	return fmt.Sprintf("%s(%s) { defer func() { %s }();%s", text[:from], strings.Join(results, ", "), wraps, text[to:])

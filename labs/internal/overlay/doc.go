@@ -26,7 +26,8 @@
 //   - An overlay can replace go.mod and embedded files, add files and delete them.
 //   - go test -c can build a package whose directory exists in the overlay only; go vet and go test
 //     fail there.
-//   - Compiler messages name the replacement. Origin translates them.
+//   - Compiler messages name the temporary file that replaces a file of the tree. Origin turns such
+//     a name into the path in the tree.
 //   - A running program does not see the overlay. To run one with changed testdata, write Files to
 //     a directory.
 package overlay

@@ -16,7 +16,7 @@ type Edit struct {
 }
 
 // Apply returns the files that the edits change. Edits are applied in order. It is an error if a
-// file does not exist, its text does not occur exactly once, or the edit changes nothing.
+// file does not exist, Old does not occur exactly once in it, or an edit changes nothing.
 func Apply(tree Files, edits []Edit) (Files, error) {
 	changed := Files{}
 	for _, e := range edits {

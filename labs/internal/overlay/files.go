@@ -44,6 +44,7 @@ func (f Files) Over(base Files) Files {
 func (f Files) Changes(base Files) Files {
 	changes := Files{}
 	for p, content := range f {
+		// bytes.Equal alone can't tell an empty file from a deleted one.
 		if base.Has(p) != f.Has(p) || !bytes.Equal(base[p], content) {
 			changes[p] = content
 		}
@@ -109,8 +110,8 @@ func modeOf(content []byte) fs.FileMode {
 	return 0o644
 }
 
-// Read returns the source files of the tree at root. It skips hidden directories, bin, nested
-// modules, and files of maxSourceBytes or more.
+// Read returns the source files of the tree at root. It skips hidden directories except .ci, the
+// directory bin, nested modules, and files larger than maxSourceBytes.
 func Read(root string) (Files, error) { return read(root, false) }
 
 // ReadWithModules is like Read, but includes nested modules.
@@ -162,7 +163,7 @@ func ReadFiles(root string, names []string) (Files, error) {
 		content, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(name)))
 		switch {
 		case err == nil:
-			files[name] = append([]byte{}, content...)
+			files[name] = append([]byte{}, content...) // never nil, even if the file is empty
 		case !errors.Is(err, fs.ErrNotExist):
 			return nil, fmt.Errorf("read the tree at %s: %w", root, err)
 		}
@@ -173,6 +174,8 @@ func ReadFiles(root string, names []string) (Files, error) {
 // maxSourceBytes distinguishes source files from binaries.
 const maxSourceBytes = 4 << 20
 
+// skipDir returns fs.SkipDir if read must skip the directory p, and otherwise nil. rel is p
+// relative to the root, and name is the last element of p.
 func skipDir(p, rel, name string, withModules bool) error {
 	hidden := strings.HasPrefix(name, ".") && name != ".ci"
 	if hidden || rel == "bin" {

@@ -15,13 +15,13 @@ import (
 type Mounted struct {
 	JSON string // path of the overlay file
 
-	dir    string
-	origin *regexp.Regexp
+	dir    string         // holds the overlay file, and the changed files in its subdirectory "tree"
+	origin *regexp.Regexp // matches the start of a changed file's path, through "tree/"
 }
 
 // Mount writes changes to a temporary directory, so that the go command can build the tree at root
-// with them. Run the command in root with the same path, because an overlay refers to files by
-// their absolute paths.
+// with them. An overlay refers to files by their absolute paths. So run the go command in root, and
+// don't reach root by another path, such as a symbolic link.
 func Mount(root string, changes Files) (*Mounted, error) {
 	dir, err := os.MkdirTemp("", "labs-overlay-")
 	if err != nil {
@@ -43,14 +43,17 @@ func MountIn(dir, root string, changes Files) (*Mounted, error) {
 	if err := os.RemoveAll(dir); err != nil {
 		return nil, fmt.Errorf("mount an overlay: %w", err)
 	}
-	// The go command prints relative paths if they are shorter; both forms have the last element of
-	// dir.
+
+	// The go command prints a path as absolute or as relative, whichever is shorter. Both forms
+	// contain the last element of dir, so origin looks for that element.
 	treePrefix := filepath.Join(filepath.Base(dir), "tree") + string(filepath.Separator)
 	m := &Mounted{
 		JSON:   filepath.Join(dir, "overlay.json"),
 		dir:    dir,
 		origin: regexp.MustCompile(`[^\s:"]*` + regexp.QuoteMeta(treePrefix)),
 	}
+
+	// The overlay file maps the path of each file in the tree to the path of its replacement.
 	replace := map[string]string{}
 	present := Files{}
 	for p, content := range changes {

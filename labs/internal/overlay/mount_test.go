@@ -1,3 +1,5 @@
+// Tests that run the real go command with an overlay.
+
 package overlay
 
 import (
@@ -28,7 +30,7 @@ func module(t *testing.T) (root string) {
 	return root
 }
 
-// goRun runs the go command in root with an overlay.
+// goRun runs the go command in root with an overlay. args begins with the subcommand.
 func goRun(t *testing.T, root string, changes Files, args ...string) (output string, err error) {
 	t.Helper()
 	m, err := Mount(root, changes)
@@ -43,6 +45,8 @@ func goRun(t *testing.T, root string, changes Files, args ...string) (output str
 
 func TestGoCommandSeesTheOverlay(t *testing.T) {
 	root := module(t)
+
+	// The overlay replaces an embedded file and a Go file, and adds a Go file.
 	binary := filepath.Join(t.TempDir(), "main")
 	output, err := goRun(t, root, Files{
 		"a/a.txt": []byte("laid over"),
@@ -53,9 +57,12 @@ func TestGoCommandSeesTheOverlay(t *testing.T) {
 	out, err := exec.Command(binary).CombinedOutput()
 	require.NoError(t, err)
 	assert.Equal(t, "new laid over", string(out))
+
+	// The overlay deletes a file.
 	output, err = goRun(t, root, Files{"a/a_test.go": nil}, "test", "./a")
 	require.NoError(t, err)
 	assert.Contains(t, output, "no test files")
+
 	// The replaced go.mod requires a version of Go that does not exist.
 	output, err = goRun(t, root, Files{"go.mod": []byte("module example\n\ngo 1.999\n")}, "list", "./a")
 	assert.Error(t, err)
@@ -74,9 +81,11 @@ func TestOriginTranslatesPaths(t *testing.T) {
 
 func TestEqualFilesShareTheBuildCache(t *testing.T) {
 	root := module(t)
+	// The name of a temporary directory makes the text new, so the build cache can't have it yet.
 	changes := Files{
 		"a/a.go": []byte("package a\n\nvar Text string\n\nfunc Where() string { return \"" + t.TempDir() + "\" }\n"),
 	}
+	// compiled builds with a new mount, and reports whether the compiler ran. -x prints commands.
 	compiled := func() bool {
 		output, err := goRun(t, root, changes, "build", "-x", "./a")
 		require.NoError(t, err, fmt.Sprint(err, output))

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// texts returns the contents of the files as strings, with "<gone>" for a deleted file.
 func texts(f Files) map[string]string {
 	m := map[string]string{}
 	for p, content := range f {
@@ -62,7 +63,7 @@ func TestReadSkipsOtherThanSourceFiles(t *testing.T) {
 	assert.Equal(t, want, got.Paths())
 	info, err := os.Stat(filepath.Join(dir, ".ci/run"))
 	require.NoError(t, err)
-	assert.NotZero(t, info.Mode()&0o100)
+	assert.NotZero(t, info.Mode()&0o100) // WriteTo makes a script executable
 }
 
 func TestPathsOutsideTheTreeAreErrors(t *testing.T) {
@@ -84,6 +85,8 @@ func TestEditMustMatchExactlyOnce(t *testing.T) {
 	})
 	require.NoError(t, err)
 	assert.Equal(t, "three", string(got["a.go"]))
+
+	// Each key is a part of the error that the edit must cause.
 	for want, e := range map[string]Edit{
 		"no such file": {File: "b.go", Old: "one", New: "x"},
 		"2 times":      {File: "a.go", Old: "two", New: "x"},

@@ -1,4 +1,6 @@
-// The checks that compile and run tests: starter, red, empty, first, green.
+// The checks that compile and run tests: starter, red, empty, first, steps, green. doc.go describes
+// each check. A check returns mistakes in the course as problems, and returns an error only if it
+// can't run.
 
 package proof
 
@@ -36,8 +38,8 @@ func checkStarter(ctx context.Context, p *prover, s course.Stage) ([]string, err
 	}
 	var packages []string
 	outlines := stubs
-	for _, s := range p.Stages {
-		outline, err := starter.Outline(outlines.Over(p.Reference), p.Reference, s)
+	for _, stage := range p.Stages {
+		outline, err := starter.Outline(outlines.Over(p.Reference), p.Reference, stage)
 		if err != nil {
 			return []string{err.Error()}, nil
 		}
@@ -45,7 +47,7 @@ func checkStarter(ctx context.Context, p *prover, s course.Stage) ([]string, err
 			return []string{fmt.Sprintf("the outline lacks %v", outline.Skipped)}, nil
 		}
 		outlines = outline.Changes.Over(outlines)
-		for _, file := range s.Files() {
+		for _, file := range stage.Files() {
 			packages = append(packages, "./"+path.Dir(file))
 		}
 	}
@@ -117,9 +119,10 @@ func checkEmpty(ctx context.Context, p *prover, s course.Stage) ([]string, error
 }
 
 // missesOnlyBudgets returns what is wrong with a result of the slow version of an optimization, or
-// "".
+// "". The slow version must fail each test with a budget by missing it, and pass all other tests.
 func missesOnlyBudgets(s course.Stage, t grade.TestResult) string {
-	if !slices.ContainsFunc(s.Tests, func(row course.Test) bool { return row.Name == t.Test && row.Budget }) {
+	hasBudget := slices.ContainsFunc(s.Tests, func(row course.Test) bool { return row.Name == t.Test && row.Budget })
+	if !hasBudget {
 		return passes(t)
 	}
 	if t.Outcome != grade.Failed || !slices.ContainsFunc(t.Figures, grade.Figure.Missed) {
@@ -128,7 +131,7 @@ func missesOnlyBudgets(s course.Stage, t grade.TestResult) string {
 	return ""
 }
 
-// firstTest matches the command that runs a single test.
+// firstTest matches the test in a command that runs a single test: "make project1a RUN=TestGet".
 var firstTest = regexp.MustCompile(`RUN=(\w+)`)
 
 // checkFirst runs the first test that the handout names. Only the functions that the handout names
@@ -140,6 +143,8 @@ func checkFirst(ctx context.Context, p *prover, s course.Stage) ([]string, error
 		if found == nil || !strings.HasPrefix(b.info, "sh") {
 			continue
 		}
+
+		// rest is the stage with only the functions that remain stubs.
 		rest := s
 		rest.Functions = slices.Clone(s.Functions)
 		for _, w := range words {
@@ -160,14 +165,16 @@ func checkFirst(ctx context.Context, p *prover, s course.Stage) ([]string, error
 	return []string{s.Handout + " names no first test"}, nil
 }
 
-// stepRow matches a row of a handout's table that begins with a function and ends with its test.
+// stepRow matches a row of a handout's table that begins with a function and ends with its test:
+//
+//	| `Get` | ... | `TestGet` |
 var stepRow = regexp.MustCompile("(?m)^\\| `([\\w.]+)` \\|.* `(Test\\w+)` \\|$")
 
 // checkSteps follows the handout's table of steps, if it has one. The test in each row must pass
 // while the functions of all later rows are stubs.
 func checkSteps(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	rows := stepRow.FindAllStringSubmatch(string(p.Reference[s.Handout]), -1)
-	rest := s
+	rest := s // the stage with only the functions that are still stubs
 	for _, row := range rows {
 		function, test := row[1], row[2]
 		rest.Functions = slices.DeleteFunc(slices.Clone(rest.Functions), func(f course.Function) bool {
@@ -198,9 +205,11 @@ func checkSteps(ctx context.Context, p *prover, s course.Stage) (problems []stri
 // shows for it.
 const figureTolerance = 0.03
 
-// checkGreen runs the stage's tests on the reference, and checks that it measures the figures that
-// the budgets state for it. If all checks run, it skips a stage without budgets whose handout runs
-// all its tests: checkCommands then runs the same tests.
+// checkGreen runs the stage's tests on the reference. Each test must pass. A test with a budget
+// states what the reference costs, and the measured cost must agree with that figure.
+//
+// If all checks run, checkGreen skips a stage that has no budgets and whose handout runs all its
+// tests, because checkCommands then runs the same tests.
 func checkGreen(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	blocks, _ := parseHandout(string(p.Reference[s.Handout]))
 	handoutRunsTests := slices.ContainsFunc(blocks, func(b block) bool {
@@ -211,7 +220,9 @@ func checkGreen(ctx context.Context, p *prover, s course.Stage) ([]string, error
 	}
 	return p.runTests(ctx, nil, s, func(t grade.TestResult) string {
 		for _, f := range t.Figures {
-			if math.Abs(f.Measured-f.Reference) > figureTolerance*f.Reference || f.Measured < f.Limit {
+			differs := math.Abs(f.Measured-f.Reference) > figureTolerance*f.Reference
+			beatsTheLimit := f.Measured < f.Limit // then the stated limit is wrong
+			if differs || beatsTheLimit {
 				return fmt.Sprintf("%s: %s: the reference has %v, but the test says %v, with a limit of %v",
 					t.Test, f.What, f.Measured, f.Reference, f.Limit)
 			}
@@ -220,6 +231,7 @@ func checkGreen(ctx context.Context, p *prover, s course.Stage) ([]string, error
 	})
 }
 
+// passes returns "" if the test has passed, and otherwise the problem.
 func passes(t grade.TestResult) string {
 	if t.Outcome != grade.Passed {
 		return fmt.Sprintf("%s: %s (%s)", t.Test, t.Outcome, oneLine(t.Message))
@@ -249,4 +261,8 @@ func (p *prover) runTests(ctx context.Context, changes overlay.Files, s course.S
 	return problems, nil
 }
 
-func oneLine(text string) string { return string(bytes.Join(bytes.Fields([]byte(text)), []byte(" "))) }
+// oneLine replaces each run of white space by one space.
+func oneLine(text string) string {
+	words := bytes.Fields([]byte(text))
+	return string(bytes.Join(words, []byte(" ")))
+}

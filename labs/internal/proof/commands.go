@@ -20,8 +20,9 @@ import (
 // commandTimeout is the time limit of a block of commands. They take less than a tenth of it.
 const commandTimeout = 3 * time.Minute
 
-// checkCommands runs the handout's commands: first those for a new workspace, then those for a
-// solved stage.
+// checkCommands runs the handout's commands in a new workspace. First it runs the blocks marked
+// "sh", which must succeed, and "sh fails", which must fail. Then it solves the stage, and runs the
+// blocks marked "sh done".
 func checkCommands(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	blocks, _ := parseHandout(string(p.Reference[s.Handout]))
 	dir := filepath.Join(p.dir, "workspace-"+s.ID)
@@ -59,7 +60,8 @@ func runBlocks(ctx context.Context, dir string, s course.Stage, blocks []block, 
 	return problems
 }
 
-// solve replaces the files of the stage by the reference's.
+// solve replaces the files of the stage by the reference's, in the workspace dir. It returns a
+// problem, or "".
 func (p *prover) solve(dir string, s course.Stage) string {
 	tree, err := workspace.FindFor(dir, p.Table)
 	if err != nil {
@@ -77,7 +79,8 @@ func (p *prover) solve(dir string, s course.Stage) string {
 
 // runBlock runs a script in dir and returns the problem if its exit status is not the expected one.
 func runBlock(ctx context.Context, dir, script string, succeeds bool) string {
-	output, err := runScript(ctx, dir, script, "")
+	const noInput = ""
+	output, err := runScript(ctx, dir, script, noInput)
 	var failed *exec.ExitError
 	switch {
 	case err != nil && !errors.As(err, &failed):
@@ -112,6 +115,9 @@ func runScript(ctx context.Context, dir, script, input string) (output []byte, e
 
 // tail returns the last lines of the output.
 func tail(output []byte) string {
-	lines := strings.Split(strings.TrimRight(string(output), "\n"), "\n")
-	return strings.Join(lines[max(len(lines)-20, 0):], "\n")
+	const maxLines = 20
+	text := strings.TrimRight(string(output), "\n")
+	lines := strings.Split(text, "\n")
+	first := max(len(lines)-maxLines, 0)
+	return strings.Join(lines[first:], "\n")
 }

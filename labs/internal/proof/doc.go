@@ -1,6 +1,9 @@
 // Package proof checks that the course is sound: its exercises can be solved, the tests are fair,
 // and the handouts are true.
 //
+// The reference is the tree with all solutions. The starter has stubs in their place, and a
+// workspace is a learner's copy of the starter. The table lists the stages (package course).
+//
 // Checks of each stage, in a copy of the reference:
 //
 //	table       the table lists exactly the Test functions of the stage's directory; each stub has a contract, and from
@@ -12,7 +15,7 @@
 //	red         with stubs for this stage alone, each of its tests fails at a stub; a slow version misses each budget,
 //	            and passes all other tests
 //	empty       with functions that do nothing and return zero values, no test passes; not for project 5
-//	first       the handout's first test needs only the functions that the handout names before
+//	first       the handout's first test needs only the functions that the handout names before that test
 //	steps       if the handout has a table with a test for each function: each test passes with the functions up to its
 //	            row
 //	green       on the reference, the stage's tests pass, and measure the figures that the board shows for it

@@ -1,4 +1,5 @@
-// The check of failing runs: it follows what they print, as a learner would.
+// The check of failing runs. It grades wrong programs and follows the output as a learner would:
+// each printed path must exist, and each printed command must work.
 
 package proof
 
@@ -25,20 +26,25 @@ import (
 const wrongPrograms = 3
 
 var (
-	// printedPath matches a file of the tree, or one that is in a temporary directory.
+	// printedPath matches the path of a file in the tree or in a temporary directory, such as
+	// "labs/handouts/1a.md" or "$TMPDIR/traces/run.txt".
 	printedPath = regexp.MustCompile(`(?:^|[\s=(])((?:\$TMPDIR)?[\w./-]*/[\w.-]+\.(?:go|md|txt|trace|html))\b`)
-	// printedCommand matches a command after its label, and without a remark in parentheses.
+	// printedCommand matches a command after its label, and without a remark in parentheses. In
+	// "again:  make project1a  (a remark)" its group is "make project1a".
 	printedCommand = regexp.MustCompile(`(?:: +|  )((?:make|go run|go test) \S.*?)(?:  +\(.*)?$`)
 	// repeatsFailure matches the commands that must show the same failure again.
 	repeatsFailure = regexp.MustCompile(`^(make project|make replay|go test)`)
-	// interactive matches the commands that don't end by themselves. make only prints their
-	// recipes.
+	// interactive matches the commands that don't end by themselves. follow runs them with
+	// --dry-run, so that make only prints their recipes.
 	interactive = regexp.MustCompile(`^make (watch|debug) `)
-	// shownFailure matches the row of the failure that is shown whole, and its first line.
+	// shownFailure matches the row "  ✗ TestGet ..." of the failure that the output shows in full.
+	// Its group is the next line, which is the first line of the failure's message.
 	shownFailure = regexp.MustCompile(`(?m)^  ✗ Test\w+ .*\n +(?:crashed: )?(.*)`)
-	// varying matches the parts of a first line that may differ between two runs.
+	// varying matches the parts of such a first line that may differ between two runs: a leading
+	// word with a colon, such as the name of a subtest, and all numbers.
 	varying = regexp.MustCompile(`^\S+: |\d+`)
-	// copyPrefix is in the name of a file with the copy of a function: see mutant.Combine.
+	// copyPrefix matches a prefix such as "mutant2_". mutant.Combine puts it before the file name
+	// in the positions of a mutant's functions. The real file has no such prefix.
 	copyPrefix = regexp.MustCompile(`\bmutant\d+_`)
 )
 
@@ -54,6 +60,7 @@ func checkFailures(ctx context.Context, p *prover, s course.Stage) (problems []s
 		return []string{fmt.Sprintf("%s needs %d mutants that change only functions",
 			mutant.Mutants.File(s), wrongPrograms)}, nil
 	}
+
 	dir := filepath.Join(p.dir, "workspace-failures")
 	defer os.RemoveAll(dir)
 	if err := p.writeWrongPrograms(dir, s, entries); err != nil {
@@ -78,6 +85,8 @@ func checkFailures(ctx context.Context, p *prover, s course.Stage) (problems []s
 // in different functions.
 func sample(reference overlay.Files, entries []mutant.Entry) (chosen []mutant.Entry) {
 	for part := range wrongPrograms {
+		// Take the first mutant of this part that a test kills, and that fits into one program with
+		// the mutants chosen so far.
 		from := part * len(entries) / wrongPrograms
 		to := (part + 1) * len(entries) / wrongPrograms
 		for _, e := range entries[from:to] {
@@ -107,7 +116,7 @@ func (p *prover) writeWrongPrograms(dir string, s course.Stage, entries []mutant
 	return changes.Over(files).WriteTo(dir)
 }
 
-// follower runs commands in a workspace, and those that they print.
+// follower runs commands in a workspace, and then the commands that they print.
 type follower struct {
 	dir         string
 	environment string          // selects the wrong program
@@ -115,8 +124,9 @@ type follower struct {
 	problems    []string
 }
 
-// gradeSeededTests runs one generated test and one simulation of the stage alone, if they have
-// failed. They print files and commands of their own, and the whole stage shows a simpler failure.
+// gradeSeededTests runs failed seeded tests alone: one generated test and one simulation for the
+// whole stage. Such tests print files and commands of their own. A run of all tests doesn't show
+// those, because it shows a simpler failure.
 func (f *follower) gradeSeededTests(ctx context.Context, s course.Stage) error {
 	last, err := report.ReadLast(f.dir)
 	if err != nil {
@@ -127,7 +137,7 @@ func (f *follower) gradeSeededTests(ctx context.Context, s course.Stage) error {
 			continue
 		}
 		generated := strings.HasPrefix(t.Name, "TestGenerated")
-		kind := fmt.Sprint("generated: ", generated)
+		kind := fmt.Sprint("generated: ", generated) // a key of f.done
 		timedOut := last.Tests[s.ID][t.Name].Outcome == grade.TimedOut
 		switch {
 		case timedOut && !generated: // only a generated test may time out: its goroutines can deadlock
@@ -151,12 +161,15 @@ func (f *follower) grade(ctx context.Context, command string) {
 	f.follow(ctx, command, output, m[1])
 }
 
-// follow checks the output of a failing command, whose failure has this first line.
+// follow checks the output of a failing command, and runs each command that the output names.
+// failure is the first line of the failure's message. A command that repeats the test must show the
+// same failure, and its output is followed in turn. Any other command must succeed.
 func (f *follower) follow(ctx context.Context, command, output, failure string) {
 	if n := strings.Count(output, "\n"); n > report.ScreenLines {
 		f.report(command, fmt.Sprintf("prints %d lines, more than %d", n, report.ScreenLines), output)
 	}
 	for _, next := range f.read(command, output) {
+		// A command that repeats the test runs once for each mutant. Any other runs only once.
 		key := next
 		if repeatsFailure.MatchString(next) {
 			key = f.environment + " " + next
@@ -165,7 +178,9 @@ func (f *follower) follow(ctx context.Context, command, output, failure string) 
 			continue
 		}
 		f.done[key] = true
-		again, failed := f.run(ctx, interactive.ReplaceAllString(next, "make --dry-run $1 "))
+
+		terminating := interactive.ReplaceAllString(next, "make --dry-run $1 ")
+		again, failed := f.run(ctx, terminating)
 		switch {
 		case !repeatsFailure.MatchString(next):
 			if failed {
@@ -198,13 +213,14 @@ func (f *follower) read(command, output string) (commands []string) {
 	return commands
 }
 
-// shows reports whether an output has the first line of a failure.
+// shows reports whether an output has the first line of a failure, apart from its varying parts.
 func shows(output, failure string) bool {
 	for _, part := range varying.Split(failure, -1) {
 		if !strings.Contains(output, strings.TrimSuffix(part, "…")) {
 			return false
 		}
 	}
+	// The number of a violated invariant must not vary.
 	rule := regexp.MustCompile(`INV-\w+\.\d+ `).FindString(failure)
 	return strings.Contains(output, rule)
 }
@@ -219,6 +235,7 @@ func (f *follower) run(ctx context.Context, command string) (output string, fail
 	return string(printed), err != nil
 }
 
+// report records a problem with a command, together with the end of an output.
 func (f *follower) report(command, what, output string) {
 	f.problems = append(f.problems, fmt.Sprintf("%s %s:\n%s", command, what, tail([]byte(output))))
 }

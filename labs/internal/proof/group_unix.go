@@ -1,6 +1,6 @@
 //go:build unix
 
-// A script and what it started are one group of processes, which ends as a whole.
+// A script and the processes that it starts form one process group, so they can be killed together.
 
 package proof
 

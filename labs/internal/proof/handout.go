@@ -29,9 +29,9 @@ type block struct {
 
 // parseHandout returns the blocks of a handout and the inline code outside of them.
 func parseHandout(text string) (blocks []block, words []word) {
-	var open *block
-	fence := ""
-	n := 0
+	var open *block // the block that is being read, or nil
+	fence := ""     // the backticks that opened that block; the same number of them closes it
+	n := 0          // the number of the line
 	for line := range strings.Lines(text) {
 		n++
 		trimmed := strings.TrimSpace(line)
@@ -71,7 +71,9 @@ func (w word) names(f course.Function) bool {
 
 var (
 	inlineCode = regexp.MustCompile("`([^`]+)`")
-	nameWord   = regexp.MustCompile(`^\(?\*?([A-Za-z_]\w*)\)?\.([A-Za-z_]\w*)(?:\(.*\))?$`)
+	// nameWord matches a qualified name, such as "badger.Open" or "(*snapshot).Get(key)". Its
+	// groups are the names before and after the dot.
+	nameWord = regexp.MustCompile(`^\(?\*?([A-Za-z_]\w*)\)?\.([A-Za-z_]\w*)(?:\(.*\))?$`)
 )
 
 // sections are the headings of every handout. A learner needs nothing below the last one.
@@ -88,7 +90,8 @@ func sectionsOf(handout string) (headings []string) {
 }
 
 // checkHandout checks that the names in the handout exist in the starter, and that it names each
-// stub. The comments in the stage's files must not name helpers either.
+// stub. Neither the handout nor the comments in the stage's files may name a helper, which is a
+// declaration that only the reference has. It also checks the sections, blocks and hints.
 func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	text := string(p.Reference[s.Handout])
 	if text == "" {
@@ -102,6 +105,9 @@ func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []stri
 	report := func(line int, format string, args ...any) {
 		problems = append(problems, fmt.Sprintf("%s:%d: ", s.Handout, line)+fmt.Sprintf(format, args...))
 	}
+
+	// Check the names. This loop reports helpers with lower-case names, which count only in inline
+	// code. helpersIn reports the other helpers, wherever their names occur.
 	for _, w := range words {
 		unqualified := w.text[strings.LastIndex(w.text, ".")+1:]
 		name := strings.TrimSuffix(unqualified, "()")
@@ -115,6 +121,8 @@ func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []stri
 	for _, file := range s.Files() {
 		problems = append(problems, names.helpersIn(file)...)
 	}
+
+	// Check the form.
 	if got := sectionsOf(text); !slices.Equal(got, sections) {
 		report(1, "its sections are %q, not %q: put other headings below one of these", got, sections)
 	}
@@ -129,6 +137,7 @@ func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []stri
 	} else if len(hints) == 0 {
 		report(1, "it has no hints")
 	}
+
 	for _, f := range s.Functions {
 		if !slices.ContainsFunc(words, func(w word) bool { return w.names(f) }) {
 			report(1, "it does not name %s", f)
@@ -172,7 +181,9 @@ func (p *prover) starterNames() (*nameTable, error) {
 	tree := stubs.Over(p.Reference)
 	maps.DeleteFunc(tree, func(file string, _ []byte) bool { return !workspace.IsHandedOut(file) })
 	p.names = &nameTable{Declarations: xref.DeclarationsOf(tree), tree: tree, absent: map[string]bool{}}
-	dirs := map[string]bool{}
+
+	// Collect the helpers of all stages.
+	dirs := map[string]bool{} // the packages of the stages
 	for _, s := range p.Table {
 		solution, err := starter.Solution(p.Reference, s)
 		if err != nil {
@@ -186,6 +197,7 @@ func (p *prover) starterNames() (*nameTable, error) {
 			}
 		}
 	}
+
 	// If given code in the stages' packages declares the same name, a text may use that name.
 	tree = maps.Clone(tree)
 	maps.DeleteFunc(tree, func(file string, _ []byte) bool { return !dirs[path.Dir(file)] })
@@ -202,7 +214,7 @@ const namesAHelper = "names the helper %s, which the starter leaves out: describ
 func (t *nameTable) helpersIn(file string) (problems []string) {
 	for i, line := range strings.Split(string(t.tree[file]), "\n") {
 		if strings.HasSuffix(file, ".go") {
-			_, line, _ = strings.Cut(line, "//")
+			_, line, _ = strings.Cut(line, "//") // only the comment
 		}
 		for _, name := range starter.Words(line) {
 			if t.absent[name] && name != strings.ToLower(name) {

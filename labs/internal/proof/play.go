@@ -1,4 +1,5 @@
-// The sessions of a handout with make play.
+// Handouts show sessions in the database's interactive shell, which make play starts. The check in
+// this file types each session into the shell, and compares the output with the handout.
 
 package proof
 
@@ -24,7 +25,7 @@ const prompt = "tinykv> "
 // session is a block of a handout that shows make play.
 type session struct {
 	block
-	badger  bool
+	badger  bool   // the session runs on the engine badger
 	with    string // optimizations to turn on
 	mistake string // the name of a mutant, or ""
 }
@@ -58,7 +59,7 @@ type playground struct {
 	mistakes []mutant.Entry
 }
 
-// newPlayground creates the workspace. The second result is a mistake in the course.
+// newPlayground creates the workspace. The caller reports an error as a problem of the course.
 func (p *prover) newPlayground(ctx context.Context) (_ *playground, problem error) {
 	g := &playground{dir: filepath.Join(p.dir, "workspace-play")}
 	for _, s := range p.Stages {
@@ -76,6 +77,9 @@ func (p *prover) newPlayground(ctx context.Context) (_ *playground, problem erro
 			}
 		}
 	}
+
+	// The workspace is made from a reference that contains the mistakes. So solving a stage in the
+	// workspace brings in the stage's mistakes too.
 	changes, err := mutant.Combine(p.Reference, g.mistakes)
 	if err != nil {
 		return nil, err
@@ -92,11 +96,11 @@ func (p *prover) newPlayground(ctx context.Context) (_ *playground, problem erro
 }
 
 // checkPlay solves the stage in a workspace that all stages share, and types the handout's sessions
-// into make play: after each stage the learner's code runs in a cluster, and a mistake in it shows
-// there.
+// into make play. The handout needs at least two sessions: one with correct code, and one that
+// shows the effect of a mistake.
 func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	if !s.InDatabase() {
-		return nil, nil // checkCommands runs its own programs
+		return nil, nil // the stage's code is no part of the database
 	}
 	if p.playground == nil {
 		if p.playground, err = p.newPlayground(ctx); err != nil {
@@ -107,9 +111,11 @@ func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []strin
 		return []string{problem}, nil
 	}
 	// This builds the program, which the sessions then run at the same time.
-	if problem := runBlock(ctx, p.playground.dir, "echo put a 1 | make play STORES=1", true); problem != "" {
+	const succeeds = true
+	if problem := runBlock(ctx, p.playground.dir, "echo put a 1 | make play STORES=1", succeeds); problem != "" {
 		return []string{problem}, nil
 	}
+
 	sessions := p.sessions(s)
 	for _, withMistake := range []bool{false, true} {
 		isOfKind := func(shown session) bool { return (shown.mistake != "") == withMistake }
@@ -117,7 +123,8 @@ func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []strin
 			problems = append(problems, s.Handout+" needs a session with make play, and one with a mistake in the code")
 		}
 	}
-	found := make([]string, len(sessions))
+
+	found := make([]string, len(sessions)) // the problem of each session, or ""
 	var playing sync.WaitGroup
 	for i, shown := range sessions {
 		if shown.badger && !p.cgo {
@@ -146,7 +153,8 @@ func (g *playground) play(ctx context.Context, shown session) string {
 			expected = append(expected, line)
 		}
 	}
-	script := "./bin/kv play --without segmented-log"
+
+	script := "./bin/kv play --without segmented-log" // as in the Makefile of a workspace
 	if shown.with != "" {
 		script += " --with " + shown.with
 	}
@@ -157,6 +165,7 @@ func (g *playground) play(ctx context.Context, shown session) string {
 		i := slices.IndexFunc(g.mistakes, func(m mutant.Entry) bool { return m.Name == shown.mistake })
 		script = mutant.Selection(i) + " " + script
 	}
+
 	output, err := runScript(ctx, g.dir, script, strings.Join(typed, "\n")+"\n")
 	var failed *exec.ExitError
 	if err != nil && !errors.As(err, &failed) { // a command of the session may fail
@@ -188,11 +197,14 @@ func unmatched(output, expected []string) string {
 	return ""
 }
 
-// matches compares the words of a line. In a pipe, errors begin with the number of the line instead
-// of "error".
+// matches reports whether a line of the output has the words of the expected line want. A "…" at
+// the end of want matches the rest of the line.
 func matches(line, want string) bool {
 	got, words := strings.Fields(line), strings.Fields(want)
-	if len(got) > 2 && got[0] == "line" && strings.HasSuffix(got[1], ":") {
+	// The handout shows a terminal, where an error begins with "error:". The shell reads from a
+	// pipe here, so an error begins with the number of the input line, as in "line 3:".
+	isError := len(got) > 2 && got[0] == "line" && strings.HasSuffix(got[1], ":")
+	if isError {
 		got = append([]string{"error:"}, got[2:]...)
 	}
 	for i, word := range words {

@@ -39,24 +39,24 @@ type Options struct {
 // check is a check of a stage. An error means that it could not run.
 type check struct {
 	name string
-	runs bool // it runs the stage's tests
+	runs bool // the check runs the stage's code, so it needs a C compiler if the stage does
 	run  func(ctx context.Context, p *prover, s course.Stage) (problems []string, err error)
 }
 
 // checks are in the order from fast to slow.
 var checks = []check{
-	{"table", false, checkTable},
-	{"handout", false, checkHandout},
-	{"secret", false, checkSecret},
-	{"starter", false, checkStarter},
-	{"red", true, checkRed},
-	{"empty", true, checkEmpty},
-	{"first", true, checkFirst},
-	{"steps", true, checkSteps},
-	{"green", true, checkGreen},
-	{"commands", true, checkCommands},
-	{"play", true, checkPlay},
-	{"failures", true, checkFailures},
+	{name: "table", run: checkTable},
+	{name: "handout", run: checkHandout},
+	{name: "secret", run: checkSecret},
+	{name: "starter", run: checkStarter},
+	{name: "red", run: checkRed, runs: true},
+	{name: "empty", run: checkEmpty, runs: true},
+	{name: "first", run: checkFirst, runs: true},
+	{name: "steps", run: checkSteps, runs: true},
+	{name: "green", run: checkGreen, runs: true},
+	{name: "commands", run: checkCommands, runs: true},
+	{name: "play", run: checkPlay, runs: true},
+	{name: "failures", run: checkFailures, runs: true},
 }
 
 // Checks returns the names of the checks in the order in which they run.
@@ -79,7 +79,7 @@ type prover struct {
 
 	// Caches: the starters of two stages have most files in common.
 	stubs  map[string]overlay.Files // by stage
-	tokens map[string][]byte        // by content
+	tokens map[string][]byte        // the result of tokensOf, by the content of a file
 	names  *nameTable               // the names in the starter of the whole course
 }
 
@@ -97,13 +97,14 @@ func Run(ctx context.Context, opts Options) (problems []Problem, err error) {
 			return nil, fmt.Errorf("there is no check %q: use %s", name, strings.Join(Checks(), ", "))
 		}
 	}
+
 	p, err := newProver(ctx, opts)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(p.dir)) }()
 	for _, text := range course.Check(opts.Table) {
-		problems = append(problems, Problem{"course", "table", text})
+		problems = append(problems, Problem{Stage: "course", Check: "table", Text: text})
 	}
 	for _, c := range checks {
 		if opts.Only != nil && !slices.Contains(opts.Only, c.name) {
@@ -123,7 +124,7 @@ func Run(ctx context.Context, opts Options) (problems []Problem, err error) {
 				return problems, fmt.Errorf("prove %s of stage %s: %w", c.name, s.ID, err)
 			}
 			for _, text := range found {
-				problems = append(problems, Problem{s.ID, c.name, text})
+				problems = append(problems, Problem{Stage: s.ID, Check: c.name, Text: text})
 			}
 			opts.Logf("%s", line(s.ID, c.name, found, time.Since(start)))
 		}

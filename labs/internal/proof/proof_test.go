@@ -1,3 +1,6 @@
+// The tests use a small, sound course in testdata/course.txtar. Most of them put a mistake into
+// that course, and expect that a check reports the mistake.
+
 package proof
 
 import (
@@ -43,7 +46,7 @@ func small(t *testing.T) (overlay.Files, []course.Stage) {
 func TestSoundCourseHasNoProblems(t *testing.T) {
 	tree, table := small(t)
 	t.Setenv("TMPDIR", t.TempDir())
-	lines := 0
+	lines := 0 // Run logs one line for each check of each stage
 	problems, err := Run(t.Context(), Options{Reference: tree, Table: table, Logf: func(string, ...any) { lines++ }})
 	require.NoError(t, err)
 	assert.Empty(t, problems)
@@ -68,12 +71,13 @@ func TestGradedTestsMayUseLaterStages(t *testing.T) {
 
 // breakage is a mistake in the course, and the problems that Run must report.
 type breakage struct {
-	check, stage string
-	edits        []overlay.Edit
-	table        func([]course.Stage)
-	want         []string
+	check, stage string               // the only check that runs, and the stage on which it runs
+	edits        []overlay.Edit       // changes to the files of the course
+	table        func([]course.Stage) // changes the table of stages; may be nil
+	want         []string             // a part of each problem
 }
 
+// Files of the small course.
 const (
 	code       = "kv/a/a.go"
 	labsMain   = "labs/course.go"
@@ -305,6 +309,7 @@ func TestParseHandout(t *testing.T) {
 	blocks, words := parseHandout("a `b` and `c d`\n```sh  fails\nx `y`\n```\n  ````go\n```\n````\n`e`\n```sh\nopen")
 	want := []block{{3, "sh fails", "x `y`\n"}, {6, "go", "```\n"}, {10, "sh", "open"}}
 	assert.Equal(t, want, blocks)
+	// The numbers in want and below are line numbers.
 	assert.Equal(t, []word{{1, "b"}, {1, "c d"}, {8, "e"}}, words)
 }
 
@@ -312,13 +317,14 @@ func TestBlockLeavesNoProcess(t *testing.T) {
 	dir := t.TempDir()
 	// The background process creates the file if it outlives the block.
 	const script = "(sleep 1; touch outlived) >/dev/null 2>&1 &\necho $! > pid"
-	require.Empty(t, runBlock(t.Context(), dir, script, true))
+	const succeeds, fails = true, false
+	require.Empty(t, runBlock(t.Context(), dir, script, succeeds))
 	pid, err := os.ReadFile(dir + "/pid")
 	require.NoError(t, err)
 	// kill -0 checks whether the process exists. It may be a zombie for a moment.
 	lives := fmt.Sprintf("kill -0 %[1]s 2>/dev/null && ! grep -q '^State:.Z' /proc/%[1]s/status", bytes.TrimSpace(pid))
 	for range 100 {
-		if runBlock(t.Context(), dir, lives, false) == "" {
+		if runBlock(t.Context(), dir, lives, fails) == "" { // the process is gone
 			return
 		}
 	}

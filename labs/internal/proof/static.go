@@ -23,7 +23,8 @@ import (
 // minContractWords is the minimum length of a doc comment that can specify a function.
 const minContractWords = 12
 
-// checkTable compares the table with the tests and the functions of the reference.
+// checkTable compares the course's table of stages with the tests and the functions of the
+// reference.
 func checkTable(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	declared, err := testFunctions(p.Reference.Dir(s.TestDir))
 	if err != nil {
@@ -46,6 +47,7 @@ func checkTable(_ context.Context, p *prover, s course.Stage) (problems []string
 			problems = append(problems, fmt.Sprintf("shares the tests in %s with stage %s", s.TestDir, other.ID))
 		}
 	}
+
 	solution, err := starter.Solution(p.Reference, s)
 	if err != nil {
 		return append(problems, err.Error()), nil
@@ -54,12 +56,14 @@ func checkTable(_ context.Context, p *prover, s course.Stage) (problems []string
 		if words := len(strings.Fields(d.Doc)); d.Role != starter.Helper && words < minContractWords {
 			problems = append(problems, fmt.Sprintf("the contract of %s has only %d words", d.Name, words))
 		}
-		if d.Role == starter.Uncalled && s.Project > 1 && !s.IsOptimization() {
+		mayListHelpers := s.Project <= 1 || s.IsOptimization()
+		if d.Role == starter.Uncalled && !mayListHelpers {
 			problems = append(problems,
 				fmt.Sprintf("only the stage calls %s, so it is a helper: remove it from the table", d.Name))
 		}
 	}
-	if s.ID == p.Table[0].ID {
+
+	if s.ID == p.Table[0].ID { // once for the whole course
 		problems = append(problems, p.strayTests()...)
 	}
 	return problems, nil
@@ -73,8 +77,10 @@ func (p *prover) strayTests() (problems []string) {
 	}
 	for name := range p.Reference.Under("labs/tests") {
 		dir := path.Dir(name)
-		if id := path.Base(dir); !dirs[dir] && id[0] >= '0' && id[0] <= '9' {
-			dirs[dir] = true
+		id := path.Base(dir)
+		looksLikeStage := '0' <= id[0] && id[0] <= '9'
+		if looksLikeStage && !dirs[dir] {
+			dirs[dir] = true // report each directory once
 			problems = append(problems, fmt.Sprintf("%s holds tests but no stage of the table has them", dir))
 		}
 	}
@@ -94,7 +100,10 @@ func testFunctions(files overlay.Files) ([]string, error) {
 		}
 		for _, d := range file.Decls {
 			f, ok := d.(*ast.FuncDecl)
-			if !ok || f.Recv != nil || !strings.HasPrefix(f.Name.Name, "Test") || f.Name.Name == "TestMain" {
+			if !ok || f.Recv != nil {
+				continue
+			}
+			if !strings.HasPrefix(f.Name.Name, "Test") || f.Name.Name == "TestMain" {
 				continue
 			}
 			rest := strings.TrimPrefix(f.Name.Name, "Test")
@@ -122,14 +131,16 @@ func checkSecret(_ context.Context, p *prover, s course.Stage) (problems []strin
 	if err != nil {
 		return []string{err.Error()}, nil
 	}
-	bodies := map[string][]byte{} // by the function's signature
+
+	bodies := map[string][]byte{} // the tokens of each body, by the function's signature
 	for _, d := range solution {
-		_, function, _ := strings.Cut("\n"+d.Text, "\nfunc ")
+		_, function, _ := strings.Cut("\n"+d.Text, "\nfunc ") // skips the doc comment
 		signature, body, _ := strings.Cut(function, "{")
 		if tokens, n := tokensOf([]byte(body)); n >= minSecretTokens {
 			bodies[strings.TrimSpace(signature)] = tokens
 		}
 	}
+
 	for name, content := range stubs.Over(p.Reference) {
 		if !workspace.IsHandedOut(name) {
 			continue
@@ -152,7 +163,9 @@ func checkSecret(_ context.Context, p *prover, s course.Stage) (problems []strin
 func tokensOf(text []byte) (tokens []byte, n int) {
 	fset := token.NewFileSet()
 	var s scanner.Scanner
-	s.Init(fset.AddFile("", fset.Base(), len(text)), text, func(token.Position, string) {}, 0)
+	file := fset.AddFile("", fset.Base(), len(text))
+	ignoreError := func(token.Position, string) {} // the text need not be Go
+	s.Init(file, text, ignoreError, 0)             // mode 0 skips comments
 	var out bytes.Buffer
 	for {
 		_, tok, lit := s.Scan()

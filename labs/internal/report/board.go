@@ -1,4 +1,4 @@
-// Board: a table of stages with their points; and the end of a run's output.
+// Board writes a table of stages with their points. Summary writes the end of a run's output.
 
 package report
 
@@ -20,7 +20,7 @@ type Line struct {
 	Stage, Title      string
 	Given             bool // the reference implements it, so its points do not count unless some were earned
 	Points, MaxPoints int
-	Passed, Tests     int // tests that passed, and all
+	Passed, Tests     int // the number of tests that passed, and the number of all tests
 	Duration          time.Duration
 	State             string // "passed", "3 of 8 tests", "does not compile", "never gets to a test", "not run yet", ...
 	Note              string // "edited since", or empty
@@ -38,6 +38,7 @@ func Lines(r *grade.Report) []Line {
 	return lines
 }
 
+// state returns the text for Line.State.
 func state(s grade.StageResult) string {
 	outcomes := map[grade.Outcome]int{}
 	for _, t := range s.Tests {
@@ -92,6 +93,7 @@ const (
 	stateColumn
 )
 
+// boardWithin is like Board for a width of the given number of characters.
 func boardWithin(w io.Writer, lines []Line, columns int) error {
 	st := newStyle(w)
 	t := table.New().Border(lipgloss.RoundedBorder()).BorderRow(false).
@@ -150,12 +152,15 @@ const leastTitle = 10
 
 // cutTitles shortens the titles so that the table is not wider than columns.
 func cutTitles(rows [][]string, columns int) {
+	// The width of each column, at first only of its header.
 	widths := []int{len("stage"), 0, len("points"), len("time"), 0}
 	for _, row := range rows {
 		for i, cell := range row {
 			widths[i] = max(widths[i], lipgloss.Width(cell))
 		}
 	}
+
+	// The titles get the room that the borders and the other columns leave.
 	room := columns - 1 // the left border
 	for i, width := range widths {
 		room -= 3 // the padding and a border
@@ -183,6 +188,8 @@ func align(col int) lipgloss.Position {
 	return lipgloss.Left
 }
 
+// stateColour returns the colour of a line's points and state: good if the stage has passed, todo
+// if it has partly passed, is not implemented or has not run, and otherwise bad.
 func (s style) stateColour(l Line) lipgloss.Style {
 	switch {
 	case l.Tests > 0 && l.Passed == l.Tests:
@@ -199,7 +206,7 @@ func Summary(w io.Writer, r *grade.Report) error {
 	st := newStyle(w)
 	var b strings.Builder
 	if functions, called := unimplemented(r); len(functions) > 0 {
-		title := "Still slow"
+		title := "Still slow" // if all of them are stubs of optimizations, which work
 		if called || slices.ContainsFunc(r.Stages, hasStubs) {
 			title = "Not implemented"
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// draw returns the board for a terminal of the given width.
 func draw(t *testing.T, lines []Line, columns int) string {
 	t.Helper()
 	var out bytes.Buffer
@@ -45,11 +46,13 @@ func TestBoardFitsTheTerminal(t *testing.T) {
 				break
 			}
 		}
+		// Only the widest terminal has room for the whole titles. The other columns are never cut.
 		cut := strings.Contains(board, "…")
 		assert.Equal(t, columns < 200, cut)
 		assert.Contains(t, board, "31 of 32 tests, edited since")
 		assert.Contains(t, board, "97/200")
 	}
+	// Even without any room, a title keeps leastTitle characters, the ellipsis included.
 	assert.Contains(t, draw(t, lines, 5), "The engin")
 }
 
@@ -61,6 +64,8 @@ func TestGivenStageCountsOnlyEarnedPoints(t *testing.T) {
 		}
 	}
 	given := func(stage string) bool { return stage == "1a" }
+
+	// Without earned points, the given stage 1a is not part of the sum.
 	never := lines()
 	MarkGiven(never, given)
 	board := draw(t, never, 80)
@@ -70,6 +75,8 @@ func TestGivenStageCountsOnlyEarnedPoints(t *testing.T) {
 	assert.Contains(t, board, "0/100")
 	assert.False(t, never[0].Open(), "what is to be done next")
 	assert.True(t, never[1].Open(), "what is to be done next")
+
+	// With earned points, it is part of the sum.
 	earned := lines()
 	earned[0].Points, earned[0].Passed = 30, 9
 	MarkGiven(earned, given)

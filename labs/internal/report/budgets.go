@@ -31,6 +31,8 @@ func budgetBoard(w io.Writer, r *grade.Report, columns int) error {
 	if len(rows) == 0 {
 		return nil
 	}
+
+	// If the table is too wide, shorten its first column, which describes the figures.
 	if excess := lipgloss.Width(st.budgetTable(rows)) - columns; excess > 0 {
 		longest := 0
 		for _, row := range rows {

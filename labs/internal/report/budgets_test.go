@@ -18,6 +18,7 @@ func TestBudgetBoardKeepsItsNumbersOnNarrowTerminal(t *testing.T) {
 	}}}}}}
 	var out strings.Builder
 	require.NoError(t, budgetBoard(&out, r, 60))
+	// The columns are: measured, budget, excess over the budget, reference, limit.
 	assert.Regexp(t, `messages.* 8.3 +5 +3.3 +4 +2 `, out.String())
 	assert.Regexp(t, `syncs +3 +3 +✓ +3 +2 `, out.String())
 	assert.LessOrEqual(t, lipgloss.Width(out.String()), 60)

@@ -25,6 +25,7 @@ const (
 	namesColumns = 100 // the width of a list of names, unless the terminal is wider
 )
 
+// hasFailed reports whether a test has a failure to show. A call of a stub is no such failure.
 func hasFailed(t grade.TestResult) bool {
 	return t.Outcome != grade.Passed && t.Outcome != grade.NotImplemented && t.Outcome != grade.NotRun
 }
@@ -44,7 +45,8 @@ func (p *Progress) printFailures(b *strings.Builder, results []grade.TestResult,
 	if len(failed) == 0 { // the summary lists the stubs
 		return
 	}
-	room := lines - otherLines
+
+	room := lines - otherLines // for the message of the failure that is shown
 	if len(failed) > 1 {
 		room -= 2 // at least one line of names, and their heading
 	}
@@ -61,14 +63,17 @@ func (p *Progress) printFailures(b *strings.Builder, results []grade.TestResult,
 	if len(names) > 0 {
 		fmt.Fprintf(b, "  %s %s failed, perhaps for the same reason:\n", p.style.mark(grade.Failed),
 			plural(len(names), "more test"))
-		p.printNames(b, names, lines-strings.Count(b.String(), "\n"))
+		usedLines := strings.Count(b.String(), "\n")
+		p.printNames(b, names, lines-usedLines)
 	}
 }
 
-// MostTelling returns the result at which a learner should look first. Among equals that is the
-// first, because the tests of a stage go from single calls to whole clusters. results is not empty.
+// MostTelling returns the result at which a learner should look first. Among results of the same
+// rank it returns the earliest, because the tests of a stage go from single calls to whole
+// clusters. results must not be empty.
 func MostTelling(results []grade.TestResult) grade.TestResult {
 	const longMessage = 40 // lines; such a message may not fit the screen
+	// A lower rank tells more. Rank 0 is a failure with a short message.
 	rank := func(t grade.TestResult) int {
 		switch {
 		case t.Outcome == grade.Passed || t.Outcome == grade.NotRun:
@@ -92,7 +97,8 @@ func (p *Progress) printNames(b *strings.Builder, names []string, lines int) {
 	shown := len(names)
 	for len(list) > max(lines, 1) {
 		shown--
-		list = Wrap(fmt.Sprintf("%s and %d others", strings.Join(names[:shown], " "), len(names)-shown), columns)
+		text := fmt.Sprintf("%s and %d others", strings.Join(names[:shown], " "), len(names)-shown)
+		list = Wrap(text, columns)
 	}
 	b.WriteString(indent(strings.Join(list, "\n"), margin) + "\n")
 }
@@ -100,6 +106,8 @@ func (p *Progress) printNames(b *strings.Builder, names []string, lines int) {
 // Shorten returns a failure's message in at most the given number of lines. A longer one keeps its
 // beginning, which names the rule, and its end, which has the last steps and what was expected.
 func Shorten(message string, lines int) string {
-	const head, least = 6, 16
-	return fold(message, head, max(lines, least)-head-1)
+	const head = 6                       // the lines to keep of the beginning
+	const least = 16                     // a lower limit for lines
+	tail := max(lines, least) - head - 1 // one line says how many lines are left out
+	return fold(message, head, tail)
 }

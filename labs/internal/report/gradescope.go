@@ -35,8 +35,9 @@ type gradescopeTest struct {
 
 // Gradescope writes the report as results.json for Gradescope's autograder
 // (gradescope.schema.json). Tests of hidden packs have the visibility "hidden", and no other text
-// mentions them. The notices are one more hidden test, without points. Without a grade it writes
-// nothing: Gradescope treats an empty file as a failure of the autograder, not as 0 points.
+// mentions them. The notices are one more hidden test, without points. If r.NotGraded is set,
+// nothing is written, because the service treats an empty file as a failure of the autograder and
+// not as 0 points.
 func Gradescope(w io.Writer, r *grade.Report) error {
 	if r.NotGraded != "" {
 		return nil
@@ -53,10 +54,16 @@ func Gradescope(w io.Writer, r *grade.Report) error {
 	for i, s := range r.Stages {
 		for j, t := range s.Tests {
 			out.Tests = append(out.Tests, gradescopeTest{
-				Name: s.Stage.ID + " " + t.Test, NameFormat: "text", Number: fmt.Sprintf("%d.%d", i+1, j+1),
-				Score: float64(t.Points), MaxScore: float64(t.MaxPoints), Status: gradescopeStatus(t),
-				Output: gradescopeTestOutput(t), OutputFormat: "text", Visibility: gradescopeVisibility(s),
-				Tags: []string{s.Stage.ID, string(t.Outcome)},
+				Name:         s.Stage.ID + " " + t.Test,
+				NameFormat:   "text",
+				Number:       fmt.Sprintf("%d.%d", i+1, j+1),
+				Score:        float64(t.Points),
+				MaxScore:     float64(t.MaxPoints),
+				Status:       gradescopeStatus(t),
+				Output:       gradescopeTestOutput(t),
+				OutputFormat: "text",
+				Visibility:   gradescopeVisibility(s),
+				Tags:         []string{s.Stage.ID, string(t.Outcome)},
 			})
 		}
 	}

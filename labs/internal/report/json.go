@@ -22,8 +22,8 @@ const jsonFormat = 3
 type jsonReport struct {
 	Format      int         `json:"format"`
 	NotGraded   string      `json:"not_graded,omitempty"`
-	Points      *int        `json:"points"`
-	MaxPoints   *int        `json:"max_points"`
+	Points      *int        `json:"points"`     // null if there is no grade
+	MaxPoints   *int        `json:"max_points"` // null if there is no grade
 	Passed      bool        `json:"passed"`
 	Interrupted bool        `json:"interrupted"`
 	Seconds     float64     `json:"duration_seconds"`
@@ -78,8 +78,18 @@ func JSON(w io.Writer, r *grade.Report) error {
 		}
 		for _, t := range s.Tests {
 			stage.Tests = append(stage.Tests, jsonTest{
-				t.Test, t.Points, t.MaxPoints, t.Outcome, t.Message, t.Unimplemented, t.Output, seconds(t.Duration),
-				t.Replay, t.PlainReplay, t.TestReplays, t.Figures,
+				Name:          t.Test,
+				Points:        t.Points,
+				MaxPoints:     t.MaxPoints,
+				Outcome:       t.Outcome,
+				Message:       t.Message,
+				Unimplemented: t.Unimplemented,
+				Output:        t.Output,
+				Seconds:       seconds(t.Duration),
+				Replay:        t.Replay,
+				PlainReplay:   t.PlainReplay,
+				TestReplays:   t.TestReplays,
+				Figures:       t.Figures,
 			})
 		}
 		out.Stages = append(out.Stages, stage)

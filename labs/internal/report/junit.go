@@ -56,10 +56,14 @@ type junitProblem struct {
 }
 
 // JUnit writes the report as JUnit's XML: a suite for each stage, a case for each test, with the
-// properties points and max_points. A test that failed, is not implemented or timed out is a
-// failure; one that crashed, never began or was not built is an error; one that was not run is
-// skipped. Without a grade there is one case, which is an error. The notices are the properties and
-// the output of a last suite, "notes", which has no cases.
+// properties points and max_points. The outcomes become JUnit's results as follows:
+//
+//	failed, not implemented, timed out    failure
+//	crashed, never began, not built       error
+//	not run                               skipped
+//
+// Without a grade there is one case, which is an error. The notices are the properties and the
+// output of a last suite, "notes", which has no cases.
 func JUnit(w io.Writer, r *grade.Report) error {
 	out := junitSuites{Time: junitSeconds(seconds(r.Duration))}
 	if r.NotGraded != "" {
@@ -83,6 +87,7 @@ func JUnit(w io.Writer, r *grade.Report) error {
 		}
 		out.Suites = append(out.Suites, notes)
 	}
+
 	if _, err := io.WriteString(w, xml.Header); err != nil {
 		return err
 	}
@@ -134,4 +139,5 @@ func junitPoints(points, maximum int) []junitProperty {
 	return []junitProperty{{"points", strconv.Itoa(points)}, {"max_points", strconv.Itoa(maximum)}}
 }
 
+// junitSeconds formats seconds with three decimals.
 func junitSeconds(s float64) string { return strconv.FormatFloat(s, 'f', 3, 64) }

@@ -25,8 +25,8 @@ const lastFormat = 1
 type Last struct {
 	Format int                            `json:"format"`
 	Tests  map[string]map[string]LastTest `json:"tests"` // by stage and name
-	// Finished has the stages whose tests have all passed at some time. A later failure leaves it
-	// as it is, because the handouts ask the learner to make mistakes on purpose.
+	// Finished has the stages whose tests have all passed at some time. A stage stays finished
+	// after a later failure, because the handouts ask the learner to make mistakes on purpose.
 	Finished map[string]bool `json:"finished"`
 }
 
@@ -111,10 +111,12 @@ func (l *Last) Lines(stages []course.Stage, sources func(course.Stage) string) [
 	var lines []Line
 	for _, s := range stages {
 		line := Line{Stage: s.ID, Title: s.Title, MaxPoints: s.Points(), Tests: len(s.Tests)}
+
+		// Make a StageResult from the stored results, to describe it like the result of a run.
 		result := grade.StageResult{Stage: s}
-		now := sources(s)
-		known := 0
-		stale := false
+		fingerprint := sources(s)
+		known := 0     // counts the tests that have a stored result
+		stale := false // the sources have changed since one of these results
 		for _, t := range s.Tests {
 			r, ok := l.Tests[s.ID][t.Name]
 			if !ok {
@@ -122,13 +124,14 @@ func (l *Last) Lines(stages []course.Stage, sources func(course.Stage) string) [
 				continue
 			}
 			known++
-			stale = stale || r.Sources != now
+			stale = stale || r.Sources != fingerprint
 			if r.Outcome == grade.Passed {
 				line.Points += t.Points // the table's points, which may have changed since the run
 			}
 			took := time.Duration(r.Seconds * float64(time.Second)).Round(time.Microsecond)
 			result.Tests = append(result.Tests, grade.TestResult{Outcome: r.Outcome, Duration: took})
 		}
+
 		line.Passed = result.PassedTests()
 		line.State = state(result)
 		line.Duration = result.Duration()

@@ -16,7 +16,8 @@ func NextFunction(s grade.StageResult) string {
 	if !hasStubs(s) || slices.ContainsFunc(s.Tests, hasFailed) {
 		return ""
 	}
-	i := slices.IndexFunc(s.Stage.Functions, func(f course.Function) bool { return f.String() == s.Unimplemented[0] })
+	isFirstStub := func(f course.Function) bool { return f.String() == s.Unimplemented[0] }
+	i := slices.IndexFunc(s.Stage.Functions, isFirstStub)
 	if i < 0 {
 		return ""
 	}
@@ -29,7 +30,7 @@ func NextFunction(s grade.StageResult) string {
 
 // testOf returns the first test that is known to call function i of the stage, or "".
 func testOf(s grade.StageResult, i int) string {
-	if s.Stage.Stepwise {
+	if s.Stage.Stepwise { // such a stage lists a test for each function, in the same order
 		return s.Stage.Tests[i].Name
 	}
 	for _, t := range s.Tests {

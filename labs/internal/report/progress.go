@@ -1,5 +1,6 @@
 // Progress: the output while tests run. Stages appear in the order of the course, each as soon as
-// its results are known. On a terminal, a last line shows what is running.
+// its results are known. On a terminal, the last line is a status line that shows what is running.
+// Each update erases that line and prints it again.
 
 package report
 
@@ -17,13 +18,13 @@ import (
 
 const (
 	liveEvery   = 100 * time.Millisecond // between two updates of the last line
-	liveColumns = 78                     // the default width of a terminal
+	liveColumns = 78                     // bounds the last line, so that it fits a terminal of default width
 	maxColumns  = 400                    // bounds a line of a message
 	margin      = "      "               // before the lines below a row
 	buildLines  = 20                     // bounds the compiler's messages
 	// widths of the mark and of the points in a row
 	markColumns, pointsColumns = 4, 8
-	clearLine                  = "\r\x1b[2K"
+	clearLine                  = "\r\x1b[2K" // returns to the start of the line and erases it
 )
 
 // ProgressOptions configure the output.
@@ -42,7 +43,7 @@ type Progress struct {
 	opts        ProgressOptions
 	style       style
 	nameColumns int // width of the names of tests
-	columns     int // width after the points
+	columns     int // width that remains in a row after the points
 
 	mu      sync.Mutex // guards the fields below, and w
 	w       io.Writer
@@ -51,10 +52,10 @@ type Progress struct {
 	ended   int               // how many of them have a result
 	failed  map[string]string // by stage, the compiler's messages
 	hangs   map[string]string // by stage, why the program hangs before its first test
-	running []string
-	status  string
+	running []string          // the names of the running tests
+	status  string            // replaces running in the last line while a stage is being built
 	began   time.Time
-	stop    chan struct{}
+	stop    chan struct{} // closed to end redraw
 	stopped sync.WaitGroup
 }
 
@@ -64,6 +65,7 @@ type section struct {
 	results []grade.TestResult // without an outcome until the test has ended
 }
 
+// record stores the result if it belongs to a test of this section.
 func (s *section) record(result grade.TestResult) {
 	for i, t := range s.results {
 		if s.stage.ID == result.Stage && t.Test == result.Test {
@@ -144,6 +146,7 @@ func (p *Progress) Observe(e grade.Event) {
 	p.live()
 }
 
+// done records the result of a test, and prints the stages that are now due. The caller holds p.mu.
 func (p *Progress) done(r *grade.TestResult) {
 	if i := slices.Index(p.running, r.Test); i >= 0 {
 		p.running = slices.Delete(p.running, i, i+1)
@@ -169,7 +172,8 @@ func (p *Progress) Finish(r *grade.Report) {
 	p.opts.Live = false
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	notRun := 0
+
+	// The report also has the results that no event has delivered.
 	for s, t := range r.Each {
 		p.failed[s.Stage.ID] = s.BuildError
 		p.hangs[s.Stage.ID] = s.Hang
@@ -177,12 +181,16 @@ func (p *Progress) Finish(r *grade.Report) {
 			waiting.record(t)
 		}
 	}
+
+	// A single stage must share the screen with the summary, which the caller prints afterwards.
 	lines := ScreenLines - TrailerLines
 	if len(r.Stages) == 1 {
 		var summary strings.Builder
 		_ = Summary(&summary, r) // a Builder has no errors
 		lines -= strings.Count(summary.String(), "\n")
 	}
+
+	notRun := 0
 	for _, s := range p.waiting {
 		p.print(s, lines)
 		for _, t := range s.results {
@@ -202,12 +210,12 @@ func (p *Progress) live() {
 	if !p.opts.Live {
 		return
 	}
-	now := p.status
-	if now == "" {
-		now = strings.Join(p.running, ", ")
+	activity := p.status
+	if activity == "" {
+		activity = strings.Join(p.running, ", ")
 	}
-	line := []rune(fmt.Sprintf("  %d/%d  %s  %s", p.ended, p.tests,
-		shortTime(time.Since(p.began).Truncate(liveEvery)), now))
+	elapsed := time.Since(p.began).Truncate(liveEvery)
+	line := []rune(fmt.Sprintf("  %d/%d  %s  %s", p.ended, p.tests, shortTime(elapsed), activity))
 	if len(line) > liveColumns {
 		line = append(line[:liveColumns-1], '…')
 	}
@@ -231,7 +239,9 @@ func (p *Progress) print(s *section, lines int) {
 	fmt.Fprintf(&b, "%s  %s\n", p.style.bold.Render(id), s.stage.Title)
 	p.printTrouble(&b, "it does not compile", p.failed[id])
 	p.printTrouble(&b, "it never gets to a test", p.hangs[id])
-	results = slices.DeleteFunc(results, func(t grade.TestResult) bool { // their reason is printed once
+
+	// Leave out the tests whose reason printTrouble has just printed for the whole stage.
+	results = slices.DeleteFunc(results, func(t grade.TestResult) bool {
 		notBuilt := p.failed[id] != "" && t.Outcome == grade.NotBuilt
 		neverBegan := p.hangs[id] != "" && t.Outcome == grade.NeverBegan
 		return notBuilt || neverBegan
@@ -298,6 +308,7 @@ func (p *Progress) save(t grade.TestResult) string {
 	return p.opts.Saved(t.Stage, t.Test, t)
 }
 
+// printReplays prints the commands that run a failed test again. faint prints one labelled line.
 func printReplays(t grade.TestResult, faint func(label, text string)) {
 	for _, replay := range t.TestReplays {
 		if !strings.Contains(t.Message, replay) {
