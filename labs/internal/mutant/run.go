@@ -101,7 +101,7 @@ func Run(ctx context.Context, opts Options) ([]Result, error) {
 	if err := r.buildCommon(ctx, tree); err != nil {
 		return results, err
 	}
-	if ctx.Err() != nil {
+	if r.common == nil { // ctx has ended during the build
 		return results, nil
 	}
 	defer r.common.Close()

@@ -128,6 +128,6 @@ func (r repository) merge(old, starter string, logf func(string, ...any)) error 
 
 // changed returns the files that differ between two commits.
 func (r repository) changed(from, to string) ([]string, error) {
-	names, err := r.git("diff", "--name-only", "--no-renames", from, to)
-	return strings.Fields(names), err
+	names, err := r.git("diff", "--name-only", "--no-renames", "-z", from, to)
+	return strings.FieldsFunc(names, func(r rune) bool { return r == 0 }), err
 }
