@@ -53,6 +53,7 @@ var (
 		Says: "a cluster whose regions split keeps acknowledged writes and behaves like a single store"}
 )
 
+// firstEpoch is the epoch of a bootstrapped region.
 var firstEpoch = region.Epoch{ConfVer: 1, Version: 1}
 
 func newCluster(t *testing.T, rule explain.Rule, o storetest.Options) *storetest.Cluster {
@@ -63,8 +64,9 @@ func newCluster(t *testing.T, rule explain.Rule, o storetest.Options) *storetest
 	return c
 }
 
-// diagnose checks the rules on which all others depend, after a test has failed. The regions up to
-// lastBootstrapped are not from a split.
+// diagnose runs after a check has failed. It checks the basic rules on which all others depend, so
+// that the report cites the rule that was broken first. The regions with ids up to lastBootstrapped
+// existed from the start, and all others come from a split.
 func diagnose(c *storetest.Cluster, lastBootstrapped uint64) {
 	c.T.Helper()
 	defer c.Cite(c.Rule)()
@@ -78,10 +80,12 @@ func diagnose(c *storetest.Cluster, lastBootstrapped uint64) {
 			if v.Removed || len(v.Region.Peers) == 0 {
 				continue
 			}
+
 			c.Rule = newer
 			c.Check(id <= lastBootstrapped || v.Region.Epoch.Version > 1,
 				fmt.Sprintf("region %d has a Version above 1 on store %d", id, s.ID),
 				"epoch %v", v.Region.Epoch)
+
 			views = append(views, v.Region)
 			if len(rec.Region.Peers) == 0 {
 				continue
@@ -95,6 +99,7 @@ func diagnose(c *storetest.Cluster, lastBootstrapped uint64) {
 				fmt.Sprintf("the voters of region %d on store %d are its peers %v", id, s.ID, rec.Region.Peers), "%v",
 				rec.ConfState.Voters)
 		}
+
 		c.Rule = covered
 		c.Check(partitions(views), fmt.Sprintf("store %d publishes each key in one region", s.ID), "%s", format(views))
 		c.Check(partitions(records), fmt.Sprintf("store %d records each key in one region", s.ID),
@@ -102,11 +107,11 @@ func diagnose(c *storetest.Cluster, lastBootstrapped uint64) {
 	}
 }
 
-// partitions reports whether each key is in exactly one of a store's regions. After a change of the
-// peers, a store may lack some.
+// partitions reports whether each key is in exactly one of a store's regions. It sorts the regions.
+// After a membership change a store may lack some regions, so partitions then reports true.
 func partitions(regions []region.Region) bool {
 	slices.SortFunc(regions, func(a, b region.Region) int { return bytes.Compare(a.Range.Start, b.Range.Start) })
-	var end []byte
+	var end []byte // where the previous region ends
 	for i, r := range regions {
 		if r.Epoch.ConfVer > 1 {
 			return true // the peers have changed, so a gap proves nothing
@@ -136,7 +141,7 @@ func split(leader *storetest.Store, regionID uint64, keys ...string) {
 	leader.Cluster.Tick(2)
 }
 
-// newRegion returns a region for a split. Region 9 has peers 91, 92 and 93.
+// newRegion returns a new region for a split. Without peers, region 9 gets the peers 91, 92 and 93.
 func newRegion(id uint64, start string, peers ...uint64) command.NewRegion {
 	if peers == nil {
 		peers = []uint64{10*id + 1, 10*id + 2, 10*id + 3}
@@ -146,6 +151,7 @@ func newRegion(id uint64, start string, peers ...uint64) command.NewRegion {
 
 // splitInto requests to split a region into given regions.
 func splitInto(s *storetest.Store, rc store.RequestContext, regions ...command.NewRegion) *storetest.Request {
+	// The name of the request lists at most three of the regions.
 	var at []string
 	for _, r := range regions[:min(3, len(regions))] {
 		at = append(at, fmt.Sprintf("%.20q for region %d", r.Start, r.ID))
@@ -199,6 +205,8 @@ func recorded(s *storetest.Store) string {
 	return format(regions)
 }
 
+// format sorts regions by their keys, and returns their ids and ranges: `1 ["", "g"), 2 ["g",
+// end)`.
 func format(regions []region.Region) string {
 	slices.SortFunc(regions, func(a, b region.Region) int {
 		return strings.Compare(string(a.Range.Start), string(b.Range.Start))
@@ -213,7 +221,8 @@ func format(regions []region.Region) string {
 // mustHave ends the test unless a store has published and recorded these regions.
 func mustHave(s *storetest.Store, regions string) {
 	s.Cluster.T.Helper()
-	if s.Cluster.Rule != oneWins { // that rule says which regions there are
+	// Wrong regions break the rule covered, unless the test is about which split takes effect.
+	if s.Cluster.Rule != oneWins {
 		defer s.Cluster.Cite(covered)()
 	}
 	s.Cluster.Check(published(s) == regions, fmt.Sprintf("store %d publishes the regions %s", s.ID, regions),
@@ -236,8 +245,8 @@ func mustNameAll(r *storetest.Request) {
 	c.Check(want == got, r.Name+" fails with EpochNotMatchError, which names "+want, "%s, which names %s", r, got)
 }
 
-// appendTo delivers an append of store 1, the leader of a term, whose entries follow the log of
-// region 1 on s and are committed.
+// appendTo appends entries to the log of region 1 on the store s, and commits them. It sets their
+// indexes and terms, and sends them as store 1 would as the leader of the next term.
 func appendTo(s *storetest.Store, entries ...raft.Entry) {
 	s.Cluster.T.Helper()
 	last := s.LogState().Last
@@ -261,8 +270,8 @@ func splitEntry(c *storetest.Cluster, epoch region.Epoch, regions ...command.New
 	return raft.Entry{Data: data}
 }
 
-// vote returns a vote request of a candidate for region 2, which starts at "g", to a store. The
-// candidate's log is up to date.
+// vote returns a vote request for region 2, which starts at "g". from and to are the ids of the
+// candidate's and the receiver's stores. The candidate's log ends at index 99, so it is up to date.
 func vote(kind raft.MessageType, from, to, term uint64) replica.Message {
 	m := storetest.Message(from, to, raft.Message{Type: kind, Term: term, Index: 99, LogTerm: term - 1})
 	m.RegionID = 2
@@ -273,7 +282,8 @@ func vote(kind raft.MessageType, from, to, term uint64) replica.Message {
 	return m
 }
 
-// only returns a Network that treats the messages of one region to one store in a special way.
+// only returns a Network that applies d to the messages of one region to one store, and delivers
+// all other messages.
 func only(regionID uint64, to *storetest.Store, d storetest.Delivery) func(m *replica.Message) storetest.Delivery {
 	return func(m *replica.Message) storetest.Delivery {
 		if m.RegionID == regionID && m.To.StoreID == to.ID {

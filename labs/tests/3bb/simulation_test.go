@@ -9,7 +9,8 @@ import (
 	"tinykv/raft"
 )
 
-// rules maps the simulator's invariants to the rules of this stage.
+// rules maps the simulator's invariants to the rules of this stage. When an invariant fails, the
+// report begins with its rule.
 var rules = map[string]string{
 	"coverage":             covered.Headline(),
 	"range":                covered.Headline(),
@@ -30,6 +31,7 @@ var rules = map[string]string{
 	"converge":             together.Headline(),
 }
 
+// One region splits into up to ten, while peers move and stores crash.
 func TestSplitsUnderFaults(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds: 12,
@@ -40,6 +42,7 @@ func TestSplitsUnderFaults(t *testing.T) {
 	})
 }
 
+// Regions split while leaders serve reads from their leases.
 func TestSplitsWithLeases(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds: 8,

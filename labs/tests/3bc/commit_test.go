@@ -1,4 +1,10 @@
-// The target: taking over the source.
+// The target of a merge: how it takes over the source.
+//
+// Unless a test says otherwise, region 1 (the keys before "b") is the source, and region 2 is the
+// target. Tests that call newFollower play the leaders themselves: commit(s, 2, takeOver(6))
+// commits a CommitMerge in region 2, for a PrepareMerge at index 6 of region 1. The first entry of
+// each log has index 6, and the test's entries have term 7. epoch(4, 1) is ConfVer 4, Version 1.
+// The helpers are in rules_test.go.
 
 package stage3bc_test
 
@@ -18,9 +24,14 @@ import (
 )
 
 // The source never receives PrepareMerge. The merge computes the new Version as if the source had
-// applied it.
+// applied it. PrepareMerge adds 1 to the source's Version, so the result is max(source+1, target) +
+// 1.
 func TestVersionIsHigherThanBoth(t *testing.T) {
-	for _, tt := range []struct{ source, target, want uint64 }{{1, 1, 3}, {8, 3, 10}, {3, 8, 9}} {
+	for _, tt := range []struct{ source, target, want uint64 }{
+		{source: 1, target: 1, want: 3},
+		{source: 8, target: 3, want: 10},
+		{source: 3, target: 8, want: 9},
+	} {
 		c, s := newFollower(t, covered, 2)
 		restartWith(s, 1, func(rec *replica.Record) { rec.Region.Epoch = epoch(9, tt.source) })
 		restartWith(s, 2, func(rec *replica.Record) { rec.Region.Epoch = epoch(4, tt.target) })
@@ -33,8 +44,12 @@ func TestVersionIsHigherThanBoth(t *testing.T) {
 	}
 }
 
+// Region.Merged lists the regions that a region has taken over. After a merge, the target's list is
+// the source's list, then its own old list, and then the source's id. The list keeps the last 1024
+// ids.
 func TestTargetNamesMergedRegions(t *testing.T) {
-	for _, earlier := range []int{1, 1023, 1024} {
+	const maxMerged = 1024
+	for _, earlier := range []int{1, maxMerged - 1, maxMerged} {
 		c, s := newFollower(t, covered, 2)
 		var ids []uint64
 		for i := range uint64(earlier) {
@@ -44,7 +59,7 @@ func TestTargetNamesMergedRegions(t *testing.T) {
 		restartWith(s, 1, func(rec *replica.Record) { rec.Region.Merged = []uint64{50} })
 		commit(s, 2, takeOver(6))
 		want := slices.Concat([]uint64{50}, ids, []uint64{1})
-		want = want[max(0, len(want)-1024):] // a record keeps only the newest ids
+		want = want[max(0, len(want)-maxMerged):]
 		got := record(s, 2).Region.Merged
 		c.Check(slices.Equal(got, want), "the record of region 2 has Merged "+shortList(want), "%s", shortList(got))
 	}
@@ -71,13 +86,16 @@ func TestSourceLeavesOnlyTombstone(t *testing.T) {
 	mustHave(s, `2 ["", end)`)
 }
 
+// The target's epoch has changed since the CommitMerge was proposed at 1/1, so the command has no
+// effect. The same command with the current epoch merges the regions.
 func TestStaleCommitMergeChangesNothing(t *testing.T) {
 	for _, now := range []region.Epoch{epoch(2, 1), epoch(1, 2)} {
 		_, s := newFollower(t, stale, 2)
 		restartWith(s, 2, func(rec *replica.Record) { rec.Region.Epoch = now })
 		commit(s, 2, takeOver(6))
 		mustHave(s, separate)
-		mustBe(s, first, false)
+		mustBe(s, first, wantNotFrozen)
+
 		current := takeOver(6)
 		current.Epoch = now
 		commit(s, 2, current)
@@ -85,22 +103,26 @@ func TestStaleCommitMergeChangesNothing(t *testing.T) {
 	}
 }
 
-// A removed peer may still get entries. Its store need not have the source.
+// A removed peer of the target may still get a CommitMerge. The peer must not merge, because its
+// store need not have the source.
 func TestRemovedPeerTakesOverNothing(t *testing.T) {
 	_, s := newFollower(t, stale, 2)
+	// Store 2 has the second of the region's peers.
 	restartWith(s, 2, func(rec *replica.Record) { rec.Region.Peers = slices.Delete(rec.Region.Peers, 1, 2) })
 	commit(s, 2, takeOver(6))
 	mustHave(s, `1 ["", "b")`)
-	mustBe(s, first, false)
+	mustBe(s, first, wantNotFrozen)
 	mergesOtherwise(t)
 }
 
-// The store doesn't know that entries 6 and 7 are committed, and the source's leader is gone. Entry
-// 8 is not committed: a later leader has replaced it by PrepareMerge.
+// The source has the entries 6 to 8 on this store, but knows only that the log is committed up to 5
+// or 6, and its leader is gone. The CommitMerge names a PrepareMerge at index 8 with term 8. So the
+// entries 6 and 7 are committed, and the store must apply them. It must not apply its own entry
+// 8 of term 7, which a later leader has replaced by the PrepareMerge.
 func TestSourceCatchesUpWithoutLeader(t *testing.T) {
-	for _, known := range []uint64{5, 6} {
+	for _, knownCommit := range []uint64{5, 6} {
 		_, s := newFollower(t, complete, 2)
-		replicate(s, 1, known, put(first, "a", "6"), put(first, "aa", "7"), put(first, "a", "replaced"))
+		replicate(s, 1, knownCommit, put(first, "a", "6"), put(first, "aa", "7"), put(first, "a", "replaced"))
 		merge := takeOver(8)
 		merge.Term = 8
 		commit(s, 2, merge)
@@ -109,12 +131,15 @@ func TestSourceCatchesUpWithoutLeader(t *testing.T) {
 	}
 }
 
+// The target doesn't apply a CommitMerge while the source has no usable data on this store.
 func TestTargetWaitsForSourceWithoutData(t *testing.T) {
 	waitsForFirstSnapshot(t)
 	waitsForInstallation(t)
 	mergesOtherwise(t)
 }
 
+// waitsForFirstSnapshot checks that the target waits for a source whose peer was just created and
+// has no data.
 func waitsForFirstSnapshot(t *testing.T) {
 	c, s := newFollower(t, complete, 2)
 	restartWith(s, 1, func(rec *replica.Record) { rec.Tombstone = true })
@@ -125,16 +150,22 @@ func waitsForFirstSnapshot(t *testing.T) {
 	c.Logf("a heartbeat creates peer 99 of region 1, without data")
 	c.Deliver(m)
 	c.Run()
+
+	// Region 2 must stay at its initial applied index, 5.
 	commit(s, 2, takeOver(9))
 	c.Check(s.Applied(2).Index == 5 && s.LogState(1).Hard.Commit == 0,
 		"region 2 waits, and region 1 commits nothing", "%s", s)
 }
 
+// waitsForInstallation checks that the target waits while the source installs a snapshot, and
+// merges afterwards.
 func waitsForInstallation(t *testing.T) {
 	c, leader := newCluster(t, complete, storetest.Options{Config: func(cfg *store.Config) {
 		cfg.Limits.CompactEntries = 3
 		cfg.Limits.MaxLagEntries = 3
 	}})
+
+	// Store 3 falls behind the short log of region 1, and starts to install a snapshot.
 	s := c.Store(3)
 	c.Isolate(s)
 	for range 8 {
@@ -147,10 +178,12 @@ func waitsForInstallation(t *testing.T) {
 	c.Tick(5)
 	jobs := storetest.Jobs[store.Install](s)
 	c.Check(len(jobs) == 1, "store 3 installs a snapshot of region 1", "%s", s)
-	last := leader.LogState(1).Last.Index + 1
-	c.Logf("the network drops all that tells store 3 that entry %d of region 1 is committed", last)
+
+	// The other stores write once more and merge the regions.
+	putIndex := leader.LogState(1).Last.Index + 1
+	c.Logf("the network drops all that tells store 3 that entry %d of region 1 is committed", putIndex)
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.RegionID == 1 && m.To.StoreID == s.ID && m.Raft.Commit >= last {
+		if m.RegionID == 1 && m.To.StoreID == s.ID && m.Raft.Commit >= putIndex {
 			return storetest.Drop
 		}
 		return storetest.Deliver
@@ -158,17 +191,22 @@ func waitsForInstallation(t *testing.T) {
 	leader.MustPut("a", "new")
 	c.MustSucceed(leader.Merge(1, 2))
 	c.Tick(1)
-	c.Check(s.LogState(1).Hard.Commit < last, "on store 3 region 2 waits, and region 1 commits nothing", "%s", s)
+	c.Check(s.LogState(1).Hard.Commit < putIndex, "on store 3 region 2 waits, and region 1 commits nothing", "%s", s)
+
 	jobs[0].Finish()
 	c.Tick(1)
 	mustHave(s, `2 ["", end)`)
 	mustHold(s, "a=new b=2")
 }
 
-// The source is frozen here, but for an earlier merge, which was rolled back (tikv/tikv#6460).
+// The source is frozen on this store, but by the PrepareMerge at index 6, whose merge was rolled
+// back at index 7. The CommitMerge belongs to a second PrepareMerge, at index 9. So the store must
+// first apply the write at index 8 (tikv/tikv#6460).
 func TestEarlierPrepareMergeDoesNotCount(t *testing.T) {
 	_, s := newFollower(t, complete, 2)
-	replicate(s, 1, 6, prepare(first), command.RollbackMerge{Index: 6, Term: 7}, put(epoch(2, 3), "a", "between"))
+	const knownCommit = 6
+	rollback := command.RollbackMerge{Index: 6, Term: 7}
+	replicate(s, 1, knownCommit, prepare(first), rollback, put(epoch(2, 3), "a", "between"))
 	commit(s, 2, takeOver(9))
 	mustHave(s, `2 ["", end)`)
 	mustHold(s, "a=between")
@@ -190,13 +228,17 @@ func TestImpossibleCommitMergeStopsStore(t *testing.T) {
 	stops(s, 2, "this merge was rolled back")
 }
 
+// A region merges into its right or its left neighbour. All stores then have the same regions and
+// data.
 func TestMergeReachesAllStores(t *testing.T) {
 	for _, tt := range []struct {
 		source, target uint64
 		want           string
 	}{
-		{1, 2, `2 ["", "c"), 3 ["c", end)`}, {2, 1, `1 ["", "c"), 3 ["c", end)`},
-		{2, 3, `1 ["", "b"), 3 ["b", end)`}, {3, 2, `1 ["", "b"), 2 ["b", end)`},
+		{1, 2, `2 ["", "c"), 3 ["c", end)`},
+		{2, 1, `1 ["", "c"), 3 ["c", end)`},
+		{2, 3, `1 ["", "b"), 3 ["b", end)`},
+		{3, 2, `1 ["", "b"), 2 ["b", end)`},
 	} {
 		c, leader := newCluster(t, covered, storetest.Options{Regions: 3})
 		// This gives region 2 another epoch, and another order of its peers.
@@ -211,6 +253,7 @@ func TestMergeReachesAllStores(t *testing.T) {
 	}
 }
 
+// Store 1 leads the source and store 2 leads the target. Store 2 merges them without a tick.
 func TestTargetLedElsewhereMergesAtOnce(t *testing.T) {
 	c, leader := newCluster(t, ends, storetest.Options{})
 	c.MustSucceed(leader.TransferLeader(c.Store(2), 2))
@@ -221,7 +264,8 @@ func TestTargetLedElsewhereMergesAtOnce(t *testing.T) {
 	c.MustSucceed(merge)
 }
 
-// The first messages are lost, and only a leader that gets ticks repeats them.
+// The target hibernates when the merge begins, and the network loses its first messages. Only a
+// leader that gets ticks repeats messages, so the merge ends only if the target has woken up.
 func TestHibernatingTargetWakesUp(t *testing.T) {
 	c, leader := newCluster(t, ends, storetest.Options{Config: func(cfg *store.Config) { cfg.HibernateTicks = 5 }})
 	c.Tick(20)
@@ -233,7 +277,8 @@ func TestHibernatingTargetWakesUp(t *testing.T) {
 	c.MustSucceed(merge)
 }
 
-// A store crashes before each of its effects in turn.
+// The leader (store 1) or a follower (store 2) crashes before each of its effects in turn. Its disk
+// then has the whole merge or nothing of it, and in the end all stores agree.
 func TestCrashLeavesWholeMergeOrNothing(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
 		create := func() (*storetest.Cluster, *storetest.Store) {
@@ -251,6 +296,7 @@ func TestCrashLeavesWholeMergeOrNothing(t *testing.T) {
 			c.Check(sourceHasKey != targetHasKey,
 				`exactly one region has recorded the key "a"`,
 				"%+v and %+v", source, target)
+
 			c.Tick(15, s) // so that the election timeouts of the stores end at different times
 			c.Tick(5, c.Store(3))
 			c.Tick(40)

@@ -1,4 +1,9 @@
-// The source: proposing a merge, and being frozen.
+// The source of a merge: when its leader proposes PrepareMerge, and how that command freezes it.
+//
+// leader.Merge(1, 2) merges region 1, the source, into region 2, the target. epoch(2, 1) is ConfVer
+// 2, Version 1, and an applied PrepareMerge adds 1 to both. lose(2, 1, 2, 3) loses the messages of
+// region 2 to the stores 1, 2 and 3, so the target can't commit and the source stays frozen. The
+// helpers are in rules_test.go.
 
 package stage3bc_test
 
@@ -13,6 +18,7 @@ import (
 	"tinykv/raft"
 )
 
+// Source and target must be neighbours, and have their peers on the same stores.
 func TestImpossibleMergesAreRefused(t *testing.T) {
 	refused := func(leader *storetest.Store, source, target uint64, why string) {
 		t.Helper()
@@ -37,7 +43,9 @@ func TestImpossibleMergesAreRefused(t *testing.T) {
 	refused(leader, 1, 2, "both have two peers, but on different stores")
 }
 
+// The leader refuses a merge while a peer lacks an entry of its log.
 func TestMergeNeedsWholeLogOnAllPeers(t *testing.T) {
+	// The peer on store 3, a voter or a learner, misses a write.
 	for _, role := range []raft.ConfChangeType{raft.ConfChangeAddNode, raft.ConfChangeAddLearner} {
 		c, leader := newCluster(t, possible, storetest.Options{})
 		c.MustSucceed(leader.ChangePeer(role, storetest.Peer(1, 3)))
@@ -45,6 +53,8 @@ func TestMergeNeedsWholeLogOnAllPeers(t *testing.T) {
 		leader.MustPut("a", "3")
 		mustFail[*region.BusyError](leader.Merge(1, 2))
 	}
+
+	// The leader has not sent its last entry yet.
 	_, leader := newCluster(t, possible, storetest.Options{})
 	leader.Put("a", "only the leader has it")
 	mustFail[*region.BusyError](leader.Merge(1, 2))
@@ -57,8 +67,8 @@ func TestMergeDuringLeadershipTransferIsRefused(t *testing.T) {
 	mustFail[*region.BusyError](leader.Merge(1, 2))
 }
 
-// The other stores may complete the merge, and change the source's keys, before this store hears
-// from them.
+// Once PrepareMerge is sent, the other stores may complete the merge and change the source's keys
+// before the leader hears from them. So the leader must give up its lease first.
 func TestLeaseEndsBeforePrepareMergeIsSent(t *testing.T) {
 	c, leader := newCluster(t, leaseEnds,
 		storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
@@ -75,16 +85,21 @@ func TestLeaseEndsBeforePrepareMergeIsSent(t *testing.T) {
 	c.Check(sent, "store 1 sends PrepareMerge", "it sends no entry")
 }
 
+// PrepareMerge freezes the source only if the source has the command's epoch and is not in a joint
+// configuration.
 func TestStalePrepareMergeChangesNothing(t *testing.T) {
 	_, s := newFollower(t, stale, 2)
+	// First ConfVer differs, and then Version.
 	restartWith(s, 1, func(rec *replica.Record) { rec.Region.Epoch = epoch(2, 2) })
 	commit(s, 1, prepare(epoch(1, 2)), prepare(epoch(2, 1)))
-	mustBe(s, epoch(2, 2), false)
+	mustBe(s, epoch(2, 2), wantNotFrozen)
 
+	// The epoch fits, but the configuration is joint.
 	restartWith(s, 1, func(rec *replica.Record) { rec.ConfState.VotersOutgoing = []uint64{11, 12} })
 	commit(s, 1, prepare(epoch(2, 2)))
-	mustBe(s, epoch(2, 2), false)
+	mustBe(s, epoch(2, 2), wantNotFrozen)
 
+	// Nothing is in the way.
 	restartWith(s, 1, func(rec *replica.Record) { rec.ConfState.VotersOutgoing = nil })
 	commit(s, 1, prepare(epoch(2, 2)))
 	s.Cluster.Rule = frozen
@@ -94,7 +109,7 @@ func TestStalePrepareMergeChangesNothing(t *testing.T) {
 func TestEntriesBehindPrepareMergeChangeNothing(t *testing.T) {
 	_, s := newFollower(t, frozen, 2)
 	commit(s, 1, put(first, "a", "before"), prepare(first), put(first, "a", "behind"), prepare(first))
-	mustBe(s, epoch(2, 2), true)
+	mustBe(s, epoch(2, 2), wantFrozen)
 	mustHold(s, "a=before")
 }
 
@@ -104,6 +119,7 @@ func TestFrozenSourceRefusesRequests(t *testing.T) {
 	merge := leader.Merge(1, 2)
 	c.Run()
 	c.MustWait(merge, "region 2 has no quorum")
+	// The second round checks the same after a restart.
 	for range 2 {
 		mustFail[*region.BusyError](leader.Put("a", "3"))
 		mustFail[*region.BusyError](leader.Read("a"))

@@ -1,4 +1,8 @@
 // Merges that can never be committed, and merges that only appear to have failed.
+//
+// Region 1 is the source and region 2 the target. epoch(2, 3) is ConfVer 2, Version 3. The source
+// starts at 1/1, has 2/2 after PrepareMerge, and 2/3 after RollbackMerge. lose(2, 1) loses the
+// messages of region 2 to store 1. The helpers are in rules_test.go.
 
 package stage3bc_test
 
@@ -16,15 +20,19 @@ import (
 )
 
 // Two leaders may propose the same rollback, and another merge may begin between the two entries.
+// So a RollbackMerge ends only the merge whose PrepareMerge it names, here the entry at index 6.
 func TestRollbackEndsOnlyItsOwnMerge(t *testing.T) {
 	_, s := newFollower(t, stale, 2)
 	rollback := command.RollbackMerge{Index: 6, Term: 7}
 	commit(s, 1, prepare(first), rollback, rollback)
-	mustBe(s, epoch(2, 3), false)
+	mustBe(s, epoch(2, 3), wantNotFrozen)
 	commit(s, 1, prepare(epoch(2, 3)), rollback)
-	mustBe(s, epoch(3, 4), true)
+	mustBe(s, epoch(3, 4), wantFrozen)
 }
 
+// The target's epoch changes right after the merge was requested for its old epoch: by a split, by
+// a membership change, or by a merge in the other direction. The merge is rolled back, and both
+// regions serve again.
 func TestMergeIsRolledBackIfTargetChanges(t *testing.T) {
 	for _, change := range []func(leader *storetest.Store){
 		func(leader *storetest.Store) { leader.Split(2, "m") },
@@ -33,16 +41,19 @@ func TestMergeIsRolledBackIfTargetChanges(t *testing.T) {
 	} {
 		c, leader := newCluster(t, ends, storetest.Options{})
 		change(leader)
-		current := mustFail[*region.EpochNotMatchError](leader.Merge(1, 2)).Current
+		merge := leader.Merge(1, 2)
+		current := mustFail[*region.EpochNotMatchError](merge).Current
 		c.Check(len(current) > 0 && current[0].Epoch == epoch(2, 3),
 			"the error names region 1 at epoch 2/3", "%+v", current)
 		leader.MustPut("a", "3")
 		leader.MustPut("b", "4")
-		mustBe(c.Store(2), epoch(2, 3), false)
+		mustBe(c.Store(2), epoch(2, 3), wantNotFrozen)
 	}
 }
 
-// The target's peer on the store of the source's new leader has not reached the epoch of the merge.
+// Store 2 misses a membership change of the target, and then becomes the leader of the frozen
+// source. Its peer of the target has an older epoch than the merge names. That doesn't mean that
+// the merge has failed, so store 2 must wait.
 func TestSourceWaitsForLaggingTarget(t *testing.T) {
 	c, leader := newCluster(t, decided, storetest.Options{})
 	c.Network = lose(2, 2)
@@ -59,13 +70,14 @@ func TestSourceWaitsForLaggingTarget(t *testing.T) {
 // transfer its leadership.
 func mustWaitAsLeader(s *storetest.Store) {
 	s.Cluster.T.Helper()
-	mustBe(s, epoch(2, 2), true)
+	mustBe(s, epoch(2, 2), wantFrozen)
 	s.Cluster.Check(len(s.Cluster.SentBy(s, raft.MsgTimeoutNow)) == 0, "the leader of region 1 waits",
 		"it transfers its leadership")
 }
 
 // withoutTarget returns the leader of region 1, which is frozen. Its store has only a tombstone of
-// the target, with a newer epoch.
+// the target, with a newer epoch. merged lists the regions that the target had taken over, as the
+// tombstone records them.
 func withoutTarget(t *testing.T, merged ...uint64) *storetest.Store {
 	t.Helper()
 	c, s := newFollower(t, decided, 2)
@@ -82,14 +94,17 @@ func withoutTarget(t *testing.T, merged ...uint64) *storetest.Store {
 	return c.Campaign(2)
 }
 
-// The target's epoch is also newer if it has taken over this very source (tikv/tikv#6584).
+// A newer epoch of the target doesn't prove that the merge has failed: the target's epoch also
+// grows when it takes over this very source (tikv/tikv#6584). So the leader rolls the merge back
+// only if the target's Merged doesn't list region 1. Region 7 stands for some other region.
 func TestCommittedMergeIsNotRolledBack(t *testing.T) {
 	mustWaitAsLeader(withoutTarget(t, 1, 7))
-	mustBe(withoutTarget(t, 7), epoch(2, 3), false)
+	mustBe(withoutTarget(t, 7), epoch(2, 3), wantNotFrozen)
 }
 
+// The store can't read the target's tombstone. It must stop, and not guess how the merge has ended.
 func TestUnreadableTombstoneStopsStore(t *testing.T) {
-	mustBe(withoutTarget(t, 7), epoch(2, 3), false) // a readable tombstone decides the merge
+	mustBe(withoutTarget(t, 7), epoch(2, 3), wantNotFrozen) // a readable tombstone decides the merge
 	s := withoutTarget(t, 1)
 	s.MayFail = true
 	s.Data.FailRead = errors.New("the disk fails")
@@ -98,7 +113,8 @@ func TestUnreadableTombstoneStopsStore(t *testing.T) {
 }
 
 // Store 1 learns from the scheduler that its peer of the target was removed, but not whether the
-// merge was committed before.
+// merge was committed before. So store 1 can't decide the merge, and must hand the source's
+// leadership to another store.
 func TestAnotherStoreDecidesIfTargetIsGone(t *testing.T) {
 	c, leader := newCluster(t, ends, storetest.Options{})
 	other := c.Store(2)

@@ -73,7 +73,8 @@ func newCluster(t *testing.T, rule explain.Rule, o storetest.Options) (*storetes
 	return c, leader
 }
 
-// newFollower returns store 2 of a cluster without leaders. The test plays the leaders: see commit.
+// newFollower starts a cluster with the given number of regions, without leaders and without a
+// working network, and returns store 2. The test plays the leaders: see commit.
 func newFollower(t *testing.T, rule explain.Rule, regions int) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	c := storetest.New(t, storetest.Options{Rule: rule, Regions: regions})
@@ -90,7 +91,8 @@ func commit(s *storetest.Store, regionID uint64, commands ...command.Command) {
 	replicate(s, regionID, s.LogState(regionID).Last.Index) // in place of the next heartbeat
 }
 
-// replicate is commit with any commit index.
+// replicate delivers an append of store 1, as the leader of term 7, to the follower s. The commands
+// follow the last entry of the region's log, and committed is the append's commit index.
 func replicate(s *storetest.Store, regionID, committed uint64, commands ...command.Command) {
 	c := s.Cluster
 	last := s.LogState(regionID).Last
@@ -131,6 +133,7 @@ func takeOver(index uint64) command.CommitMerge {
 	return command.CommitMerge{Epoch: first, Source: 1, Index: index, Term: 7}
 }
 
+// put returns a command that writes one pair, proposed at the epoch e.
 func put(e region.Epoch, key, value string) command.Write {
 	return command.Write{Epoch: e, Batch: storetest.PutBatch(key, value)}
 }
@@ -159,7 +162,8 @@ func restartWith(s *storetest.Store, regionID uint64, change func(rec *replica.R
 	s.Cluster.Run()
 }
 
-// ranges returns the regions that a store has published.
+// ranges returns the regions that a store has published, in the order of their ids: `1 ["", "b"), 2
+// ["b", end)`.
 func ranges(s *storetest.Store) string {
 	var all []string
 	for _, id := range slices.Sorted(maps.Keys(s.Views)) {
@@ -182,6 +186,12 @@ func mustHold(s *storetest.Store, want string) {
 	s.Cluster.Check(s.Pairs() == "default: "+want, fmt.Sprintf("store %d has the pairs %s", s.ID, want), "%q",
 		s.Pairs())
 }
+
+// The values of the last argument of mustBe.
+const (
+	wantFrozen    = true
+	wantNotFrozen = false
+)
 
 // mustBe ends the test unless a store has published and recorded region 1 with this epoch, and as
 // frozen or not.

@@ -9,7 +9,8 @@ import (
 	"tinykv/raft"
 )
 
-// rules maps the simulator's invariants to the rules of this stage.
+// rules maps the simulator's invariants to the rules of this stage. When an invariant fails, the
+// report begins with its rule. The key "" stands for all other safety invariants.
 var rules = map[string]string{
 	"coverage":       covered.Headline(),
 	"range":          covered.Headline(),
@@ -23,6 +24,8 @@ var rules = map[string]string{
 	"":               together.Headline(),
 }
 
+// Merges are committed and rolled back, while stores crash and leaders serve reads from their
+// leases.
 func TestMergesUnderFaults(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds: 8,

@@ -1,4 +1,8 @@
-// Generated heartbeats. After each one, all that the view shows is compared with a model.
+// Tests with generated heartbeats. After each heartbeat, they compare the scheduler's view of the
+// regions with a model: a plain map of the heartbeats that the view should have kept.
+//
+// A few of the generated cases are "large". Only in those cases do explain.Grows and Case.Scale add
+// something. The notation of heartbeats is in harness_test.go.
 
 package stage3ca_test
 
@@ -17,11 +21,12 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// bounds are the keys at which regions begin and end, in their order. Some are prefixes of others,
-// and "g" has very close neighbours: no key comes right before it, and one right after.
+// bounds are the keys at which regions begin and end, in their order. Some are prefixes of others.
+// "g" has very close neighbours: "f\xff\xff" is shortly before it, and "g\x00" is the next key
+// after it.
 var bounds = []string{"", "a", "f\xff\xff", "g", "g\x00", "t", "tt"}
 
-// Heartbeats of any kind, also those that no correct store sends.
+// The view gets heartbeats of any kind, also heartbeats that no correct store sends.
 func TestGeneratedHeartbeats(t *testing.T) {
 	explain.Generate(t, "3ca", 200, func(c *explain.Case) {
 		m := newModel(c)
@@ -48,15 +53,15 @@ func (m *model) vary(c *explain.Case, info cluster.RegionInfo) cluster.RegionInf
 	bounds := m.bounds
 	stores := m.stores
 	switch c.IntN(10) {
-	case 0:
+	case 0: // another size
 		info.ApproximateSize = explain.Pick[uint64](c, 0, 1, 10, 1<<33)
-	case 1:
+	case 1: // another term and leader
 		info.Term = uint64(4 + c.IntN(3))
 		peersOrNone := append(slices.Clone(r.Peers), region.Peer{})
 		info.Leader = explain.Pick(c, peersOrNone...)
-	case 2:
+	case 2: // any epoch
 		r.Epoch = region.Epoch{ConfVer: uint64(1 + c.IntN(4)), Version: uint64(1 + c.IntN(6))}
-	case 3:
+	case 3: // other peers, usually with a new ConfVer
 		if !c.OneIn(4) {
 			r.Epoch.ConfVer++
 		}
@@ -66,14 +71,14 @@ func (m *model) vary(c *explain.Case, info cluster.RegionInfo) cluster.RegionInf
 		}
 	case 4:
 		r.Peers = slices.Concat(r.Peers[1:], r.Peers[:1]) // the same peers in another order
-	case 5:
+	case 5: // other learners, pending peers or down peers
 		list := explain.Pick(c, &info.Learners, &info.Pending, &info.Down)
 		*list = explain.Pick(c, nil, []uint64{r.Peers[0].ID})
 		info.ApproximateKeys = uint64(c.IntN(2))
-	case 6, 7:
+	case 6, 7: // another region id, with another range
 		r.ID = uint64(1 + c.IntN(5))
 		fallthrough
-	default:
+	default: // another range, usually with a new Version
 		r.Epoch.Version += explain.Pick[uint64](c, 1, 0, 1, 2)
 		from := c.IntN(len(bounds))
 		to := min(from+explain.Pick(c, 1, 1, 2, 3, 7), len(bounds))
@@ -86,7 +91,8 @@ func (m *model) vary(c *explain.Case, info cluster.RegionInfo) cluster.RegionInf
 	return info
 }
 
-// drawPeers draws peers on consecutive stores. A store may get either of two peer ids.
+// drawPeers draws peers on consecutive stores. A store may get either of two peer ids. For store 3
+// they are 13 and 23.
 func drawPeers(c *explain.Case, stores int) (peers []region.Peer) {
 	first := c.IntN(stores)
 	last := c.Scale(c.IntN(3), stores-3)
@@ -99,13 +105,15 @@ func drawPeers(c *explain.Case, stores int) (peers []region.Peer) {
 }
 
 // Regions split, merge and change their members as real ones do. Their heartbeats arrive late,
-// twice or never.
+// twice or never. In the end each region reports its current state, and then the view must be
+// correct.
 func TestGeneratedHistoriesConverge(t *testing.T) {
 	explain.Generate(t, "3ca", 100, func(c *explain.Case) {
 		m := newModel(c)
-		truth := m.Regions()
-		states := slices.Clone(truth)
+		truth := m.Regions()          // the regions as they really are, in key order
+		states := slices.Clone(truth) // every state that a region has ever had
 		for step := range c.Steps(30) {
+			// Each step either delivers a heartbeat of any state, or changes a real region.
 			if c.OneIn(2) {
 				r := explain.Pick(c, states...)
 				m.deliver(cluster.RegionInfo{
@@ -116,10 +124,13 @@ func TestGeneratedHistoriesConverge(t *testing.T) {
 				continue
 			}
 			i := c.IntN(len(truth))
-			changed, replaced := change(c, truth[i:], uint64(2+step))
+			unusedID := uint64(2 + step)
+			changed, replaced := change(c, truth[i:], unusedID)
 			truth = slices.Replace(truth, i, i+replaced, changed...)
 			states = append(states, changed...)
 		}
+
+		// Each region reports its current state, in random order.
 		for left := slices.Clone(truth); len(left) > 0; {
 			i := c.IntN(len(left))
 			m.deliver(cluster.RegionInfo{Region: left[i]})
@@ -148,6 +159,8 @@ func change(c *explain.Case, regions []region.Region, id uint64) ([]region.Regio
 		merged.Epoch.Version = max(r.Epoch.Version, regions[1].Epoch.Version) + 1
 		return []region.Region{merged}, 2
 	}
+
+	// The last peer stays, and a new peer on the next store replaces the others.
 	last := r.Peers[len(r.Peers)-1]
 	store := last.StoreID%stores + 1
 	r.Peers = []region.Peer{last, {ID: 10*id + store, StoreID: store}}
@@ -158,9 +171,9 @@ func change(c *explain.Case, regions []region.Region, id uint64) ([]region.Regio
 // model is a view under test, and the heartbeats that it should have kept.
 type model struct {
 	*harness
-	view   map[uint64]cluster.RegionInfo
-	bounds []string
-	stores int
+	view   map[uint64]cluster.RegionInfo // what the view should hold, by region id
+	bounds []string                      // the package's bounds, and more in a large case
+	stores int                           // the number of stores
 }
 
 func newModel(c *explain.Case) *model {
@@ -189,6 +202,8 @@ func (m *model) fill(c *explain.Case) (some []cluster.RegionInfo) {
 		m.Must("PutStore", err)
 		m.Commit(change)
 	}
+
+	// The new regions replace region 1. Each has one peer.
 	m.Logf("heartbeats of the regions 100 to %d, from h0000 to h%04d, at the epoch 1/2; the last two at 1/3", 99+n, n)
 	delete(m.view, 1)
 	m.bounds = slices.Clone(bounds)
@@ -235,6 +250,7 @@ func (m *model) predict(info cluster.RegionInfo) (want cluster.HeartbeatResult, 
 		Leader: !known || info.Leader != old.Leader,
 	}
 
+	// The heartbeat replaces the other regions that it overlaps, unless one of them is as new.
 	m.Rule = newest
 	for _, other := range m.within(r.Range) {
 		if o := other.Region; o.ID != r.ID {
@@ -249,6 +265,7 @@ func (m *model) predict(info cluster.RegionInfo) (want cluster.HeartbeatResult, 
 		return want, refusals
 	}
 
+	// Compare the heartbeat with the known state of the same region.
 	olderTerm := r.Epoch == old.Region.Epoch && info.Term < old.Term
 	switch {
 	case r.Epoch.OlderThan(old.Region.Epoch) || olderTerm:
@@ -291,7 +308,8 @@ func (m *model) deliver(info cluster.RegionInfo) {
 	}
 
 	allKeys := region.Range{}
-	m.same(m.within(allKeys), m.ScanRegions(allKeys, 9999), "the view")
+	const noLimit = 9999 // more than any case has regions
+	m.same(m.within(allKeys), m.ScanRegions(allKeys, noLimit), "the view")
 	m.Rule = reported
 	if refusals == nil {
 		m.Check(fmt.Sprint(result) == fmt.Sprint(want), fmt.Sprintf("%+v", want), "%+v", result)
@@ -300,14 +318,18 @@ func (m *model) deliver(info cluster.RegionInfo) {
 	m.checkLoads()
 }
 
+// checkLookups compares the results of the view's lookups with the model.
 func (m *model) checkLookups(c *explain.Case) {
 	m.Rule = found
+	// one turns the results of a lookup into a list with one region or none.
 	one := func(info cluster.RegionInfo, ok bool) []cluster.RegionInfo {
 		if !ok {
 			return nil
 		}
 		return []cluster.RegionInfo{info}
 	}
+
+	// vary uses the region ids 1 to 5.
 	for id := range uint64(6) {
 		info, ok := m.view[id]
 		m.same(one(info, ok), one(m.RegionByID(id)), "RegionByID(%d)", id)
@@ -349,6 +371,7 @@ func (m *model) endingAt(key []byte) (infos []cluster.RegionInfo) {
 	return infos
 }
 
+// checkLoads compares the load of each store with the sums over the model's regions.
 func (m *model) checkLoads() {
 	m.Rule = loads
 	for _, s := range m.Stores() {

@@ -43,6 +43,7 @@ type harness struct {
 	*cluster.Cluster
 }
 
+// stores is the number of stores in a new harness.
 const stores = 4
 
 // newHarness returns a cluster with the stores 1 to 4 and region 1, whose peer is 11.
@@ -51,7 +52,8 @@ func newHarness(t testing.TB, rule explain.Rule) *harness {
 	h := &harness{History: explain.History{T: t, Rule: rule}}
 	c, err := cluster.New(cluster.Meta{ClusterID: 7}, nil)
 	h.Must("cluster.New", err)
-	change, err := c.Bootstrap(cluster.Store{ID: 1, Address: "127.0.0.1:20160"}, parse(t, "1 .-. 1/1 11 11 5").Region)
+	firstRegion := parse(t, "1 .-. 1/1 11 11 5").Region
+	change, err := c.Bootstrap(cluster.Store{ID: 1, Address: "127.0.0.1:20160"}, firstRegion)
 	h.Must("Bootstrap", err)
 	c.Commit(change)
 	for id := uint64(2); id <= stores; id++ {
@@ -64,7 +66,8 @@ func newHarness(t testing.TB, rule explain.Rule) *harness {
 	return h
 }
 
-// parse returns the heartbeat of a text.
+// parse returns the heartbeat that a text such as "2 g-p 1/3 21,22 21 5" describes. The leader 0
+// means that there is none.
 func parse(t testing.TB, text string) cluster.RegionInfo {
 	t.Helper()
 	var bounds, peers string
@@ -76,6 +79,7 @@ func parse(t testing.TB, text string) cluster.RegionInfo {
 	if err != nil {
 		t.Fatalf("bad heartbeat %q: %v", text, err)
 	}
+
 	start, end, _ := strings.Cut(strings.ReplaceAll(bounds, ".", ""), "-")
 	r.Range = region.Range{Start: []byte(start), End: []byte(end)}
 	for p := range strings.SplitSeq(peers, ",") {
@@ -96,6 +100,7 @@ func (h *harness) heartbeat(text string) (cluster.HeartbeatResult, string) {
 	return h.send(parse(h.T, text))
 }
 
+// send delivers a heartbeat without logging it. It returns the result, and ok, stale or invalid.
 func (h *harness) send(info cluster.RegionInfo) (cluster.HeartbeatResult, string) {
 	result, err := h.RegionHeartbeat(info)
 	switch {
@@ -118,6 +123,7 @@ func (h *harness) layout() string {
 	return strings.Join(words, " ")
 }
 
+// dot formats a bound of a range. The empty key, an open end, becomes a dot.
 func dot(key []byte) string {
 	if len(key) == 0 {
 		return "."
@@ -125,7 +131,8 @@ func dot(key []byte) string {
 	return strings.Trim(fmt.Sprintf("%q", key), `"`)
 }
 
-// play delivers heartbeats to new clusters, and compares each result and the regions afterwards.
+// play runs each named script on a new cluster. A step such as "1 .-g 1/2 11 11 5 -> ok  1:.-g" has
+// a heartbeat, the expected result, and the expected layout of the regions afterwards.
 func play(t *testing.T, rule explain.Rule, scripts map[string][]string) {
 	t.Helper()
 	for name, steps := range scripts {

@@ -1,4 +1,10 @@
 // Which heartbeats the view accepts, and what they change.
+//
+// "2 g-p 1/3 21,22 21 5" is a heartbeat of region 2, with the keys from g to p, the epoch 1/3
+// (ConfVer/Version), the peers 21 and 22, the leader 21 and the term 5. A dot is an open end, and
+// the last digit of a peer is its store. After "->" come the expected result and the regions of the
+// view, each as id:start-end. Every test starts with region 1, which has all keys, epoch 1/1 and
+// peer 11.
 
 package stage3ca_test
 
@@ -109,7 +115,10 @@ func TestRefusedHeartbeatChangesNothing(t *testing.T) {
 	h.heartbeat("1 .-. 2/1 11,12 12 6")
 	before, _ := h.RegionByID(1)
 	for _, refused := range []string{
-		"1 .-. 2/1 11,12 11 5", "1 .-. 1/1 11 11 9", "9 a-b 1/1 91 91 9", "1 .-g 2/1 11,12 11 7",
+		"1 .-. 2/1 11,12 11 5", // an older term
+		"1 .-. 1/1 11 11 9",    // an older epoch
+		"9 a-b 1/1 91 91 9",    // overlaps region 1 without a higher Version
+		"1 .-g 2/1 11,12 11 7", // another range with the same epoch
 	} {
 		h.heartbeat(refused)
 		after, _ := h.RegionByID(1)
@@ -139,8 +148,8 @@ func TestResultSaysWhatHasChanged(t *testing.T) {
 	}
 }
 
-// Most heartbeats have the epoch, the term and the leader of the previous one. The balancer relies
-// on their other fields.
+// Most heartbeats have the same epoch, term and leader as the previous one. The view must still
+// keep such a heartbeat, because the balancer relies on its other fields.
 func TestHeartbeatOfTheSameLeaderIsKept(t *testing.T) {
 	h := newHarness(t, newest)
 	const text = "1 .-. 2/1 11,12,13 11 5"
@@ -164,6 +173,7 @@ func TestHeartbeatOfTheSameLeaderIsKept(t *testing.T) {
 	report("a peer that is down")
 }
 
+// The test checks the load of store 1 after each heartbeat. The peers 11 and 21 are on that store.
 func TestLoadOfAStore(t *testing.T) {
 	h := newHarness(t, loads)
 	for _, step := range []struct {

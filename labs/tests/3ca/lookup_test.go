@@ -1,4 +1,8 @@
-// Finding regions.
+// Finding regions in the view: by key, by the next region's key, and by range.
+//
+// "2:g-p" is region 2 with the keys from g to p, and a dot is an open end. The notation of
+// heartbeats is in harness_test.go. In the tables, the region id 0 means that the lookup finds no
+// region.
 
 package stage3ca_test
 
@@ -45,6 +49,8 @@ func TestRegionIsFoundByItsKeys(t *testing.T) {
 	}
 }
 
+// PreviousRegion finds the region that ends where the key's region starts. Region 1 has none, "p"
+// is in the gap, and the gap comes right before region 4.
 func TestPreviousRegion(t *testing.T) {
 	h := threeRegions(t, found)
 	steps := h.Steps()
@@ -63,11 +69,20 @@ func TestScanRegions(t *testing.T) {
 	for _, q := range []struct {
 		start, end string
 		limit      int
-		want       string
+		want       string // the ids of the regions
 	}{
-		{"", "", 10, "1 2 4"}, {"", "", 2, "1 2"}, {"", "", 0, ""}, {"", "", -1, ""},
-		{"a", "b", 10, "1"}, {"a", "g", 10, "1"}, {"a", "h", 10, "1 2"}, {"g", "", 10, "2 4"},
-		{"p", "t", 10, ""}, {"q", "u", 10, "4"}, {"z", "", 10, "4"}, {"h", "b", 10, ""},
+		{"", "", 10, "1 2 4"},
+		{"", "", 2, "1 2"},
+		{"", "", 0, ""},
+		{"", "", -1, ""},
+		{"a", "b", 10, "1"},
+		{"a", "g", 10, "1"}, // the end is exclusive
+		{"a", "h", 10, "1 2"},
+		{"g", "", 10, "2 4"},
+		{"p", "t", 10, ""}, // the gap
+		{"q", "u", 10, "4"},
+		{"z", "", 10, "4"},
+		{"h", "b", 10, ""}, // the end is before the start
 	} {
 		h.ForgetSteps(steps)
 		h.Logf("ScanRegions(%q to %q, limit %d)", q.start, q.end, q.limit)
@@ -94,6 +109,7 @@ func TestLookupAmongManyRegions(t *testing.T) {
 			Peers: []region.Peer{{ID: uint64(regions + i + 1), StoreID: 1}},
 		}
 	}
+
 	h := explain.History{T: t, Rule: quick}
 	c, err := cluster.New(cluster.Meta{ClusterID: 7, Bootstrapped: true}, all)
 	h.Must("cluster.New", err)

@@ -1,3 +1,10 @@
+// Scenarios for the balancer, each on a simulated cluster (see harness_test.go).
+//
+// h.AddRegions(n, r) adds n regions with r replicas each. h.Settle runs the cluster until the
+// balancer has nothing left to do. A move is one added replica, and h.requireMoves(n) allows 20
+// percent more than the n moves that are necessary. By default a region should have 3 replicas,
+// and a store is lost after 30 minutes of silence.
+
 package stage3cb_test
 
 import (
@@ -11,17 +18,17 @@ import (
 )
 
 func TestMissingReplicasAreAdded(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{}, "", "", "", "")
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(4)...)
 	h.AddRegions(10, 1)
 	h.Settle()
 	h.requireReplicas(3)
-	h.requireMoves(20)
+	h.requireMoves(20) // two for each of the 10 regions
 }
 
 // Four replicas tolerate only one failure, just as three do. Two replicas tolerate none.
 func TestFewStoresHaveOddNumbersOfReplicas(t *testing.T) {
 	for _, tt := range []struct{ stores, replicas int }{{1, 1}, {2, 1}, {3, 3}, {4, 3}} {
-		h := newHarness(t, 1, balance.Options{}, make([]string, tt.stores)...)
+		h := newHarness(t, testSeed, balance.Options{}, withoutZones(tt.stores)...)
 		h.AddRegions(1, 1)
 		h.Settle()
 		h.requireReplicas(tt.replicas)
@@ -29,19 +36,20 @@ func TestFewStoresHaveOddNumbersOfReplicas(t *testing.T) {
 }
 
 func TestNewReplicasGoToTheEmptiestStores(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{AddLimit: 100}, "", "", "")
+	h := newHarness(t, testSeed, balance.Options{AddLimit: 100}, withoutZones(3)...)
 	h.AddRegions(60, 1)
-	h.Join("", 1<<40)
-	h.Join("", 1<<40)
+	h.Join(noZone, tebibyte)
+	h.Join(noZone, tebibyte)
 	h.Settle()
 	h.requireReplicas(3)
 	h.requireEven()
-	h.requireMoves(120)
+	h.requireMoves(120) // two for each of the 60 regions
 }
 
-// The operator that added the learner has ended early.
+// A region has a learner, because the operator that added it has ended early. The balancer promotes
+// the learner, and adds no other replica.
 func TestLearnerGetsAVote(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{}, "", "", "")
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(3)...)
 	h.AddRegions(1, 3)
 	r := h.Regions()[0]
 	r.Region.Epoch.ConfVer++
@@ -54,7 +62,7 @@ func TestLearnerGetsAVote(t *testing.T) {
 }
 
 func TestExtraReplicaIsRemoved(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{}, "", "", "", "", "")
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(5)...)
 	h.AddRegions(10, 5)
 	h.Settle()
 	h.requireReplicas(3)
@@ -62,7 +70,7 @@ func TestExtraReplicaIsRemoved(t *testing.T) {
 }
 
 func TestExtraReplicaIsRemovedFromADrainedStore(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{}, "", "", "", "")
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(4)...)
 	h.AddRegions(10, 4)
 	h.Drain(2)
 	h.Settle()
@@ -71,18 +79,18 @@ func TestExtraReplicaIsRemovedFromADrainedStore(t *testing.T) {
 }
 
 func TestDrainedStoreEmpties(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{}, "", "", "", "")
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(4)...)
 	h.AddRegions(40, 3)
 	h.Drain(2)
 	h.Settle()
 	h.requireReplicas(3)
-	h.requireMoves(30)
+	h.requireMoves(30) // store 2 had a quarter of the 120 replicas
 	h.require(cheap, h.Transfers <= 20,
 		"at most 20 transfers: the drained store 2 led 10 regions, and must get no new leaders", "%d", h.Transfers)
 }
 
 func TestLostStoreIsReplaced(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{}, make([]string, 10)...)
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(10)...)
 	h.AddRegions(300, 3)
 	h.Settle()
 	h.Moves = 0
@@ -93,15 +101,17 @@ func TestLostStoreIsReplaced(t *testing.T) {
 	h.Settle()
 	h.requireReplicas(3)
 	h.requireEven()
-	h.requireMoves(90)
+	h.requireMoves(90) // store 4 had a tenth of the 900 replicas
 }
 
+// Store 1 has been silent for less than 30 minutes, so it is not lost yet. Its replicas stay,
+// although an empty store has joined.
 func TestSilentStoreKeepsItsReplicas(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{}, "", "", "")
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(3)...)
 	h.AddRegions(40, 3)
 	h.Kill(1)
 	h.Pass(2 * time.Minute)
-	h.Join("", 1<<40)
+	h.Join(noZone, tebibyte)
 	h.Pass(20 * time.Minute)
 	for _, r := range h.Regions() {
 		_, has := r.Region.PeerOn(1)
@@ -111,13 +121,15 @@ func TestSilentStoreKeepsItsReplicas(t *testing.T) {
 	requireAction(t)
 }
 
+// One patrol starts at most AddLimit additions for each store. With 1 replica the regions lack
+// replicas, and with 3 replicas they only need balancing.
 func TestStoreReceivesFewReplicasAtATime(t *testing.T) {
 	for _, replicas := range []int{1, 3} {
-		h := newHarness(t, 1, balance.Options{AddLimit: 2}, "", "", "")
+		h := newHarness(t, testSeed, balance.Options{AddLimit: 2}, withoutZones(3)...)
 		h.AddRegions(30, replicas)
-		joined := h.Join("", 1<<40)
+		joined := h.Join(noZone, tebibyte)
 		h.Balancer.Patrol(h.View, h.Now)
-		adding := map[uint64]int{}
+		adding := map[uint64]int{} // by store id
 		for _, o := range h.Balancer.Operators() {
 			for _, step := range o.Steps {
 				if step.Kind == balance.AddLearner {
@@ -135,31 +147,31 @@ func TestStoreReceivesFewReplicasAtATime(t *testing.T) {
 }
 
 func TestNewStoreGetsItsShare(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{}, make([]string, 9)...)
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(9)...)
 	h.AddRegions(300, 3)
 	h.Settle()
 	h.Moves = 0
-	h.Join("", 1<<40)
+	h.Join(noZone, tebibyte)
 	h.Settle()
 	h.requireEven()
-	h.requireMoves(90)
+	h.requireMoves(90) // a tenth of the 900 replicas
 	h.require(rests, h.Returns == 0, "no replica moves back", "%d", h.Returns)
 }
 
 func TestStoresThatJoinTogetherAreFilledTogether(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{AddLimit: 100}, "", "", "")
+	h := newHarness(t, testSeed, balance.Options{AddLimit: 100}, withoutZones(3)...)
 	h.AddRegions(100, 3)
 	for range 3 {
-		h.Join("", 1<<40)
+		h.Join(noZone, tebibyte)
 	}
 	h.Settle()
 	h.requireEven()
-	h.requireMoves(150)
+	h.requireMoves(150) // half of the 300 replicas
 }
 
 func TestLargeStoreGetsMore(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{}, "", "", "", "")
-	h.Join("", 2<<40)
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(4)...)
+	h.Join(noZone, 2*tebibyte)
 	h.AddRegions(200, 3)
 	h.Settle()
 	stores := h.View.Stores()
@@ -171,22 +183,24 @@ func TestLargeStoreGetsMore(t *testing.T) {
 }
 
 func TestReplicasAreInDifferentZones(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{LocationLabels: []string{"zone"}}, "a", "a", "a", "b", "c")
+	h := newHarness(t, testSeed, balance.Options{LocationLabels: []string{"zone"}}, "a", "a", "a", "b", "c")
 	h.AddRegions(30, 3)
 	h.Settle()
 	h.requireZones(3)
 }
 
 func TestNewReplicasGoToOtherZones(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{LocationLabels: []string{"zone"}, AddLimit: 100}, "a", "a", "a", "b", "c")
+	opts := balance.Options{LocationLabels: []string{"zone"}, AddLimit: 100}
+	h := newHarness(t, testSeed, opts, "a", "a", "a", "b", "c")
 	h.AddRegions(30, 1)
 	h.Settle()
 	h.requireZones(3)
-	h.requireMoves(60)
+	h.requireMoves(60) // two for each of the 30 regions
 }
 
+// Store 5 in zone c is lost. Its replicas must move to store 6, the other store of that zone.
 func TestReplacementStaysInTheLostZone(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{LocationLabels: []string{"zone"}}, "a", "a", "b", "b", "c", "c")
+	h := newHarness(t, testSeed, balance.Options{LocationLabels: []string{"zone"}}, "a", "a", "b", "b", "c", "c")
 	h.AddRegions(30, 3)
 	h.Settle()
 	h.Kill(5)
@@ -196,8 +210,9 @@ func TestReplacementStaysInTheLostZone(t *testing.T) {
 	h.requireZones(3)
 }
 
+// Store 1 leads all 60 regions, so 40 leaders must move to the other two stores.
 func TestLeadersAreSpread(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{}, "", "", "")
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(3)...)
 	h.AddRegions(60, 3)
 	for _, r := range h.Regions() { // store 1 leads all of them
 		r.Region.Epoch.ConfVer++
@@ -212,8 +227,10 @@ func TestLeadersAreSpread(t *testing.T) {
 		"%d transfers, %d moves", h.Transfers, h.Moves)
 }
 
+// Leaders must not move to replicas that are down or pending. The simulation checks each order of
+// the balancer, so the test itself only checks that leaders move at all.
 func TestNextLeaderRespondsAndHasTheData(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{}, "", "", "")
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(3)...)
 	h.AddRegions(20, 3)
 	for i, r := range h.Regions() {
 		r.Leader, _ = r.Region.PeerOn(1)
@@ -231,8 +248,9 @@ func TestNextLeaderRespondsAndHasTheData(t *testing.T) {
 	h.require(even, h.Transfers > 0, "some of the leaders move to store 2", "no transfers")
 }
 
+// The leader's store is drained, but all other replicas are pending. The leader must stay.
 func TestLeaderStaysWhileNoOtherReplicaHasTheData(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{}, "", "", "", "")
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(4)...)
 	h.AddRegions(1, 4)
 	r := h.Regions()[0]
 	for _, p := range r.Region.Peers {
@@ -248,8 +266,9 @@ func TestLeaderStaysWhileNoOtherReplicaHasTheData(t *testing.T) {
 	requireAction(t)
 }
 
+// The sizes of the regions vary by up to 2 MiB all the time. That must not keep replicas moving.
 func TestBalancedClusterRests(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{}, "", "", "", "", "")
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(5)...)
 	h.AddRegions(200, 3)
 	h.Settle()
 	h.Moves, h.Transfers = 0, 0
@@ -269,16 +288,18 @@ func TestBalancedClusterRests(t *testing.T) {
 	requireAction(t)
 }
 
-// A replica is moved by hand: first a fourth one is added.
+// An administrator moves a replica by hand, and first adds a fourth one. The balancer leaves the
+// region alone for a minute, and only then removes the extra replica.
 func TestRegionIsLeftAloneWhileItIsMovedByHand(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{}, "", "", "", "")
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(4)...)
 	h.AddRegions(1, 3)
 	h.Settle()
 	r := h.Regions()[0]
 	for store := uint64(1); store <= 4; store++ {
 		if _, has := r.Region.PeerOn(store); !has {
 			h.Logf("a replica is added on store %d by hand", store)
-			_, err := h.Balancer.MoveReplica(h.View, r.Region.ID, 0, store, h.Now)
+			const noSource = 0 // no replica is removed
+			_, err := h.Balancer.MoveReplica(h.View, r.Region.ID, noSource, store, h.Now)
 			h.Must("MoveReplica", err)
 		}
 	}
@@ -289,11 +310,13 @@ func TestRegionIsLeftAloneWhileItIsMovedByHand(t *testing.T) {
 	h.requireReplicas(3)
 }
 
+// The balancer doesn't balance regions for a minute after a change by hand, although a new store is
+// empty. It still moves replicas away from a drained store.
 func TestReplicasAndLeadersStayWhereTheyAreMovedByHand(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{}, "", "", "")
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(3)...)
 	h.AddRegions(40, 3)
 	h.Settle()
-	h.Join("", 1<<40)
+	h.Join(noZone, tebibyte)
 	for _, r := range h.Regions() {
 		r.Leader, _ = r.Region.PeerOn(1)
 		r.Term++
@@ -311,7 +334,7 @@ func TestReplicasAndLeadersStayWhereTheyAreMovedByHand(t *testing.T) {
 
 func TestRegionWithoutALeaderGetsNoOperator(t *testing.T) {
 	for _, silent := range []bool{true, false} {
-		h := newHarness(t, 1, balance.Options{}, "")
+		h := newHarness(t, testSeed, balance.Options{}, withoutZones(1)...)
 		h.AddRegions(1, 1)
 		r := h.Regions()[0]
 		if silent {
@@ -324,8 +347,8 @@ func TestRegionWithoutALeaderGetsNoOperator(t *testing.T) {
 			r.Term = 0
 			h.Report(r)
 		}
-		h.Join("", 1<<40)
-		h.Join("", 1<<40)
+		h.Join(noZone, tebibyte)
+		h.Join(noZone, tebibyte)
 		h.Balancer.Patrol(h.View, h.Now)
 		h.require(safe, len(h.Balancer.Operators()) == 0, "no operator, because no leader could execute it", "%v",
 			h.Balancer.Operators())
@@ -334,11 +357,12 @@ func TestRegionWithoutALeaderGetsNoOperator(t *testing.T) {
 }
 
 func TestLearnerOnALostStoreIsRemoved(t *testing.T) {
-	h := newHarness(t, 1, balance.Options{DownAfter: time.Minute}, "", "", "")
+	h := newHarness(t, testSeed, balance.Options{DownAfter: time.Minute}, withoutZones(3)...)
 	h.AddRegions(1, 3)
-	lost := h.Join("", 1<<20)
+	lost := h.Join(noZone, 1<<20)
 	h.Kill(lost)
 	h.Pass(2 * time.Minute)
+
 	r := h.Regions()[0]
 	r.Region.Epoch.ConfVer++
 	r.Learners = []uint64{h.NewID()}

@@ -1,5 +1,8 @@
-// Generated clusters. Each operator that starts is checked against the contracts, and so is each
-// region that gets none.
+// Tests with generated clusters. The model in model_test.go checks each operator that starts
+// against the contracts. It also checks that a region without an operator needs none.
+//
+// A few of the generated cases are "large". Only in those cases do explain.Grows and Case.Scale add
+// something. An alternative that explain.Pick lists several times is more likely.
 
 package stage3cb_test
 
@@ -15,11 +18,24 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// One patrol of a cluster in any state.
+// The values of the argument thorough of model.patrol.
+const (
+	checkAllRegions    = true
+	checkOnlyOperators = false
+)
+
+// The values of the argument odd of model.addRegions.
+const (
+	withFlaws    = true
+	withoutFlaws = false
+)
+
+// The test builds a cluster in a random state, and checks the operators of a single patrol.
 func TestGeneratedPatrols(t *testing.T) {
 	explain.Generate(t, "3cb", 1000, func(c *explain.Case) {
 		m := newModel(c)
-		fates := map[string][]uint64{}
+
+		fates := map[string][]uint64{} // the ids of the stores, by what happens to them; "" is nothing
 		stores := 2 + c.IntN(7) + explain.Grows(c, 10, 18, 10, 70)
 		for range c.Steps(stores) {
 			fate := explain.Pick(c, "", "", "", "", "", "", "lost", "silent", "drained", "busy")
@@ -35,15 +51,16 @@ func TestGeneratedPatrols(t *testing.T) {
 			info.Stats.Busy = true
 			m.Must("StoreHeartbeat", m.View.StoreHeartbeat(info.Stats, m.Now))
 		}
+
 		m.paused = c.OneIn(5)
 		if m.paused {
 			m.Logf("no region is settled")
 			m.Balancer.PauseUntil(m.Now + 1)
 		}
 		for range c.Steps(1 + c.IntN(4)) {
-			m.addRegions(c, true)
+			m.addRegions(c, withFlaws)
 		}
-		m.patrol(true)
+		m.patrol(checkAllRegions)
 	})
 }
 
@@ -68,21 +85,25 @@ func (m *model) killAndWait(stores []uint64, millis int64) {
 func TestGeneratedClustersComeToRest(t *testing.T) {
 	explain.Generate(t, "3cb", 60, func(c *explain.Case) {
 		m := newModel(c)
+		// step lets five seconds pass, with one patrol.
 		step := func() {
 			m.Now += 5_000
 			m.ReportStores()
-			m.patrol(false)
+			m.patrol(checkOnlyOperators)
 			m.CarryOut()
 		}
 		for range c.Steps(1 + c.IntN(6) + explain.Grows(c, 10, 18)) {
 			m.join(c)
 		}
+
+		// Random events change the cluster, with a few steps after each. At most one store dies,
+		// and only if all regions keep a majority without it.
 		for range c.Steps(8) {
 			victim := uint64(1 + c.IntN(6))
 			event := c.IntN(7)
 			switch {
 			case event < 3:
-				m.addRegions(c, false)
+				m.addRegions(c, withoutFlaws)
 			case event < 5 || m.stores[victim] == nil:
 				m.join(c)
 			case event == 5:
@@ -95,10 +116,12 @@ func TestGeneratedClustersComeToRest(t *testing.T) {
 			}
 		}
 
-		quiet := 0                                // patrols in a row without an operator
-		for patrols := 0; quiet < 14; patrols++ { // more than a minute
+		// The cluster is at rest when no operator has run for more than a minute.
+		const patrolsAtRest, maxPatrols = 14, 2000
+		quiet := 0 // patrols in a row without an operator
+		for patrols := 0; quiet < patrolsAtRest; patrols++ {
 			running := m.Balancer.Operators()
-			if patrols == 2000 {
+			if patrols == maxPatrols {
 				m.require(rests, false, "the cluster comes to rest",
 					"these operators run after %d patrols: %v", patrols, running)
 			}
@@ -108,14 +131,15 @@ func TestGeneratedClustersComeToRest(t *testing.T) {
 			}
 			step()
 		}
-		m.patrol(true)
+		m.patrol(checkAllRegions)
 	})
 }
 
+// join adds a store with a random zone, rack and capacity, and returns its id.
 func (m *model) join(c *explain.Case) uint64 {
 	rack := cluster.Label{Key: "rack", Value: explain.Pick(c, "1", "2")}
 	zone := explain.Pick(c, "a", "b", "c", "a", "d")
-	capacity := explain.Pick[uint64](c, 1<<40, 1<<40, 1<<40, 1<<41, 1<<38)
+	capacity := explain.Pick[uint64](c, tebibyte, tebibyte, tebibyte, 2*tebibyte, tebibyte/4)
 	id := m.Join(zone, capacity, rack)
 	m.survey()
 	return id
@@ -177,7 +201,8 @@ func (m *model) addRegions(c *explain.Case, odd bool) {
 	}
 }
 
-// newRegion returns a region with a peer on each of the stores. The first store leads it.
+// newRegion returns a region with a peer on each of the stores. The first store leads it. flaws[i]
+// is the flaw of the peer on stores[i].
 func (m *model) newRegion(stores []uint64, flaws []flaw, size uint64) cluster.RegionInfo {
 	id := m.NewID()
 	r := cluster.RegionInfo{Term: 1, ApproximateSize: size}
@@ -216,10 +241,12 @@ func (m *model) newRegion(stores []uint64, flaws []flaw, size uint64) cluster.Re
 func (m *model) survives(store uint64) bool {
 	return !slices.ContainsFunc(m.Regions(), func(r cluster.RegionInfo) bool {
 		_, has := r.Region.PeerOn(store)
-		return has && len(r.Region.Peers)-len(r.Learners) < 3
+		voters := len(r.Region.Peers) - len(r.Learners)
+		return has && voters < 3
 	})
 }
 
+// newModel returns a cluster without stores, whose balancer has random options.
 func newModel(c *explain.Case) *model {
 	labels := []string{"zone", "rack"}
 	opts := balance.Options{
@@ -231,7 +258,7 @@ func newModel(c *explain.Case) *model {
 	if c.Large() {
 		opts.Replicas = explain.Pick(c, 3, 5, 7, 11)
 	}
-	m := &model{harness: newHarness(c, 1, opts), opts: opts}
+	m := &model{harness: newHarness(c, testSeed, opts), opts: opts}
 	m.Logf("Replicas %d, AddLimit %d, LocationLabels %v", opts.Replicas, opts.AddLimit, opts.LocationLabels)
 	return m
 }

@@ -41,8 +41,17 @@ type harness struct {
 	*explain.History
 }
 
+const (
+	testSeed = 1       // the seed of every simulation
+	noZone   = ""      // the zone of a store whose zone doesn't matter
+	tebibyte = 1 << 40 // the capacity of the stores that a cluster starts with
+)
+
+// withoutZones returns the zones of n stores whose zones don't matter.
+func withoutZones(n int) []string { return make([]string, n) }
+
 // newHarness returns a cluster with one store for each element of zones. Tests in which zones don't
-// matter pass "" for each store.
+// matter pass withoutZones(n).
 func newHarness(t testing.TB, seed uint64, opts balance.Options, zones ...string) harness {
 	t.Helper()
 	h := &explain.History{T: t}
@@ -59,7 +68,7 @@ func (r reporter) Broken(invariant, want, got string) {
 	r.Check(false, want, "%s", got)
 }
 
-// require checks a rule.
+// require ends the test unless ok, and cites the rule. got is a format for args.
 func (h harness) require(rule explain.Rule, ok bool, want, got string, args ...any) {
 	h.T.Helper()
 	h.Rule = rule
@@ -122,7 +131,7 @@ func (h harness) requireZones(want int) {
 	}
 }
 
-// requireMoves checks how many replicas were added.
+// requireMoves checks that the balancer has added at most 20 percent more replicas than needed.
 func (h harness) requireMoves(needed int) {
 	h.T.Helper()
 	most := needed + needed/5
@@ -133,7 +142,7 @@ func (h harness) requireMoves(needed int) {
 // operator would pass the tests of when to create none.
 func requireAction(t *testing.T) {
 	t.Helper()
-	h := newHarness(t, 1, balance.Options{}, "", "", "")
+	h := newHarness(t, testSeed, balance.Options{}, withoutZones(3)...)
 	h.AddRegions(1, 1)
 	h.Settle()
 	h.requireReplicas(3)

@@ -1,5 +1,8 @@
-// What the contracts demand of an operator. Balancers may differ in how they weigh loads, so only a
-// clear difference counts.
+// A model of what the contracts demand of an operator. The tests in generated_test.go use it.
+//
+// Correct balancers may differ in how they weigh loads. So the model doesn't predict an operator.
+// It lists what an operator must not do (see forbid), and counts only a clear difference between
+// loads.
 
 package stage3cb_test
 
@@ -26,17 +29,20 @@ const silentMillis = 20_000
 type model struct {
 	harness
 	opts   balance.Options
-	paused bool
+	paused bool // the test has paused the balancer, so only repairs are allowed
 	stores map[uint64]*store
 }
 
-// store is the model's view of a store. adding counts the replicas that are on their way to it.
+// store is what the model knows about a store.
 type store struct {
-	id                      uint64
-	location                []string
-	bytes, capacity         float64
-	leaders, adding         int
-	responds, lost, accepts bool
+	id              uint64
+	location        []string // its values of Options.LocationLabels: the zone, then the rack
+	bytes, capacity float64
+	leaders         int
+	adding          int  // counts the replicas that are on their way to the store
+	responds        bool // its last heartbeat is less than silentMillis old
+	lost            bool // it is drained, or has been silent for Options.DownAfter
+	accepts         bool // it can receive replicas: it is up, responds and is not busy
 }
 
 func (s *store) load() float64 { return s.bytes / s.capacity }
@@ -55,6 +61,7 @@ func (s *store) String() string {
 		s.id, s.location, s.bytes/(1<<20), s.capacity/(1<<30), s.leaders, s.adding, state)
 }
 
+// when returns text if ok is true, and "" otherwise.
 func when(ok bool, text string) string {
 	if ok {
 		return text
@@ -76,7 +83,8 @@ func describe(r cluster.RegionInfo) string {
 		r.ApproximateSize>>20, strings.Join(peers, ", "), when(r.Term == 0, ", in term 0"))
 }
 
-// cost is the size of a replica, with what the balancer adds for an empty one.
+// cost is the number of bytes that a replica adds to the load of its store: the region's size plus
+// 1 MiB. The balancer adds that MiB so that empty regions count too.
 func cost(r cluster.RegionInfo) float64 { return float64(r.ApproximateSize + 1<<20) }
 
 // survey rebuilds m.stores from the scheduler's view.
@@ -85,10 +93,11 @@ func (m *model) survey() {
 	for _, info := range m.View.Stores() {
 		silence := m.Now - info.LastMillis
 		isUp := info.Store.State == cluster.Up
+		extraBytes := int64(info.Load.Replicas) << 20 // 1 MiB for each replica, as in cost
 		s := &store{
 			id:       info.Store.ID,
 			capacity: float64(info.Stats.Capacity),
-			bytes:    float64(info.Load.Bytes + int64(info.Load.Replicas)<<20),
+			bytes:    float64(info.Load.Bytes + extraBytes),
 			leaders:  info.Load.Leaders,
 			responds: silence < silentMillis,
 			lost:     !isUp || silence >= m.opts.DownAfter.Milliseconds(),
@@ -101,7 +110,7 @@ func (m *model) survey() {
 	}
 }
 
-// plan changes the stores as an operator will.
+// plan updates the model's stores as if the operator had already finished.
 func (m *model) plan(o balance.Operator) {
 	r, _ := m.View.RegionByID(o.RegionID)
 	for _, step := range o.Steps {
@@ -129,10 +138,14 @@ func (m *model) patrol(thorough bool) {
 	if len(started) == 0 && !thorough {
 		return
 	}
+
+	// Account for the older operators first. Then check each new operator against the state that
+	// the operators before it will leave.
 	m.survey()
 	running := m.Balancer.Operators()
 	for _, o := range running {
-		if !slices.ContainsFunc(started, func(s balance.Operator) bool { return s.RegionID == o.RegionID }) {
+		isNew := slices.ContainsFunc(started, func(s balance.Operator) bool { return s.RegionID == o.RegionID })
+		if !isNew {
 			m.plan(o)
 		}
 	}
@@ -151,7 +164,8 @@ func (m *model) patrol(thorough bool) {
 	}
 	for _, r := range m.Regions() {
 		if _, has := m.Balancer.Operator(r.Region.ID); !has {
-			m.placement(r.Region.ID).checkNoNeed(len(running) == 0)
+			atRest := len(running) == 0
+			m.placement(r.Region.ID).checkNoNeed(atRest)
 		}
 	}
 }
@@ -169,10 +183,11 @@ type placement struct {
 	got      []balance.Step // the steps of the operator that is being checked
 }
 
+// placement groups the stores for the region with this id.
 func (m *model) placement(id uint64) *placement {
 	r, _ := m.View.RegionByID(id)
 	p := &placement{model: m, r: r, leader: m.stores[r.Leader.StoreID]}
-	possible := len(r.Region.Peers)
+	possible := len(r.Region.Peers) // counts the stores that have a replica or could get one
 	for _, id := range slices.Sorted(maps.Keys(m.stores)) {
 		s := m.stores[id]
 		peer, has := r.Region.PeerOn(id)
@@ -182,7 +197,8 @@ func (m *model) placement(id uint64) *placement {
 		case has:
 			p.peers = append(p.peers, s)
 			upToDate := !slices.Contains(r.Pending, peer.ID) && !slices.Contains(r.Down, peer.ID)
-			if s != p.leader && s.responds && !s.lost && upToDate {
+			usable := s.responds && !s.lost
+			if s != p.leader && usable && upToDate {
 				p.canLead = append(p.canLead, s)
 			}
 		case s.accepts:
@@ -192,6 +208,7 @@ func (m *model) placement(id uint64) *placement {
 			}
 		}
 	}
+
 	wanted := min(possible, m.opts.Replicas)
 	if wanted%2 == 0 { // an even number of replicas tolerates no more failures than one less
 		wanted--
@@ -200,7 +217,8 @@ func (m *model) placement(id uint64) *placement {
 	return p
 }
 
-// forbid fails the test if broken is set. want is a format with one %d for each of the stores.
+// forbid fails the test if broken is true. want describes the correct behaviour, so it says the
+// opposite of broken. It is a format with one %d for each of the stores.
 func (p *placement) forbid(rule explain.Rule, broken bool, want string, stores ...*store) {
 	if !broken {
 		return
@@ -242,7 +260,7 @@ func (p *placement) crowding(s, ignored *store) (n int) {
 // move is what the move of a replica would achieve.
 type move struct {
 	from, to *store
-	apart    int     // by how much its crowding falls
+	apart    int     // by how much the move lowers the replica's crowding; negative if it raises it
 	ratio    float64 // the ratio of the loads of from and to afterwards
 }
 
@@ -257,7 +275,9 @@ func (p *placement) move(from, to *store) move {
 	}
 }
 
-// useful reports whether a move improves the placement, if loads count from the given ratio on.
+// useful reports whether a move improves the placement: it leaves a lost store, separates the
+// replicas, or evens out the loads. It evens out the loads if the source's load afterwards is still
+// more than ratio times the target's load.
 func (v move) useful(ratio float64) bool {
 	evensLoads := v.apart == 0 && v.from.responds && v.ratio > ratio
 	return v.from.lost || v.apart > 0 || evensLoads
@@ -278,21 +298,25 @@ func (p *placement) usefulMoves() (moves []move) {
 // checkOperator checks the steps of an operator that has just started for the region.
 func (p *placement) checkOperator(steps []balance.Step) {
 	p.got = steps
-	var by [balance.Merge + 1]*store // the store of each kind of step, or nil
+	// Find out which stores the operator concerns.
+	var storeOf [balance.Merge + 1]*store // the store of each kind of step, or nil
 	for i, step := range steps {
-		p.forbid(safe, i > 0 && step.Kind <= steps[i-1].Kind, "the steps in the order: add, promote, transfer, remove")
-		by[step.Kind] = p.stores[step.Store]
+		outOfOrder := i > 0 && step.Kind <= steps[i-1].Kind
+		p.forbid(safe, outOfOrder, "the steps in the order: add, promote, transfer, remove")
+		storeOf[step.Kind] = p.stores[step.Store]
 	}
-	to := by[balance.Promote]
-	next := by[balance.TransferLeader]
-	from := by[balance.Remove]
+	to := storeOf[balance.Promote]          // gets a voter
+	next := storeOf[balance.TransferLeader] // becomes the leader
+	from := storeOf[balance.Remove]         // loses its replica
 	p.forbid(safe, p.r.Term == 0 || !p.leader.responds, "no operator, because no leader could execute it")
-	p.forbid(complete, by[balance.AddLearner] != nil && by[balance.AddLearner] != to, "the new learner is promoted")
+	added := storeOf[balance.AddLearner]
+	p.forbid(complete, added != nil && added != to, "the new learner is promoted")
 	if len(p.learners) > 0 {
 		p.checkLearner(from, to, next)
 		return
 	}
 
+	// Each single step must be possible and sensible.
 	if to != nil {
 		p.forbid(limited, to.adding >= p.opts.AddLimit, "no further replica for store %d", to)
 		p.forbid(complete, !slices.Contains(p.targets, to),
@@ -314,18 +338,20 @@ func (p *placement) checkOperator(steps []balance.Step) {
 	repairs := to != nil && (from == nil || from.lost)
 	p.forbid(settled, p.paused && !repairs, "only a missing or lost replica is replaced while a region isn't settled")
 
+	// The operator as a whole must do what the region needs most.
 	switch {
 	case len(p.peers) > p.opts.Replicas:
 		p.forbid(complete, from == nil || to != nil, "an extra replica is removed")
 		p.checkRemoval(from)
 	case p.missing:
-		p.forbid(complete, to == nil || from != nil || next != nil,
+		onlyAdds := to != nil && from == nil && next == nil
+		p.forbid(complete, !onlyAdds,
 			"a missing replica is added, or nothing happens if no store can take it")
 		p.checkTarget(to)
 	case to != nil || from != nil:
 		p.forbid(complete, to == nil || from == nil, "the number of replicas stays")
 		p.checkMove(p.move(from, to))
-	default:
+	default: // only a transfer of leadership
 		p.forbid(rests, p.leader.leaders-1 < next.leaders+1,
 			"no transfer after which the new store leads more regions than the old one")
 	}
@@ -340,51 +366,61 @@ func (p *placement) checkLearner(from, to, next *store) {
 	p.forbid(complete, to != nil && from != nil, want)
 	p.forbid(complete, next != nil, want)
 
-	// Either is right for a silent store: the given code removes its learner before check runs.
+	// A learner on a store that is silent but not lost may be promoted or removed.
 	removed := s == from
 	p.forbid(complete, s.lost && !removed, want)
 	p.forbid(complete, !s.lost && s.responds && removed, want)
 }
 
+// checkRemoval checks that from is the best store to lose an extra replica. A lost store comes
+// first, then the store with the highest crowding, and then the fullest store.
 func (p *placement) checkRemoval(from *store) {
 	for _, s := range p.peers {
 		p.forbid(complete, s.lost && !from.lost, "the replica on the lost store %d is removed", s)
 		if !from.lost {
-			more := p.crowding(s, s) - p.crowding(from, from)
-			p.forbid(apart, more > 0, "the replica on store %d is removed: it shares more of its location", s)
-			p.forbid(even, more == 0 && s.load() > from.load()*clearly,
+			extraCrowding := p.crowding(s, s) - p.crowding(from, from)
+			p.forbid(apart, extraCrowding > 0, "the replica on store %d is removed: it shares more of its location", s)
+			p.forbid(even, extraCrowding == 0 && s.load() > from.load()*clearly,
 				"the replica on store %d is removed: that store is fuller", s)
 		}
 	}
 }
 
+// checkTarget checks that to is the best store for a missing replica: the store with the lowest
+// crowding, and among such stores the emptiest.
 func (p *placement) checkTarget(to *store) {
 	for _, s := range p.targets {
-		less := p.crowding(to, nil) - p.crowding(s, nil)
-		p.forbid(apart, less > 0, "store %d gets the replica: it shares less of its location", s)
-		p.forbid(even, less == 0 && s.adding <= to.adding && s.load()*clearly < to.load(),
+		savedCrowding := p.crowding(to, nil) - p.crowding(s, nil)
+		p.forbid(apart, savedCrowding > 0, "store %d gets the replica: it shares less of its location", s)
+		clearlyEmptier := s.adding <= to.adding && s.load()*clearly < to.load()
+		p.forbid(even, savedCrowding == 0 && clearlyEmptier,
 			"store %d gets the replica: it is emptier", s)
 	}
 }
 
+// checkMove checks that the balancer's move got is useful, and that no other move is clearly
+// better. A move away from a lost store comes first, then the move that separates the replicas
+// most, and then the move between the most different loads.
 func (p *placement) checkMove(got move) {
 	p.forbid(apart, !got.useful(1) && got.apart < 0, "no move that brings replicas closer together")
 	p.forbid(rests, !got.useful(1), "a move for balance leaves a store that responds, and that stays the fuller one")
-	for _, v := range p.usefulMoves() {
-		p.forbid(complete, v.from.lost && !got.from.lost, "the replica on the lost store %d moves first", v.from)
-		if v.from.lost == got.from.lost {
-			p.forbid(apart, v.apart > got.apart,
-				"a move from store %d to store %d: it separates the replicas better", v.from, v.to)
-			gain := v.from.load() - v.to.load() - got.from.load() + got.to.load()
-			clearGain := (clearly - 1) * max(v.from.load(), got.to.load())
-			p.forbid(even, v.apart == got.apart && gain > clearGain,
-				"a move from store %d to store %d: their loads differ more", v.from, v.to)
+	for _, other := range p.usefulMoves() {
+		p.forbid(complete, other.from.lost && !got.from.lost,
+			"the replica on the lost store %d moves first", other.from)
+		if other.from.lost == got.from.lost {
+			p.forbid(apart, other.apart > got.apart,
+				"a move from store %d to store %d: it separates the replicas better", other.from, other.to)
+			// gain says by how much the loads of the other move differ more than the loads of got.
+			gain := other.from.load() - other.to.load() - got.from.load() + got.to.load()
+			clearGain := (clearly - 1) * max(other.from.load(), got.to.load())
+			p.forbid(even, other.apart == got.apart && gain > clearGain,
+				"a move from store %d to store %d: their loads differ more", other.from, other.to)
 		}
 	}
 }
 
-// checkNoNeed checks a region that got no operator. Loads count only at rest, since each operator
-// changes them.
+// checkNoNeed checks that a region without an operator needs none. Uneven loads count only if
+// atRest is true, which means that no operator runs, because each operator changes the loads.
 func (p *placement) checkNoNeed(atRest bool) {
 	if p.r.Term == 0 || !p.leader.responds {
 		return

@@ -1,4 +1,8 @@
-// Generated keys and histories.
+// Tests with generated keys and histories. They compare each result with a model: for each key, a
+// plain list of its write records.
+//
+// A few of the generated cases are "large". Only in those cases do explain.Grows and Case.Scale add
+// something. An alternative that explain.Pick lists several times is more likely.
 
 package stage4a_test
 
@@ -19,7 +23,9 @@ import (
 	"tinykv/labs/tests/spy"
 )
 
-// pieces make keys that end at any place of a group, and contain the bytes of the encoding.
+// pieces are the parts of generated keys. The encoding cuts a key into groups of eight bytes, each
+// followed by a marker from 0xf7 to 0xff. The pieces make keys that end at any place of a group,
+// and that contain such markers and the padding 0x00.
 var pieces = []string{
 	"a",
 	"\x00",
@@ -32,6 +38,8 @@ var pieces = []string{
 	strings.Repeat("long", 64),
 }
 
+// The test checks the encoding of a series of similar keys, and the order of each key and the one
+// before it.
 func TestGeneratedKeys(t *testing.T) {
 	explain.Generate(t, "4a", 300, func(c *explain.Case) {
 		h := &explain.History{T: c}
@@ -52,6 +60,8 @@ func TestGeneratedKeys(t *testing.T) {
 	})
 }
 
+// checkEncoding encodes a key and decodes it again. Then it damages the encoding, which Decode must
+// refuse unless the result is another valid encoding.
 func checkEncoding(c *explain.Case, h *explain.History, key string) {
 	h.Logf("Encode(%s)", explain.Bytes([]byte(key)))
 	input := explain.Input(key)
@@ -62,6 +72,9 @@ func checkEncoding(c *explain.Case, h *explain.History, key string) {
 	lastMarker := 0xf7 + len(key)%8
 	h.Check(len(encoded) == 9*groups && int(encoded[len(encoded)-1]) == lastMarker,
 		"nine bytes for each group, and a last marker that counts the padding", "%x", encoded)
+
+	// Other bytes follow the encoding. Neither function may change its input or share memory with
+	// it.
 	rest := explain.Pick(c, "", "\x00", "\xff", "12345678\xff", "\x00\x00\x00\x00\x00\x00\x00\x00\xf7")
 	stored := string(encoded) + rest
 	clear(encoded) // the caller may do that
@@ -96,14 +109,17 @@ func checkEncoding(c *explain.Case, h *explain.History, key string) {
 		"ErrInvalid, or a key that has this encoding", "%q and the rest %q, %s", k, r, explain.Error(err))
 }
 
+// checkOrder checks that the stored keys of two versions sort by key, and then newest first. It
+// also checks that KeyOf removes the timestamp again.
 func checkOrder(h *explain.History, a string, aTS uint64, b string, bTS uint64) {
 	h.Logf("NewKey(%q).At(%d); NewKey(%q).At(%d)", a, aTS, b, bTS)
-	key := mvcc.Key(explain.Input(string(mvcc.NewKey([]byte(a)))))
+	key := inputKey(a)
 	h.Rule = copies
 	unchanged := h.Unchanged("the buffer with the key", key)
 	first := key.At(aTS)
 	second := mvcc.NewKey([]byte(b)).At(bTS)
 	unchanged()
+
 	h.Rule = newestFirst
 	want := cmp.Or(strings.Compare(a, b), cmp.Compare(bTS, aTS))
 	h.Check(bytes.Compare(first, second) == want, fmt.Sprint("bytes.Compare returns ", want),
@@ -112,12 +128,21 @@ func checkOrder(h *explain.History, a string, aTS uint64, b string, bTS uint64) 
 		"the encoded key and the inverted timestamp", "%x", first)
 	back, ok := mvcc.KeyOf(engine.Write, first)
 	h.Check(ok && bytes.Equal(back, key), fmt.Sprintf("KeyOf returns %x", key), "%x, %v", back, ok)
+
+	// Cut the stored key to 0 to 11 bytes. A timestamp has 8 bytes.
 	n := len(a) % 12
 	h.Logf("KeyOf(the first %d bytes of the first one)", n)
 	_, ok = mvcc.KeyOf(engine.Write, first[:n])
 	h.Rule = reported
 	longerThanTimestamp := n > 8
 	h.Check(ok == longerThanTimestamp, "true if and only if that is longer than a timestamp", "%v", ok)
+}
+
+// inputKey returns an encoded key inside a larger buffer, so that History.Unchanged notices code
+// that appends to the key.
+func inputKey(user string) mvcc.Key {
+	encoded := mvcc.NewKey([]byte(user))
+	return mvcc.Key(explain.Input(string(encoded)))
 }
 
 // record is a write record of the model.
@@ -127,8 +152,10 @@ type record struct {
 	damaged bool
 }
 
+// changes reports whether the record changes the key's value.
 func (r record) changes() bool { return r.Kind == mvcc.KindPut || r.Kind == mvcc.KindDelete }
 
+// age is the time from the start of the record's transaction to its commit.
 func (r record) age() uint64 { return r.CommitTS - r.StartTS }
 
 func (r record) hasLastChange() bool { return r.LastChange.Records > 0 }
@@ -137,6 +164,7 @@ func (r record) hasLastChange() bool { return r.LastChange.Records > 0 }
 func (r record) allowsSkip() bool { return r.hasLastChange() && r.LastChange.CommitTS < r.CommitTS }
 
 // drawTimestamp draws a timestamp that is at most 1 away from a record, or from an extreme value.
+// first is the timestamp at which the history begins.
 func drawTimestamp(c *explain.Case, records []record, first uint64) uint64 {
 	near := []uint64{first, math.MaxUint64 - 1, 1}
 	for _, r := range records {
@@ -149,8 +177,9 @@ func drawTimestamp(c *explain.Case, records []record, first uint64) uint64 {
 	return explain.Pick(c, ts, ts, ts-1, ts+1)
 }
 
-// Transactions overlap in time, and their timestamps are next to each other. One reader makes all
-// reads, in any order.
+// The test stores random write records for three keys, and then compares random reads with the
+// model. Transactions overlap in time, and their timestamps are next to each other. The reads share
+// one reader, in any order.
 func TestGeneratedHistories(t *testing.T) {
 	explain.Generate(t, "4a", 400, func(c *explain.Case) {
 		h := newHarness(c, asOf)
@@ -160,13 +189,17 @@ func TestGeneratedHistories(t *testing.T) {
 			long := strings.Repeat("k", 1100)
 			keys = []string{long + "a", long + "b", long}
 		}
+
+		// The history begins at first. Some choices make its timestamps cross 2^8, 2^32 or 2^63.
 		first := explain.Pick[uint64](c, 10, 1, 250, 1<<32-9, 1<<63-9)
 		model := map[string][]record{} // the newest first
 		for range c.Steps(c.IntN(12) + explain.Grows(c, 6)) {
 			key := explain.Pick(c, keys[0], keys[0], keys[1], keys[2])
 			model[key] = h.addRecords(c, key, model[key], first)
 		}
-		var kept, want []byte // the last value that Get has returned
+
+		// Each read must also leave the value of the previous read unchanged.
+		var kept, want []byte // the value that the previous read has returned, and a copy of it
 		for range c.Steps(30) {
 			key := explain.Pick(c, keys[0], keys[0], keys[1], keys[2])
 			ts := drawTimestamp(c, model[key], first)
@@ -178,12 +211,16 @@ func TestGeneratedHistories(t *testing.T) {
 			clear(kept) // the caller may do that
 			kept, want = value, slices.Clone(value)
 		}
-		for _, key := range keys { // the slowest transaction has the most records between its start and its end
+
+		// Ask for the outcome of each key's slowest transaction, which has the most records between
+		// its start and its end.
+		for _, key := range keys {
 			if records := model[key]; len(records) > 0 {
 				slowest := slices.MaxFunc(records, func(a, b record) int { return cmp.Compare(a.age(), b.age()) })
 				h.checkRead(c, "Outcome", key, records, slowest.StartTS)
 			}
 		}
+
 		h.read()
 		h.reader.Close()
 		h.Rule = cheap
@@ -192,14 +229,16 @@ func TestGeneratedHistories(t *testing.T) {
 }
 
 // addRecords stores a record above the existing records of the key, or a run of similar records.
-// The last transaction of a run has begun as early as it can.
+// records is the model of the key, newest first, and addRecords returns the new model. The last
+// transaction of a run has begun as early as it can.
 func (h *harness) addRecords(c *explain.Case, key string, records []record, first uint64) []record {
+	// Draw what all records of the run have in common.
 	kind := explain.Pick(c, mvcc.KindPut, mvcc.KindPut, mvcc.KindDelete, mvcc.KindLock, mvcc.KindLock,
 		mvcc.KindRollback)
-	gap := explain.Pick[uint64](c, 1, 1, 2, 5)
-	age := explain.Pick[uint64](c, 1, 2, 4, 9)
-	hint := c.IntN(8) // decides which LastChange a lock or a rollback gets
-	size := explain.Pick(c, 1, 0, 300)
+	gap := explain.Pick[uint64](c, 1, 1, 2, 5) // from one commit timestamp to the next
+	age := explain.Pick[uint64](c, 1, 2, 4, 9) // from a start timestamp to its commit timestamp
+	hint := c.IntN(8)                          // the LastChange of a lock or a rollback: 0-2 none, 3-6 right, 7 invalid
+	size := explain.Pick(c, 1, 0, 300)         // a short, an empty or a long value
 	overlapped := c.OneIn(5)
 	damaged := c.OneIn(40)
 	count := 1
@@ -210,7 +249,9 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 	if len(records) > 0 && len(records) < 70 { // a long run hides the records below it
 		count += explain.Grows(c, 270, 70, 270, 1100)
 	}
+
 	for i := range count {
+		// Choose the timestamps. A rollback is stored at its start timestamp.
 		r := record{Version: mvcc.Version{CommitTS: first + gap, Write: mvcc.Write{Kind: kind}}, damaged: damaged}
 		if len(records) > 0 {
 			r.CommitTS = records[0].CommitTS + gap
@@ -222,12 +263,14 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 			if i > 0 && i == count-1 {
 				r.StartTS = 1
 			}
-			// A transaction ends once.
+			// A transaction ends only once, so skip start timestamps that already have a record.
 			for slices.ContainsFunc(records, func(o record) bool { return o.ended(r.StartTS) }) {
 				r.StartTS++
 				r.CommitTS = max(r.CommitTS, r.StartTS+1)
 			}
 		}
+
+		// Add the value of a put, or the LastChange of a lock or a rollback.
 		switch {
 		case kind == mvcc.KindPut && size > mvcc.MaxShortValue:
 			r.value = fmt.Appendf(nil, "%-*d", size, r.StartTS)
@@ -244,8 +287,11 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 				r.LastChange.CommitTS = records[at].CommitTS
 			}
 		default:
-			r.LastChange = mvcc.LastChange{CommitTS: r.CommitTS + age - 1, Records: 1} // counts as unknown
+			// A LastChange that is not below its own record counts as unknown.
+			r.LastChange = mvcc.LastChange{CommitTS: r.CommitTS + age - 1, Records: 1}
 		}
+
+		// Store the record. The report shows the first record of a run, and one line for the rest.
 		h.write(key, r.CommitTS, r.Write)
 		if damaged {
 			h.Logf("that record is damaged")
@@ -265,9 +311,11 @@ func (r record) ended(startTS uint64) bool {
 	return r.StartTS == startTS || r.OverlappedRollback && r.CommitTS == startTS
 }
 
-// checkRead calls one method of the reader, and returns the value if the result has one.
+// checkRead calls the reader's method with the name call for the key user, and compares the result
+// with records, the model of that key. Sometimes it lets the disk fail during the call. It returns
+// the value if the method is Get.
 func (h *harness) checkRead(c *explain.Case, call, user string, records []record, ts uint64) (value []byte) {
-	key := mvcc.Key(explain.Input(string(mvcc.NewKey([]byte(user)))))
+	key := inputKey(user)
 	reader := h.read()
 	unchanged := h.Unchanged("the buffer with the key", key)
 	if call == "Outcome" {
@@ -323,6 +371,7 @@ func (h *harness) checkComparison(read comparison, records []record) {
 	default:
 		h.Check(err == nil && got == want, want, "%s, %s", got, explain.Error(err))
 		h.Rule = cheap
+		// The reader may take two moves for each needed record, and four more.
 		h.requireMoves(2*len(read.needed) + 4)
 	}
 }
@@ -342,6 +391,7 @@ func search(records []record, ts uint64, matches func(record) bool) (answer reco
 		answer, found = needed[at], true
 		needed = needed[:at+1]
 	}
+	// From a record with a usable LastChange, the reader can jump to the answer.
 	if at := slices.IndexFunc(needed, record.allowsSkip); at >= 0 {
 		needed = needed[:at+1]
 		if found {
@@ -351,6 +401,7 @@ func search(records []record, ts uint64, matches func(record) bool) (answer reco
 	return answer, found, needed
 }
 
+// compareGet calls Reader.Get. It returns the value, and the comparison with the model.
 func compareGet(reader *mvcc.Reader, key mvcc.Key, records []record, ts uint64) ([]byte, comparison) {
 	r, _, needed := search(records, ts, record.changes)
 	value, found, err := reader.Get(key, ts)
@@ -365,6 +416,8 @@ func compareGet(reader *mvcc.Reader, key mvcc.Key, records []record, ts uint64) 
 // versionRead is Reader.Newest or Reader.Change.
 type versionRead func(mvcc.Key, uint64) (mvcc.Version, bool, error)
 
+// compareVersion calls read, and compares the result with the newest record at or below ts for
+// which matches is true.
 func compareVersion(read versionRead, key mvcc.Key, records []record, ts uint64, matches func(record) bool) comparison {
 	text := func(v mvcc.Version, found bool) string {
 		if !found {
@@ -377,6 +430,8 @@ func compareVersion(read versionRead, key mvcc.Key, records []record, ts uint64,
 	return comparison{want: text(r.Version, exists), got: text(v, found), err: err, needed: needed}
 }
 
+// compareLastChange calls Reader.LastChange, and compares the result with the newest put or delete
+// at or below ts.
 func compareLastChange(reader *mvcc.Reader, key mvcc.Key, records []record, ts uint64) comparison {
 	r, _, needed := search(records, ts, record.changes)
 	last, err := reader.LastChange(key, ts)
@@ -384,21 +439,27 @@ func compareLastChange(reader *mvcc.Reader, key mvcc.Key, records []record, ts u
 	want := fmt.Sprintf(text, r.CommitTS, true)
 	got := fmt.Sprintf(text, last.CommitTS, last.Records > 0)
 
+	// The reader may return an invalid LastChange of a record as it is, because that LastChange
+	// leads readers to the same version.
 	passedOn := slices.ContainsFunc(needed, func(r record) bool {
 		return r.LastChange.CommitTS == last.CommitTS && last.CommitTS >= r.CommitTS
 	})
 	if passedOn {
-		want = got // a wrong LastChange may be passed on: it leads readers to the same version
+		want = got
 	}
+
+	// The reader may stop at the first record that has a LastChange. So it need not notice damage
+	// in the records below.
 	if at := slices.IndexFunc(needed, record.hasLastChange); at >= 0 {
 		for i := at + 1; i < len(needed); i++ {
-			needed[i].damaged = false // that LastChange may be the answer
+			needed[i].damaged = false
 		}
 	}
 	return comparison{want: want, got: got, err: err, needed: needed}
 }
 
-// compareOutcome expects a search that goes upwards from the start timestamp.
+// compareOutcome calls Reader.Outcome, and compares the result with the model. The needed records
+// are the ones that a search visits on its way upwards from the start timestamp.
 func compareOutcome(reader *mvcc.Reader, key mvcc.Key, records []record, startTS uint64) comparison {
 	needed := slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.CommitTS < startTS })
 	slices.Reverse(needed)

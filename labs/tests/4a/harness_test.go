@@ -61,8 +61,8 @@ func newHarness(t testing.TB, rule explain.Rule) *harness {
 	return &harness{History: explain.History{T: t, Rule: rule}, engine: e}
 }
 
-// store lets add fill a batch, and writes the batch. The reader doesn't see it until the next call
-// of read.
+// store lets add fill a batch, and writes the batch. It closes the reader, so that the next call of
+// read returns a new reader that sees the batch.
 func (h *harness) store(add func(*engine.Batch)) {
 	h.T.Helper()
 	batch := new(engine.Batch)
@@ -88,16 +88,19 @@ func (h *harness) write(key string, commitTS uint64, w mvcc.Write) {
 	h.store(func(b *engine.Batch) { mvcc.PutWrite(b, mvcc.NewKey([]byte(key)), commitTS, w) })
 }
 
+// put stores the write record of a committed put with a short value.
 func (h *harness) put(key string, startTS, commitTS uint64, value string) {
 	h.T.Helper()
 	h.write(key, commitTS, mvcc.Write{Kind: mvcc.KindPut, StartTS: startTS, ShortValue: []byte(value)})
 }
 
+// remove stores the write record of a committed delete.
 func (h *harness) remove(key string, startTS, commitTS uint64) {
 	h.T.Helper()
 	h.write(key, commitTS, mvcc.Write{Kind: mvcc.KindDelete, StartTS: startTS})
 }
 
+// rollback stores the write record of a rollback, which is at the start timestamp.
 func (h *harness) rollback(key string, startTS uint64) {
 	h.T.Helper()
 	h.write(key, startTS, mvcc.Write{Kind: mvcc.KindRollback, StartTS: startTS})
@@ -115,6 +118,7 @@ func (h *harness) read() *mvcc.Reader {
 	return h.reader
 }
 
+// close closes the reader and its snapshot, if there is one.
 func (h *harness) close() {
 	if h.reader != nil {
 		h.reader.Close()

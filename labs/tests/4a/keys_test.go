@@ -1,4 +1,8 @@
 // Keys: their encoding, and the place of each version.
+//
+// The encoding (package memcomparable) cuts a key into groups of eight bytes, and pads the last
+// group with zeros. A marker follows each group: 0xff minus the number of padding bytes. A version
+// is stored under the encoded key and a timestamp of eight bytes.
 
 package stage4a_test
 
@@ -18,8 +22,8 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// testKeys are keys in order. Some are prefixes of others, some contain the bytes of the encoding
-// itself, some are full groups.
+// testKeys are in ascending order. Some keys are prefixes of others, some contain the padding and
+// the markers of the encoding, and some fill whole groups.
 var testKeys = []string{
 	"",
 	"\x00",
@@ -67,13 +71,13 @@ func TestSuffixNeverChangesTheOrder(t *testing.T) {
 	suffixes := []string{"", "\x00", "\xff\xff\xff\xff\xff\xff\xff\xff"}
 	for i, a := range testKeys {
 		for _, b := range testKeys[i+1:] {
-			for _, after := range suffixes {
-				for _, other := range suffixes {
+			for _, suffixOfA := range suffixes {
+				for _, suffixOfB := range suffixes {
 					h := newHarness(t, sorted)
-					first := append(h.encode(a), after...)
-					second := append(h.encode(b), other...)
+					first := append(h.encode(a), suffixOfA...)
+					second := append(h.encode(b), suffixOfB...)
 					h.Check(bytes.Compare(first, second) < 0,
-						fmt.Sprintf("the first one with %x sorts before the second one with %x", after, other),
+						fmt.Sprintf("the first one with %x sorts before the second one with %x", suffixOfA, suffixOfB),
 						"%x and %x", first, second)
 				}
 			}
@@ -153,10 +157,15 @@ func TestVersionsOfAKeyAreTogetherNewestFirst(t *testing.T) {
 			want = append(want, version{key, ts})
 		}
 	}
+
+	// Shuffle the versions, and sort them by their stored keys.
 	got := slices.Clone(want)
-	rand.New(rand.NewPCG(1, 0)).Shuffle(len(got), func(i, j int) { got[i], got[j] = got[j], got[i] })
+	rng := rand.New(rand.NewPCG(1, 0))
+	rng.Shuffle(len(got), func(i, j int) { got[i], got[j] = got[j], got[i] })
 	slices.SortFunc(got, func(a, b version) int {
-		return bytes.Compare(mvcc.NewKey([]byte(a.key)).At(a.ts), mvcc.NewKey([]byte(b.key)).At(b.ts))
+		storedA := mvcc.NewKey([]byte(a.key)).At(a.ts)
+		storedB := mvcc.NewKey([]byte(b.key)).At(b.ts)
+		return bytes.Compare(storedA, storedB)
 	})
 	for i := range want {
 		h := newHarness(t, newestFirst)
@@ -166,6 +175,7 @@ func TestVersionsOfAKeyAreTogetherNewestFirst(t *testing.T) {
 	}
 }
 
+// WalkVersions splits a stored key into the user's key and the timestamp.
 func TestStoredKeyIsDividedAgain(t *testing.T) {
 	for _, key := range []string{"a", "abcdefgh", "\xff"} {
 		for _, ts := range []uint64{0, 1, 1 << 63, math.MaxUint64} {
@@ -173,7 +183,7 @@ func TestStoredKeyIsDividedAgain(t *testing.T) {
 			h.write(key, ts, mvcc.Write{Kind: mvcc.KindPut, StartTS: 7, ShortValue: []byte("v")})
 			h.Logf("WalkVersions")
 			var found []string
-			h.read()
+			h.read() // opens h.disk
 			err := mvcc.WalkVersions(h.disk, nil, nil, func(k mvcc.Key, v mvcc.Version) (bool, error) {
 				user, err := k.User()
 				found = append(found, fmt.Sprintf("%q at %d", user, v.CommitTS))
@@ -190,9 +200,10 @@ func TestStoredKeyWithoutATimestampIsCorrupt(t *testing.T) {
 	for _, stored := range []string{"a", "1234567", "12345678"} {
 		h := newHarness(t, reported)
 		h.Logf("put write %q: too short for a key and a timestamp", stored)
+		// The value is the record of a put that started at 1.
 		h.store(func(b *engine.Batch) { b.Put(engine.Write, []byte(stored), []byte("P\x01")) })
 		h.Logf("WalkVersions")
-		h.read()
+		h.read() // opens h.disk
 		err := mvcc.WalkVersions(h.disk, nil, nil, func(mvcc.Key, mvcc.Version) (bool, error) { return true, nil })
 		h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "%s", explain.Error(err))
 	}

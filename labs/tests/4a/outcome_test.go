@@ -1,4 +1,7 @@
 // How transactions have ended on a key, and where its last change is.
+//
+// h.put("a", 10, 12, "v") stores a put that started at 10 and committed at 12. h.write takes the
+// commit timestamp. Reader.Outcome looks a transaction up by its start timestamp.
 
 package stage4a_test
 
@@ -11,7 +14,8 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// requireOutcome checks how a transaction has ended on a key.
+// requireOutcome checks how a transaction has ended on a key. wantTS is the commit timestamp, or 0
+// if the transaction has not committed.
 func (h *harness) requireOutcome(key string, startTS uint64, want mvcc.Outcome, wantTS uint64) {
 	h.T.Helper()
 	names := []string{"Unknown", "Committed", "RolledBack"}
@@ -76,7 +80,8 @@ func TestOutcomeIsFoundNearTheStart(t *testing.T) {
 	h.requireMoves(4)
 }
 
-// requireLastChange checks where the last change at or below a timestamp is.
+// requireLastChange checks the commit timestamp of the last put or delete at or below ts. A want of
+// 0 means that there is none.
 func (h *harness) requireLastChange(key string, ts, want uint64) {
 	h.T.Helper()
 	h.Logf("LastChange(%s, %d)", key, ts)
@@ -106,6 +111,8 @@ func TestLastChangeIsFound(t *testing.T) {
 	h.requireLastChange("c", 40, 0)
 }
 
+// The newest rollback already says where the last change is, so the reader needn't visit the other
+// rollbacks.
 func TestLastChangeCostsNoSteps(t *testing.T) {
 	h := newHarness(t, cheap)
 	h.put("a", 10, 12, "old")

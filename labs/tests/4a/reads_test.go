@@ -1,4 +1,7 @@
 // Reads at a timestamp.
+//
+// h.put("a", 10, 12, "v") stores a put that started at 10 and committed at 12. h.write takes the
+// commit timestamp. h.requireValue("a", 11, nil) checks that a read at 11 finds no value.
 
 package stage4a_test
 
@@ -108,6 +111,8 @@ func (h *harness) requireVersion(want string) func(mvcc.Version, bool, error) {
 	}
 }
 
+// A read passes a lock record at timestamp 0. Code that continues at 0 minus 1 would wrap around to
+// the highest timestamp, and find the put at 12.
 func TestFirstTimestampHasNothingBelow(t *testing.T) {
 	h := newHarness(t, invisible)
 	h.write("a", 0, mvcc.Write{Kind: mvcc.KindLock})
@@ -135,6 +140,7 @@ func TestNewerVersionsCostNoSteps(t *testing.T) {
 	h.requireMoves(4)
 }
 
+// Each rollback record has a LastChange, so a read skips all 1,000 of them.
 func TestRollbacksCostNoSteps(t *testing.T) {
 	h := newHarness(t, cheap)
 	h.put("a", 10, 12, "old")
@@ -157,7 +163,8 @@ func TestRollbacksCostNoSteps(t *testing.T) {
 	h.requireMoves(4)
 }
 
-// A client that breaks the protocol may store such a record. The read must end, with the right
+// The LastChange of the record at 20 points to that record itself, or above it. A client that
+// breaks the protocol may store such a record. The read must not loop, and must return the right
 // value.
 func TestLastChangeAboveItsRecordIsIgnored(t *testing.T) {
 	for _, wrong := range []uint64{20, 25, math.MaxUint64} {
@@ -197,6 +204,7 @@ var calls = map[string]func(*mvcc.Reader, mvcc.Key) (bool, error){
 }
 
 func TestDamagedRecordsAreReported(t *testing.T) {
+	// A record begins with its kind, one byte, and then has the start timestamp.
 	for name, record := range map[string]string{
 		"is empty":                      "",
 		"has the kind X":                "X\x0a",

@@ -1,4 +1,11 @@
-// The two phases.
+// The two phases of a commit: prewrite and commit.
+//
+// The scripts are in the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
+// transaction that started at 10, and "commit 10 15 a" commits it at 15. The mutation -a deletes a,
+// =a only locks it, +a=1 inserts it, and !a checks that it doesn't exist. "records a" lists the
+// lock and the write records of a, newest first: 15:put@10 is a put that started at 10 and
+// committed at 15. "long-values" counts the values that are too long for a lock or a write record,
+// and are stored separately.
 
 package stage4b_test
 
@@ -35,7 +42,8 @@ func TestEachKindOfChangeIsCommitted(t *testing.T) {
 		records b                      -> 25:lock@20 15:put@10`)
 }
 
-// A reader finds a short value in the write record, without a second read.
+// A value of up to 255 bytes is stored in the lock, and later in the write record. So a reader
+// finds it without a second read.
 func TestShortValueIsInTheLock(t *testing.T) {
 	script.Play(t, visible, `
 		prewrite 10 a=255-bytes        -> ok
@@ -66,6 +74,8 @@ func TestCommitNeedsTheLock(t *testing.T) {
 		records b                      -> locked:put@30`)
 }
 
+// A commit timestamp must be above the start timestamp, and at most txn.MaxTimestamp, which is
+// 9223372036854775807.
 func TestCommitTimestampIsAboveTheStart(t *testing.T) {
 	script.Play(t, reported, `
 		prewrite 10 a=1                -> ok
@@ -84,7 +94,8 @@ func TestCommitTimestampIsAboveTheStart(t *testing.T) {
 		get 50 z                       -> 1`)
 }
 
-// A client has locked a key before it knew what to write, and has written nothing.
+// A client has locked a key pessimistically, and commits without a prewrite of that key. The commit
+// leaves a lock record, and the value stays.
 func TestPessimisticLockIsCommittedAsALock(t *testing.T) {
 	script.Play(t, visible, `
 		prewrite 10 a=1                -> ok
@@ -158,6 +169,8 @@ func TestVersionAtTheStartIsNoConflict(t *testing.T) {
 		get 20 a                       -> KeyIsLocked(20)`)
 }
 
+// Transaction 20 has only locked the key, without changing it. Its commit still conflicts with an
+// older writer.
 func TestProtectedKeyIsAConflict(t *testing.T) {
 	script.Play(t, conflicts, `
 		prewrite 20 =a                 -> ok

@@ -24,6 +24,8 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer snap.Close()
+
+	// Each of these functions runs one command and returns its error. 100 is the commit timestamp.
 	put := func(key string, startTS uint64) error {
 		_, batch, err := txn.Prewrite(snap, txn.PrewriteRequest{
 			Mutations: []txn.Mutation{{Op: txn.OpPut, Key: []byte(key)}}, Primary: []byte("a"), StartTS: startTS})
@@ -33,14 +35,15 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 		batch, err := txn.Commit(snap, [][]byte{[]byte(key)}, startTS, 100)
 		return noBatch(batch, err)
 	}
-	get := func(key string) error { return get(snap, []byte(key)) }
-	for _, x := range []struct {
+	read := func(key string) error { return get(snap, []byte(key)) }
+
+	for _, tt := range []struct {
 		what string
 		err  error
 		want error
 	}{
-		{`Get("")`, get(""), txn.ErrEmptyKey},
-		{"Get of a key that is too large", get(large), txn.ErrKeyTooLarge},
+		{`Get("")`, read(""), txn.ErrEmptyKey},
+		{"Get of a key that is too large", read(large), txn.ErrKeyTooLarge},
 		{`Prewrite of ""`, put("", 10), txn.ErrEmptyKey},
 		{"Prewrite of a key that is too large", put(large, 10), txn.ErrKeyTooLarge},
 		{"Prewrite of transaction 0", put("a", 0), txn.ErrBadTimestamp},
@@ -49,8 +52,8 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 		{"Commit of transaction 0", commit("a", 0), txn.ErrBadTimestamp},
 	} {
 		h := explain.History{T: t, Rule: reported}
-		h.Logf("%s", x.what)
-		h.Check(errors.Is(x.err, x.want), x.want.Error(), "%s", explain.Error(x.err))
+		h.Logf("%s", tt.what)
+		h.Check(errors.Is(tt.err, tt.want), tt.want.Error(), "%s", explain.Error(tt.err))
 	}
 }
 
@@ -74,6 +77,7 @@ func noBatch(batch *engine.Batch, err error) error {
 
 // TestErrorsOfTheStorageAreReported fails each read of a command in turn.
 func TestErrorsOfTheStorageAreReported(t *testing.T) {
+	// Transaction 10 has committed a and b, and transaction 20 has locked a and d.
 	s := scripttest.New(t)
 	for _, command := range []string{
 		"prewrite 10 a=1 b=1", "commit 10 15 a b", "prewrite 20 a=2", "rollback 30 a", "prewrite 20 d=2 --async",
@@ -82,6 +86,8 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			t.Fatal(command, ": ", result)
 		}
 	}
+
+	// prewrite and commit return a call of that command on a snapshot. 100 is the commit timestamp.
 	a, b := []byte("a"), []byte("b")
 	prewrite := func(startTS uint64, op txn.Op, key []byte) func(engine.Snapshot) error {
 		return func(snap engine.Snapshot) error {
@@ -96,6 +102,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			return noBatch(batch, err)
 		}
 	}
+
 	for what, call := range map[string]func(engine.Snapshot) error{
 		"Get(b)":                         func(snap engine.Snapshot) error { return get(snap, b) },
 		"Prewrite of b":                  prewrite(50, txn.OpPut, b),
@@ -116,6 +123,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			err = call(disk)
 			open := disk.Open
 			_ = disk.Close()
+
 			h := explain.History{T: t, Rule: reported}
 			h.Logf("%s; read %d of the disk fails", what, failAt)
 			h.Check(open == 0, "the command closes its iterators", "%d are open", open)

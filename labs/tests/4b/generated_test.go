@@ -11,6 +11,7 @@ import (
 	"tinykv/labs/tests/txnmodel"
 )
 
+// Package txnmodel runs random commands, and compares each result with a model of the contracts.
 func TestGeneratedCommands(t *testing.T) {
 	explain.Generate(t, "4b", 400, func(c *explain.Case) {
 		txnmodel.Run(c, txnmodel.Rules{Get: waits, Prewrite: conflicts, Commit: visible, Reported: reported,
@@ -18,4 +19,6 @@ func TestGeneratedCommands(t *testing.T) {
 	})
 }
 
+// Package smallworld tries all orders in which two transactions can run, and checks snapshot
+// isolation.
 func TestSmallWorlds(t *testing.T) { smallworld.Check(t, "4b", isolated, percolatorworld.Worlds()...) }

@@ -1,4 +1,9 @@
 // Reads, and the locks that they meet.
+//
+// The scripts are in the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
+// transaction that started at 10, and "commit 10 15 a" commits it at 15. The mutation -a deletes a,
+// and =a only locks it. "get 20 a" reads at timestamp 20, and its options set fields of txn.Read.
+// KeyIsLocked(10) names the lock's start timestamp.
 
 package stage4b_test
 
@@ -85,6 +90,8 @@ func TestReaderMayIgnoreLocks(t *testing.T) {
 		get 20 a                       -> KeyIsLocked(10)`)
 }
 
+// With --committed=10, the reader knows that transaction 10 has committed in time for its read. So
+// the reader takes the value from the lock.
 func TestCommittedLockIsRead(t *testing.T) {
 	script.Play(t, visible, `
 		prewrite 10 a=1 b=2 c=long     -> ok

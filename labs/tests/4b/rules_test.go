@@ -1,7 +1,8 @@
 // Package stage4b_test grades exercise 4b: transactions that commit in two phases, and reads that
 // meet their locks.
 //
-// Most tests are scripts in the protocol's own words. Each command is sent twice.
+// Most tests are scripts in the notation of package kv/txn/scripttest. Each command that writes is
+// sent twice, and the repetition must change nothing.
 package stage4b_test
 
 import "tinykv/labs/tests/explain"

@@ -19,6 +19,7 @@ import (
 
 // TestErrorsOfTheStorageAreReported fails each read of a command in turn.
 func TestErrorsOfTheStorageAreReported(t *testing.T) {
+	// Transaction 10 has committed a, b and c, and transaction 20 has locked a and b.
 	s := scripttest.New(t)
 	for _, command := range []string{
 		"prewrite 10 a=1 b=1 c=long", "commit 10 15 a b c", "prewrite 20 a=2 =b", "rollback 30 a", "rollback 30 c",
@@ -30,6 +31,8 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	a := []byte("a")
 	b := []byte("b")
 	c := []byte("c")
+
+	// rollback and status return a call of that command on a snapshot.
 	rollback := func(key []byte, startTS uint64) func(engine.Snapshot) error {
 		return func(snap engine.Snapshot) error {
 			batch, err := txn.Rollback(snap, [][]byte{key}, startTS)
@@ -43,6 +46,8 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			return noBatch(batch, err)
 		}
 	}
+
+	// The map that Resolve gets has the commit timestamp of each transaction, or 0 for a rollback.
 	for what, call := range map[string]func(engine.Snapshot) error{
 		"Scan": func(snap engine.Snapshot) error {
 			pairs, err := txn.Scan(snap, txn.ScanOptions{Limit: 10}, txn.Read{TS: 50})
@@ -77,6 +82,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			err = call(disk)
 			open := disk.Open
 			_ = disk.Close()
+
 			h := explain.History{T: t, Rule: reported}
 			h.Logf("%s; read %d of the disk fails", what, failAt)
 			h.Check(open == 0, "the command closes its iterators", "%d are open", open)
@@ -92,7 +98,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 
 func TestTooLargeResultIsAnError(t *testing.T) {
 	s := scripttest.New(t)
-	s.Quick = true
+	s.Quick = true // don't send each large command twice
 	h := explain.History{T: t, Rule: reported}
 	h.Logf("a to f: values of 6 MiB each, committed at 15; scan 20")
 	for key := 'a'; key <= 'f'; key++ {

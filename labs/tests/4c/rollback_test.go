@@ -1,4 +1,10 @@
 // Rollbacks, and ending the transactions of others.
+//
+// The scripts are in the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
+// transaction that started at 10, and "commit 10 15 a" commits it at 15. The mutation -a deletes a,
+// and =a only locks it. "resolve 10 15" commits all locks of transaction 10 at 15, and "resolve 10
+// 0" rolls them back. "records a" lists the lock and the write records of a, newest first:
+// 15:put@10 is a put that started at 10 and committed at 15.
 
 package stage4c_test
 
@@ -83,6 +89,8 @@ func TestReadersPassRollbacks(t *testing.T) {
 		scan 40 --reverse              -> b=1 a=1`)
 }
 
+// The rollback record of a points to the put at 15. The key b has no put or delete, which its
+// record says with CommitTS 0.
 func TestRollbackSaysWhereTheLastChangeIs(t *testing.T) {
 	h := explain.History{T: t, Rule: quick}
 	s := scripttest.New(t)
@@ -107,6 +115,8 @@ func TestRollbackSaysWhereTheLastChangeIs(t *testing.T) {
 	}
 }
 
+// The lock is from the physical time 10 seconds, and lives for one second. The output prints that
+// timestamp as 10s+0.
 func TestCleanupWaitsForTheTimeToLive(t *testing.T) {
 	script.Play(t, alive, `
 		prewrite 10s a=1               -> ok
@@ -161,7 +171,8 @@ func TestResolveLeavesOthersAlone(t *testing.T) {
 }
 
 // The client has seen a lock of transaction 10. When its request arrives, another transaction has
-// locked the key.
+// locked the key. The last argument of txn.Resolve, ended, has the commit timestamp of each
+// transaction, or 0 for a rollback.
 func TestResolveSkipsAKeyWithAnotherLock(t *testing.T) {
 	h := explain.History{T: t, Rule: others}
 	s := scripttest.New(t)

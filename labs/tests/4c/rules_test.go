@@ -1,7 +1,8 @@
 // Package stage4c_test grades exercise 4c: scans, and how other clients resolve the transactions of
 // dead clients.
 //
-// Most tests are scripts in the protocol's own words. Each command is sent twice.
+// Most tests are scripts in the notation of package kv/txn/scripttest. Each command that writes is
+// sent twice, and the repetition must change nothing.
 package stage4c_test
 
 import "tinykv/labs/tests/explain"

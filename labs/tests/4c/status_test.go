@@ -1,4 +1,11 @@
 // What the primary says about a transaction.
+//
+// The scripts are in the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
+// transaction that started at 10, and "commit 10 15 a" commits it at 15. "status 10 a" calls
+// txn.CheckStatus for that transaction, with the primary a. The options set fields of
+// txn.StatusRequest: --now is CurrentTS, --caller is CallerStartTS, and --rollback is
+// RollbackIfNotExist. The timestamp 10s has the physical time 10 seconds, and 10s+1 is the
+// timestamp after it. A lock lives for one second.
 
 package stage4c_test
 
@@ -50,6 +57,8 @@ func TestTransactionWithoutATrace(t *testing.T) {
 		records b                      -> locked:put@20 10:rollback@10`)
 }
 
+// A reader at 30 raises the lock's MinCommitTS to 31. The transaction can then commit only above
+// the read, so the reader needn't wait for it.
 func TestReaderPushesTheCommit(t *testing.T) {
 	script.Play(t, pushed, `
 		prewrite 10 a=1 b=1 --min-commit=11 -> ok
@@ -62,7 +71,8 @@ func TestReaderPushesTheCommit(t *testing.T) {
 		status 50 c --caller=60        -> locked, min-commit 61 MinCommitTSPushed`)
 }
 
-// A client that doesn't know MinCommitTS would commit below it.
+// A lock without a MinCommitTS comes from a client that doesn't know the field, and that would
+// commit below it. So a reader doesn't raise it.
 func TestCommitWithoutAMinimumIsNotPushed(t *testing.T) {
 	script.Play(t, pushed, `
 		prewrite 10 a=1                -> ok
@@ -70,6 +80,7 @@ func TestCommitWithoutAMinimumIsNotPushed(t *testing.T) {
 		commit 10 15 a                 -> ok`)
 }
 
+// A writer passes no CallerStartTS, so MinCommitTS stays as it is.
 func TestWriterPushesNothing(t *testing.T) {
 	script.Play(t, pushed, `
 		prewrite 10 a=1 --min-commit=11 -> ok

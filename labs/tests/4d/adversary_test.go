@@ -1,5 +1,10 @@
-// A cluster whose answers are generated. It checks each call of the client against what the
-// contracts allow at that point.
+// The adversary: a fake cluster that draws each answer at random. It tracks what it has told the
+// client, and checks each call of the client against what the contracts allow at that point. The
+// tests that use it are in generated_test.go.
+//
+// A few of the generated cases are "large": they have many keys or many attempts (see size). An
+// attempt is one read or prewrite of the keys that are left. checkWait is the client's method that
+// decides whether a commit may wait for the locks that it has met.
 
 package stage4d_test
 
@@ -28,12 +33,14 @@ type size struct {
 	attempts int // how many attempts meet a lock, and how many commits come too early
 }
 
+// sizes are the sizes of the large cases, which take turns.
 var sizes = []size{
 	{keys: 20}, {attempts: 20}, {keys: 70}, {attempts: 70}, {keys: 270}, {keys: 20}, {attempts: 20},
 	{keys: 70}, {attempts: 270}, {keys: 20}, {keys: 1100},
 }
 
-// moreKeys returns the additional keys of a large case, in their order.
+// moreKeys returns the additional keys of a large case, in their order. A key is the letter of its
+// region and two digits, such as "d07".
 func (a *adversary) moreKeys() (keys []string) {
 	for i := range a.size.keys {
 		region := 'd' + i*20/a.size.keys
@@ -54,7 +61,7 @@ type adversary struct {
 	c    *explain.Case
 	size size
 
-	now, startTS uint64
+	now, startTS uint64   // the last allocated timestamp, and the client's start timestamp
 	fresh        uint64   // a timestamp that was allocated after the last answer of a store, or 0
 	mayFail      bool     // false while the test prepares the transaction
 	failure      error    // the error that the client must return, without another call
@@ -63,30 +70,33 @@ type adversary struct {
 
 	// The locks that the last attempt has met.
 	met      []*met
-	resolved uint64 // the timestamp for their status
-	waited   bool
+	resolved uint64 // the timestamp that the client took to check their status, or 0
+	waited   bool   // the client has waited since that attempt
 
 	// The state of a read.
-	readTS uint64
-	values map[string]string
-	passed []uint64 // transactions that will commit later
+	readTS uint64            // 0 during a commit
+	values map[string]string // the result that the client must return
+	passed []uint64          // transactions that will commit later
 
 	// The state of a commit.
-	keys                  []string // all keys, the primary first
-	locked                []string // the keys that may be locked
-	async                 bool     // an async commit is still possible
-	onePhase              bool     // a commit in one phase is still possible
-	unanswered            bool     // a prewrite got no answer, and may still arrive
-	mustFence             bool     // checkWait has to stop the copy of an unanswered prewrite
-	firstTS               uint64   // the first timestamp of a fast commit
-	minCommitTS, commitTS uint64
-	prewritten            bool // at least one part is prewritten
-	allPrewritten         bool
-	primaryFailed         bool   // CommitPrimary has returned an error that ends the commit
-	tooEarly              int    // how many commits of the primary got CommitTSExpiredError
-	outcome               string // what Commit has said
+	keys          []string // all keys, the primary first
+	locked        []string // the keys that may be locked
+	async         bool     // an async commit is still possible
+	onePhase      bool     // a commit in one phase is still possible
+	unanswered    bool     // a prewrite got no answer, and may still arrive
+	mustFence     bool     // checkWait has to stop the copy of an unanswered prewrite
+	firstTS       uint64   // the first timestamp of a fast commit
+	minCommitTS   uint64   // the lowest commit timestamp that the answers so far allow
+	commitTS      uint64   // 0 until the transaction is committed
+	prewritten    bool     // at least one part is prewritten
+	allPrewritten bool
+	primaryFailed bool   // CommitPrimary has returned an error that ends the commit
+	tooEarly      int    // how many commits of the primary got CommitTSExpiredError
+	outcome       string // after Commit: "committed", "rolled back" or "undetermined"
 }
 
+// newAdversary returns an adversary whose first timestamp is 10, or 10000 in a large case. So the
+// other transactions, whose locks the client meets, can be older.
 func newAdversary(c *explain.Case) *adversary {
 	a := &adversary{History: explain.History{T: c, Rule: reported}, c: c, now: 9, attempt: -1}
 	a.size = explain.Grows(c, sizes...)
@@ -96,6 +106,7 @@ func newAdversary(c *explain.Case) *adversary {
 	return a
 }
 
+// begin starts the client's transaction.
 func (a *adversary) begin() *percolator.Transaction {
 	core, err := percolator.Begin(a.c.Context(), a)
 	a.Must("Begin", err)
@@ -120,7 +131,8 @@ func (a *adversary) call(format string, args ...any) {
 	}
 }
 
-// fail draws whether a call fails. The errors of a cluster may be wrapped.
+// fail draws whether a call fails, which happens once in oneIn times. The error is errCluster or
+// one of errs. fail returns it wrapped, as a real cluster may.
 func (a *adversary) fail(oneIn int, errs ...error) error {
 	if !a.mayFail || !a.seldom(oneIn) {
 		return nil
@@ -137,7 +149,7 @@ func (a *adversary) checkError(err error) {
 	switch {
 	case a.failure == nil:
 		a.Check(err == nil, "no error", "%s", explain.Error(err))
-	case isConflict && conflict.StartTS == 0:
+	case isConflict && conflict.StartTS == 0: // an empty conflict stands for the client's own error
 		a.Check(errors.As(err, new(*txn.WriteConflictError)), "the WriteConflictError of checkWait", "%s",
 			explain.Error(err))
 	default:
@@ -155,6 +167,7 @@ func (a *adversary) checkError(err error) {
 
 func (a *adversary) Now() time.Time { return time.Time{} }
 
+// Timestamp allocates a timestamp. After the client has met locks, it may take only one.
 func (a *adversary) Timestamp(context.Context) (uint64, error) {
 	a.now++
 	a.call("timestamp %d", a.now)
@@ -166,6 +179,7 @@ func (a *adversary) Timestamp(context.Context) (uint64, error) {
 	return a.now, a.fail(30)
 }
 
+// names returns keys as strings.
 func names(keys [][]byte) (all []string) {
 	for _, key := range keys {
 		all = append(all, string(key))
@@ -173,6 +187,8 @@ func names(keys [][]byte) (all []string) {
 	return all
 }
 
+// list formats keys for the report. It shows three bytes of each key, and only the ends of a long
+// list.
 func list(keys []string) string {
 	if n := len(keys); n > 8 {
 		return fmt.Sprintf("%s … %.3s (%d keys)", list(keys[:3]), keys[n-1], n)
@@ -183,6 +199,7 @@ func list(keys []string) string {
 // sameSet reports whether two lists have the same elements, in any order and number.
 func sameSet[T cmp.Ordered](a, b []T) bool { return slices.Equal(sortedSet(a), sortedSet(b)) }
 
+// sortedSet returns the distinct elements of a list in ascending order.
 func sortedSet[T cmp.Ordered](list []T) []T {
 	sorted := slices.Sorted(slices.Values(list))
 	return slices.Compact(sorted)
@@ -194,10 +211,10 @@ type met struct {
 	startTS  uint64
 	kind     mvcc.Kind
 	keys     []string
-	checked  bool
-	blocks   bool // the transaction is alive, and the client can't pass it
-	toEnd    bool // the transaction has ended, and the locks are still there
-	commitTS uint64
+	checked  bool   // the client has asked for the transaction's status
+	blocks   bool   // the transaction is alive, and the client can't pass it
+	toEnd    bool   // the transaction has ended, and the locks are still there
+	commitTS uint64 // with toEnd: the transaction's commit timestamp, or 0 for a rollback
 }
 
 // blocked reports whether the last attempt has met a transaction that the client must wait for.
@@ -206,6 +223,7 @@ func (a *adversary) blocked() bool {
 }
 
 // nextAttempt checks that a read or a prewrite comes at the right time, and has the right keys.
+// Then it forgets the previous attempt.
 func (a *adversary) nextAttempt(keys []string) {
 	a.checkResolved()
 	a.require(patient, a.waited || !a.blocked(), "a wait before the next attempt")
@@ -217,6 +235,8 @@ func (a *adversary) nextAttempt(keys []string) {
 	a.waited = false
 }
 
+// checkResolved checks that the client has asked for the status of each transaction that it has
+// met, and has removed the locks of the transactions that have ended.
 func (a *adversary) checkResolved() {
 	for _, m := range a.met {
 		if !m.checked || m.toEnd {
@@ -227,8 +247,10 @@ func (a *adversary) checkResolved() {
 	}
 }
 
-// lock draws a lock of another transaction on a key, or nil. The second byte of the lock's primary
-// is the lock's kind, so that CheckStatus can tell which lock a request is about.
+// lock draws a lock of another transaction on a key, and adds it to a.met. In a small case the
+// transaction's start timestamp is one of starts. lock returns nil if the client's read already
+// passes that transaction. The second byte of the lock's primary is the lock's kind, so that
+// CheckStatus can tell which lock a request is about.
 func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
 	start := explain.Pick(a.c, starts...)
 	if a.c.Large() { // few transactions with many locks each, or many with few
@@ -241,6 +263,7 @@ func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
 	if slices.Contains(a.passed, start) {
 		return nil
 	}
+
 	kind := explain.Pick(a.c, mvcc.KindPut, mvcc.KindPut, mvcc.KindDelete, mvcc.KindPessimistic)
 	// A pessimistic lock blocks no read, and would end a large commit after its first attempts.
 	isRead := a.readTS > 0
@@ -249,6 +272,7 @@ func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
 		kind = mvcc.KindPut
 	}
 	a.Logf("  -> %.3s has a lock (%v) of transaction %d", key, kind, start)
+
 	at := slices.IndexFunc(a.met, func(m *met) bool { return m.startTS == start && m.kind == kind })
 	if at < 0 {
 		at = len(a.met)
@@ -261,6 +285,7 @@ func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
 	}
 }
 
+// CheckStatus checks the request, and draws the state of the other transaction.
 func (a *adversary) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.Status, error) {
 	a.call("check transaction %d for a read at %d, now %d", req.StartTS, req.CallerStartTS, req.CurrentTS)
 	at := slices.IndexFunc(a.met, func(m *met) bool {
@@ -275,6 +300,8 @@ func (a *adversary) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.S
 	if err := a.fail(20); err != nil {
 		return txn.Status{}, err
 	}
+
+	// With these answers the transaction is still running. Only a read can push its commit.
 	answer := explain.Pick(a.c, "rolled back", "committed", "committed late", "expired", "alive", "unknown", "pushed")
 	switch {
 	case answer == "unknown":
@@ -294,6 +321,7 @@ func (a *adversary) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.S
 		return txn.Status{Lock: &mvcc.Lock{StartTS: m.startTS, TTL: 3000}}, nil
 	}
 
+	// With all other answers the transaction has ended, and the client must remove its locks.
 	var status txn.Status
 	switch answer {
 	case "committed":
@@ -309,30 +337,36 @@ func (a *adversary) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.S
 	return status, nil
 }
 
+// Resolve checks that the client commits or rolls back prewritten locks as CheckStatus has said.
 func (a *adversary) Resolve(_ context.Context, keys [][]byte, startTS, commitTS uint64) error {
 	a.call("end transaction %d on %s at %d", startTS, list(names(keys)), commitTS)
 	return a.end(keys, startTS, func(m *met) bool { return m.kind != mvcc.KindPessimistic && m.commitTS == commitTS })
 }
 
+// UnlockKeys checks that the client removes pessimistic locks of a transaction that has ended.
 func (a *adversary) UnlockKeys(_ context.Context, keys [][]byte, startTS, _ uint64) error {
 	a.call("unlock %s for transaction %d", list(names(keys)), startTS)
 	return a.end(keys, startTS, func(m *met) bool { return m.kind == mvcc.KindPessimistic })
 }
 
-func (a *adversary) end(keys [][]byte, startTS uint64, right func(*met) bool) error {
+// end checks that keys are exactly the keys of one entry of a.met, whose transaction has ended.
+// fitsCall reports whether the client's call is the right one for an entry.
+func (a *adversary) end(keys [][]byte, startTS uint64, fitsCall func(*met) bool) error {
 	at := slices.IndexFunc(a.met, func(m *met) bool {
-		return m.startTS == startTS && m.toEnd && right(m) && sameSet(m.keys, names(keys))
+		return m.startTS == startTS && m.toEnd && fitsCall(m) && sameSet(m.keys, names(keys))
 	})
 	a.require(patient, at >= 0, "locks that the client has met are ended as the status of their transaction says")
 	a.met[at].toEnd = false
 	return a.fail(20)
 }
 
+// Wait checks that the client has a reason to wait: either a live transaction blocks it, or the
+// timestamps have not reached its lowest commit timestamp yet.
 func (a *adversary) Wait(_ context.Context, attempt int) error {
 	a.call("wait, attempt %d", attempt)
 	if len(a.met) == 0 {
 		a.require(patient, len(a.left) == 0 && a.now < a.minCommitTS, "no wait without a reason")
-		a.now += 20
+		a.now += 20 // timestamps advance during the wait
 		return a.fail(10)
 	}
 	a.checkResolved()
@@ -342,6 +376,8 @@ func (a *adversary) Wait(_ context.Context, attempt int) error {
 	return a.fail(4)
 }
 
+// BatchGet checks a read, and draws an answer for each key. The pairs come in random order, and
+// one of them may have an error.
 func (a *adversary) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (pairs []txn.Pair, _ error) {
 	a.call("get %s at %d, past the locks of %d", list(names(keys)), read.TS, read.Resolved)
 	a.nextAttempt(names(keys))
@@ -352,11 +388,13 @@ func (a *adversary) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (p
 	if err := a.fail(20); err != nil {
 		return nil, err
 	}
+
 	for _, key := range sortedSet(names(keys)) {
 		pair := txn.Pair{Key: []byte(key)}
 		answer := explain.Pick(a.c, "no value", "value", "empty value", "lock", "lock", "lock")
 		firstOfLargeRead := a.attempt == 0 && a.size.keys > 0
-		if a.attempt < a.size.attempts || firstOfLargeRead && answer != "no value" {
+		mustRetry := a.attempt < a.size.attempts
+		if mustRetry || (firstOfLargeRead && answer != "no value") {
 			answer = "lock"
 		}
 		switch answer {
@@ -370,7 +408,7 @@ func (a *adversary) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (p
 			pair.Value = []byte(a.values[key])
 			a.Logf("  -> %s=%s", key, pair.Value)
 		default:
-			locked := a.lock(key, 7, 8)
+			locked := a.lock(key, 7, 8) // both transactions are older than the client's
 			if locked == nil {
 				continue
 			}
@@ -379,6 +417,7 @@ func (a *adversary) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (p
 		}
 		pairs = slices.Insert(pairs, a.c.IntN(len(pairs)+1), pair)
 	}
+
 	if len(pairs) > 0 {
 		pair := &pairs[a.c.IntN(len(pairs))]
 		if err := a.fail(25); err != nil {
@@ -389,11 +428,13 @@ func (a *adversary) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (p
 	return pairs, nil
 }
 
+// LockKeys always succeeds.
 func (a *adversary) LockKeys(_ context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
 	a.call("lock %.3s", req.Primary)
 	return make([]txn.LockedKey, len(req.Keys)), nil
 }
 
+// Prewrite checks a prewrite, and draws an answer for each region of its keys.
 func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result percolator.Prewritten, err error) {
 	byRegion := map[byte][]txn.Mutation{}
 	var keys []string
@@ -411,6 +452,7 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 		a.unanswered = true
 		a.locked = slices.Clone(a.keys)
 	}
+
 	regions := slices.Sorted(maps.Keys(byRegion))
 	if a.c.OneIn(2) {
 		slices.Reverse(regions)
@@ -425,6 +467,9 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 		}
 		result.Parts = append(result.Parts, a.prewritePart(req, byRegion[region]))
 	}
+
+	// Note what the client must do next. If it may not wait for a lock, it must return a conflict.
+	// Before that, a fast commit with an unanswered request must call CheckSecondaryLocks.
 	a.fresh = 0
 	a.allPrewritten = err == nil && len(a.left) == 0
 	a.mustFence = false
@@ -461,7 +506,8 @@ func (a *adversary) forbidsWait(m *met) bool {
 	return m.startTS > a.startTS
 }
 
-// CheckSecondaryLocks is how checkWait stops an unanswered copy of a prewrite.
+// CheckSecondaryLocks is how checkWait stops an unanswered copy of a prewrite. It draws whether
+// that copy has already locked the key.
 func (a *adversary) CheckSecondaryLocks(_ context.Context, keys [][]byte, _ uint64) (txn.SecondaryStatus, error) {
 	a.call("checkWait looks for its own lock on %s", list(names(keys)))
 	a.require(fast, a.mustFence, "c.unanswered, c.async and c.onePhase are up to date before checkWait")
@@ -475,6 +521,8 @@ func (a *adversary) CheckSecondaryLocks(_ context.Context, keys [][]byte, _ uint
 	return txn.SecondaryStatus{}, nil
 }
 
+// prewritePart draws one region's answer to a prewrite. The region meets locks of other
+// transactions, commits in one phase, agrees to an async commit, or prewrites for two phases.
 func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutation) percolator.Part {
 	part := percolator.Part{Mutations: mutations}
 	var keys []string
@@ -483,11 +531,13 @@ func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutati
 		// The first attempt of a large commit meets locks in every second region.
 		crowded := a.attempt == 0 && a.size.keys > 0 && m.Key[0]%2 == 0
 		if a.seldom(3) || a.attempt < a.size.attempts || crowded {
+			// The transactions 7 and 8 are older than the client's, and 50 is younger.
 			part.Locked = append(part.Locked, a.lock(string(m.Key), 7, 8, 7, 50))
 		}
 	}
+
 	ts := req.MinCommitTS + explain.Pick[uint64](a.c, 0, 1, 5)
-	agrees := !a.seldom(5)
+	agrees := !a.seldom(5) // whether the store agrees to a fast commit
 	switch {
 	case len(part.Locked) > 0:
 		a.left = append(a.left, keys...)
@@ -511,6 +561,8 @@ func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutati
 	return part
 }
 
+// CommitPrimary checks the commit of the primary, and draws the answer: the commit timestamp is too
+// early, the call fails, or the keys in the primary's region are committed.
 func (a *adversary) CommitPrimary(_ context.Context, keys [][]byte, startTS, commitTS uint64) (rest [][]byte, _ error) {
 	a.call("commit the primary: %s at %d", list(names(keys)), commitTS)
 	rightKeys := sameSet(names(keys), a.keys) && string(keys[0]) == a.keys[0]
@@ -520,6 +572,7 @@ func (a *adversary) CommitPrimary(_ context.Context, keys [][]byte, startTS, com
 	a.require(later, commitTS == a.fresh && commitTS >= a.minCommitTS,
 		fmt.Sprint("a new timestamp of at least ", a.minCommitTS))
 	a.fresh = 0
+
 	if a.c.OneIn(3) || a.tooEarly < a.size.attempts {
 		a.tooEarly++
 		a.minCommitTS = commitTS + explain.Pick[uint64](a.c, 1, 10)
@@ -527,6 +580,7 @@ func (a *adversary) CommitPrimary(_ context.Context, keys [][]byte, startTS, com
 		return nil, fmt.Errorf("store 1: %w",
 			&txn.CommitTSExpiredError{StartTS: startTS, CommitTS: commitTS, MinCommitTS: a.minCommitTS})
 	}
+
 	err := a.fail(3, &txn.TxnLockNotFoundError{StartTS: startTS}, &txn.TooOldError{StartTS: startTS}, context.Canceled)
 	if err != nil {
 		a.primaryFailed = true
@@ -537,6 +591,7 @@ func (a *adversary) CommitPrimary(_ context.Context, keys [][]byte, startTS, com
 	return rest, nil
 }
 
+// checkOutcome checks the results of the client's Commit against what the adversary has answered.
 func (a *adversary) checkOutcome(commitTS uint64, err error) {
 	if err == nil {
 		if a.commitTS == 0 && a.async && len(a.left) == 0 {
@@ -546,20 +601,29 @@ func (a *adversary) checkOutcome(commitTS uint64, err error) {
 		a.require(later, commitTS == a.commitTS, fmt.Sprint("the commit timestamp ", a.commitTS))
 		return
 	}
+
+	// The outcome is unknown in two cases. An unanswered prewrite of a fast commit may still
+	// arrive, unless a conflict rules that out. Or the commit of the primary has failed without a
+	// refusal.
+	conflicted := errors.As(a.failure, new(*txn.WriteConflictError))
+	mayArrive := a.unanswered && !a.allPrewritten && !conflicted
+	commitRefused := errors.As(a.failure, new(*txn.TxnLockNotFoundError))
+	lostCommit := a.primaryFailed && !commitRefused
+
 	// After a part was prewritten for two phases, the client need not notice that a commit in one
-	// phase has become impossible.
-	mayArrive := a.unanswered && !a.allPrewritten && !errors.As(a.failure, new(*txn.WriteConflictError))
-	lostCommit := a.primaryFailed && !errors.As(a.failure, new(*txn.TxnLockNotFoundError))
+	// phase has become impossible. So in that case both branches accept the client's error.
 	if errors.Is(err, percolator.ErrUndetermined) {
-		a.require(honest, lostCommit || mayArrive && (a.async || a.onePhase),
+		isFast := a.async || a.onePhase
+		a.require(honest, lostCommit || (mayArrive && isFast),
 			"no ErrUndetermined: the transaction can't commit")
 	} else {
-		prewriteCommits := a.async || a.onePhase && !a.prewritten
-		mayBeCommitted := lostCommit || mayArrive && prewriteCommits
+		prewriteCommits := a.async || (a.onePhase && !a.prewritten)
+		mayBeCommitted := lostCommit || (mayArrive && prewriteCommits)
 		a.require(honest, !mayBeCommitted, "ErrUndetermined: the transaction may be committed")
 	}
 }
 
+// Commit checks the commit of the keys that are still locked after the transaction has committed.
 func (a *adversary) Commit(_ context.Context, keys [][]byte, startTS, commitTS uint64) error {
 	a.call("commit %s at %d", list(names(keys)), commitTS)
 	a.require(primaryFirst, a.outcome == "committed" && startTS == a.startTS && commitTS == a.commitTS,
@@ -570,6 +634,7 @@ func (a *adversary) Commit(_ context.Context, keys [][]byte, startTS, commitTS u
 	return a.release(keys)
 }
 
+// Rollback checks that the client rolls back only after its Commit has failed for certain.
 func (a *adversary) Rollback(_ context.Context, keys [][]byte, startTS uint64) error {
 	a.call("roll back %s", list(names(keys)))
 	a.require(honest, a.outcome == "rolled back" && startTS == a.startTS,
@@ -577,6 +642,7 @@ func (a *adversary) Rollback(_ context.Context, keys [][]byte, startTS uint64) e
 	return a.release(keys)
 }
 
+// release removes keys from a.locked.
 func (a *adversary) release(keys [][]byte) error {
 	a.locked = slices.DeleteFunc(a.locked, func(key string) bool { return slices.Contains(names(keys), key) })
 	return nil

@@ -1,4 +1,9 @@
 // The commit: which requests in which order, and what the client may conclude.
+//
+// The tests run on a recorder (see recorder_test.go), and compare the client's calls line by line.
+// Keys with the same first letter are in the same region, and timestamps count from 1. r.write
+// commits a transaction and then calls Finish, so the lines after "Commit returns" come from
+// Finish.
 
 package stage4d_test
 
@@ -53,6 +58,8 @@ func TestOnePhaseCommitLeavesNothingToDo(t *testing.T) {
 		Commit returns`)
 }
 
+// One of the two stores refuses the async commit: it returns no MinCommitTS. The client falls back
+// to two phases.
 func TestStoreCanDemandTwoPhases(t *testing.T) {
 	for part := range 2 {
 		r := newRecorder(t, fast)
@@ -112,7 +119,9 @@ func TestCommitTakesALaterTimestampAfterAReader(t *testing.T) {
 }
 
 // Another client has read b at 3, before the scheduler has allocated that timestamp. So the lock of
-// b can't be committed below 4.
+// b can't be committed below 4. The store of a refuses the async commit, so the client needs a
+// commit timestamp, and waits until it gets 4. Then the primary demands at least 6, and the client
+// waits again.
 func TestCommitWaitsForTheMinimumOfItsLocks(t *testing.T) {
 	r := newRecorder(t, later)
 	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
@@ -144,6 +153,7 @@ func TestCommitWaitsForTheMinimumOfItsLocks(t *testing.T) {
 		commit b at 6`)
 }
 
+// The prewrite locks a, and meets a conflict on b. So only a is rolled back.
 func TestConflictRollsBackTheKeysThatAreLocked(t *testing.T) {
 	r := newRecorder(t, cleansUp)
 	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
@@ -191,10 +201,11 @@ func TestRefusedCommitIsRolledBack(t *testing.T) {
 		roll back b`)
 }
 
+// The rollback of the primary fails, so the client must not roll back b.
 func TestNothingIsRolledBackUnlessThePrimaryIs(t *testing.T) {
 	r := newRecorder(t, cleansUp)
 	r.commitPrimary = func(uint64) error { return &txn.TxnLockNotFoundError{} }
-	r.failAt = 6
+	r.failAt = 6 // the sixth line below: "roll back a"
 	_ = r.write(percolator.TwoPhase, "a", "b")
 	r.requireCalls(`
 		timestamp 1
@@ -250,7 +261,8 @@ func TestFailedPrewriteIsNotUndetermined(t *testing.T) {
 		explain.Error(err))
 }
 
-// The keys are too long for an async commit, which lists them in a lock. One phase needs no locks.
+// An async commit lists all keys in the primary's lock, so they may have at most 4096 bytes. A
+// commit in one phase writes no locks, and so works with longer keys.
 func TestOnePhaseCommitOfLongKeys(t *testing.T) {
 	long := strings.Repeat("a", 5000)
 	r := newRecorder(t, fast)
@@ -260,6 +272,8 @@ func TestOnePhaseCommitOfLongKeys(t *testing.T) {
 		timestamp 2
 		prewrite ` + long + `, primary ` + long + `
 		Commit returns`)
+
+	// Such a prewrite can commit the transaction, so without an answer the outcome is unknown.
 	r = newRecorder(t, honest)
 	r.prewritten = func(txn.PrewriteRequest) (percolator.Prewritten, error) {
 		return percolator.Prewritten{Unanswered: true}, errCluster
@@ -269,7 +283,7 @@ func TestOnePhaseCommitOfLongKeys(t *testing.T) {
 
 func TestCommitWithoutATimestampIsRolledBack(t *testing.T) {
 	r := newRecorder(t, cleansUp)
-	r.failAt = 3
+	r.failAt = 3 // the third line below: "timestamp 2"
 	err := r.write(percolator.TwoPhase, "a", "b")
 	r.require(errors.Is(err, errCluster), "the error of the cluster", "%s", explain.Error(err))
 	r.requireCalls(`
@@ -319,6 +333,8 @@ func TestPrewriteResolvesLocksAndTriesTheRestAgain(t *testing.T) {
 		commit b at 12`)
 }
 
+// The client's transaction starts at 1, and meets a lock of the live transaction 7. Waiting for a
+// younger transaction could cause a deadlock, so Commit must fail.
 func TestCommitDoesNotWaitForAYoungerTransaction(t *testing.T) {
 	r := newRecorder(t, resolves)
 	younger := lockOf(7, "b", mvcc.KindPut)
@@ -326,6 +342,8 @@ func TestCommitDoesNotWaitForAYoungerTransaction(t *testing.T) {
 	r.status = always(txn.Status{Lock: &younger.Lock})
 	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
 		prewrites++
+		// The lock disappears after three attempts, so a client that wrongly waits doesn't loop
+		// forever.
 		if prewrites <= 3 {
 			r.locks = []*txn.KeyIsLockedError{younger}
 		}

@@ -34,14 +34,17 @@ func TestErrorsOfTheClusterAreReturned(t *testing.T) {
 			return err
 		},
 	} {
-		first := 2 // Begin makes call 1
+		firstCall := 2 // Begin makes call 1
 		if what == "BatchGet" {
-			first = 1
+			firstCall = 1
 		}
-		for failAt := first; ; failAt++ {
+		for failAt := firstCall; ; failAt++ {
 			r := newRecorder(t, reported)
 			r.failAt = failAt
 			r.now = 9 // the transactions of the locks are older
+
+			// The client meets two locks, so that it also checks, resolves and waits. The first
+			// check finds a live transaction, and all later checks find a committed one.
 			r.locks = []*txn.KeyIsLockedError{lockOf(7, "a", mvcc.KindPut), lockOf(8, "b", mvcc.KindPut)}
 			r.status = func(check int) (txn.Status, error) {
 				if check == 1 {
@@ -49,10 +52,11 @@ func TestErrorsOfTheClusterAreReturned(t *testing.T) {
 				}
 				return txn.Status{CommitTS: 9}, nil
 			}
+
 			err := call(r)
 			if len(r.calls) < failAt {
-				r.require(failAt > first, what+" calls the cluster", "no call")
-				break
+				r.require(failAt > firstCall, what+" calls the cluster", "no call")
+				break // the client makes fewer than failAt calls
 			}
 			r.require(errors.Is(err, errCluster) && len(r.calls) == failAt,
 				what+" returns the error of the last call", "%s", explain.Error(err))

@@ -1,4 +1,7 @@
 // Generated answers of a cluster, and all orders of two transactions.
+//
+// The type adversary (see adversary_test.go) draws the answers and checks each call of the client.
+// The tests set its fields to say which keys the client has to read or commit.
 
 package stage4d_test
 
@@ -15,13 +18,18 @@ import (
 	"tinykv/labs/tests/smallworld/percolatorworld"
 )
 
+// Package smallworld tries all orders in which two transactions can run, and checks snapshot
+// isolation.
 func TestSmallWorlds(t *testing.T) { smallworld.Check(t, "4d", isolated, percolatorworld.Worlds()...) }
 
+// A transaction writes a few keys, and then reads twice. It must ask the cluster only for the keys
+// that it has not written.
 func TestGeneratedReads(t *testing.T) {
 	explain.Generate(t, "4d", 1500, func(c *explain.Case) {
 		a := newAdversary(c)
 		core := a.begin()
-		own := map[string]*string{} // nil: deleted
+
+		own := map[string]*string{} // the transaction's own writes; nil stands for a delete
 		for range c.Steps(c.IntN(3)) {
 			key := explain.Pick(c, generatedKeys...)
 			value := explain.Pick(c, "own", "")
@@ -35,6 +43,7 @@ func TestGeneratedReads(t *testing.T) {
 				a.Must("Set", core.Set([]byte(key), []byte(value)))
 			}
 		}
+
 		for range c.Steps(2) {
 			var keys [][]byte
 			a.left = nil
@@ -42,6 +51,9 @@ func TestGeneratedReads(t *testing.T) {
 			a.passed = nil
 			a.readTS = core.TS
 			a.attempt = -1
+
+			// Draw the keys. a.left gets the keys for the cluster, and a.values gets the own
+			// writes.
 			for range c.IntN(5) {
 				key := explain.Pick(c, generatedKeys...)
 				keys = append(keys, explain.Input(key))
@@ -55,6 +67,7 @@ func TestGeneratedReads(t *testing.T) {
 				keys = append(keys, explain.Input(key))
 				a.left = append(a.left, key)
 			}
+
 			a.Logf("BatchGet(%s)", list(names(keys)))
 			unchanged := a.Unchanged("the list of keys", keys)
 			got, err := core.BatchGet(c.Context(), keys)
@@ -70,17 +83,21 @@ func TestGeneratedReads(t *testing.T) {
 	})
 }
 
+// A transaction writes random keys, and commits in a random mode. Finish must then release all its
+// locks, unless the outcome is unknown.
 func TestGeneratedCommits(t *testing.T) {
 	explain.Generate(t, "4d", 3000, func(c *explain.Case) {
 		a := newAdversary(c)
 		core := a.begin()
+
+		// Draw the mode and the keys, and tell the adversary which fast commits are possible.
 		mode := explain.Pick(c, percolator.TwoPhase, percolator.AsyncCommit, percolator.OnePhase)
 		a.keys = slices.Clone(generatedKeys[:1+c.IntN(len(generatedKeys))])
 		a.async = mode != percolator.TwoPhase
 		a.onePhase = mode == percolator.OnePhase
 		a.keys = append(a.keys, a.moreKeys()...)
-		a.async = a.async && len(a.keys) <= 256
-		if c.OneIn(8) { // too long for an async commit
+		a.async = a.async && len(a.keys) <= 256 // an async commit has at most 256 keys
+		if c.OneIn(8) {                         // too long for an async commit
 			a.keys[len(a.keys)-1] += strings.Repeat("k", 5000)
 			a.async = false
 		}
@@ -104,6 +121,7 @@ func TestGeneratedCommits(t *testing.T) {
 		a.checkError(err)
 		a.checkOutcome(commitTS, err)
 
+		// Finish commits or rolls back the keys that are still locked.
 		a.failure = nil
 		a.outcome = "rolled back"
 		if err == nil {
@@ -114,6 +132,8 @@ func TestGeneratedCommits(t *testing.T) {
 		a.Must("Finish", core.Finish(c.Context()))
 		a.Logf("Finish returns")
 		a.require(cleansUp, len(a.locked) == 0 || a.outcome == "undetermined", "Finish releases "+list(a.locked))
+
+		// The transaction has ended, so a read fails without a call of the cluster.
 		a.failure = percolator.ErrEnded
 		a.Logf("BatchGet(a)")
 		_, err = core.BatchGet(c.Context(), [][]byte{[]byte("a")})
