@@ -1,4 +1,9 @@
 // Reads, and the locks of others.
+//
+// The tests run on a recorder (see recorder_test.go), and compare the client's calls line by line.
+// lockOf(7, "b", kind) is a lock on b of the transaction that started at 7, whose primary is p. The
+// first read meets r.locks, and r.status answers each check of a transaction. The empty txn.Status
+// means "rolled back".
 
 package stage4d_test
 
@@ -55,7 +60,10 @@ func TestTransactionReadsItsOwnWrites(t *testing.T) {
 	r := newRecorder(t, ownWrites)
 	r.values = map[string]string{"a": "1", "b": "2", "c": "3"}
 	core := r.begin()
-	if core.Set([]byte("a"), []byte("new")) != nil || core.Delete([]byte("b")) != nil {
+	if err := core.Set([]byte("a"), []byte("new")); err != nil {
+		t.Fatal("can't write")
+	}
+	if err := core.Delete([]byte("b")); err != nil {
 		t.Fatal("can't write")
 	}
 	values, err := core.BatchGet(t.Context(), bytesOf([]string{"a", "b", "c"}))
@@ -63,6 +71,7 @@ func TestTransactionReadsItsOwnWrites(t *testing.T) {
 	r.requireCalls(`
 		timestamp 1
 		get c at 1, past the locks of []`)
+
 	core.Rollback()
 	_, err = core.BatchGet(t.Context(), bytesOf([]string{"c"}))
 	r.require(errors.Is(err, percolator.ErrEnded), "ErrEnded after the rollback", "%s", explain.Error(err))
@@ -164,7 +173,8 @@ func TestReaderWaitsForAPrimaryThatIsNotThereYet(t *testing.T) {
 		get b at 20, past the locks of []`)
 }
 
-// One transaction is dead, and another one alive: the client ends the first one before it waits.
+// Transaction 7 is alive, and transaction 8 has committed and left a lock. The client resolves the
+// lock of transaction 8 before it waits for transaction 7.
 func TestDeadTransactionIsEndedBeforeTheWait(t *testing.T) {
 	r := newRecorder(t, patient)
 	r.locks = []*txn.KeyIsLockedError{lockOf(7, "a", mvcc.KindPut), lockOf(8, "b", mvcc.KindPut)}

@@ -1,7 +1,7 @@
 // Package stage4d_test grades exercise 4d: the client of a transaction.
 //
 // Most tests replace the cluster by a recorder, and compare what the client asks for, line by line.
-// The last ones run many clients on simulated stores.
+// The tests in faults_test.go also run many clients on simulated stores.
 package stage4d_test
 
 import (
@@ -48,8 +48,9 @@ var (
 
 var errCluster = errors.New("the test's cluster doesn't answer")
 
-// recorder is a cluster without data. Every call succeeds, unless a test wants another result. Keys
-// with the same first letter are in the same region.
+// recorder is a fake cluster that records each call as a line of text. Every call succeeds, unless
+// a test sets a field to get another result. Keys with the same first letter are in the same
+// region.
 type recorder struct {
 	percolator.Cluster // nil: no test needs its other methods
 	t                  *testing.T
@@ -58,16 +59,18 @@ type recorder struct {
 	now                uint64 // the last timestamp
 	failAt             int    // the number of the call that fails; 0: none
 
-	values        map[string]string
-	damaged       string                                                   // a key whose read fails
-	prewritten    func(txn.PrewriteRequest) (percolator.Prewritten, error) // nil: all keys are locked
+	values  map[string]string // what reads return
+	damaged string            // a key whose read fails
+	// prewritten answers each prewrite. If it is nil, prewriteAll does.
+	prewritten func(txn.PrewriteRequest) (percolator.Prewritten, error)
+	// commitPrimary answers each commit of the primary. If it is nil, the commit succeeds.
 	commitPrimary func(commitTS uint64) error
 
 	// What the client learns about another transaction.
-	locks       []*txn.KeyIsLockedError // the first read or prewrite meets these locks
-	status      func(check int) (txn.Status, error)
-	secondaries txn.SecondaryStatus
-	checks      int
+	locks       []*txn.KeyIsLockedError             // the first read or prewrite meets these locks
+	status      func(check int) (txn.Status, error) // answers CheckStatus; check counts the calls from 1
+	secondaries txn.SecondaryStatus                 // the answer of CheckSecondaryLocks
+	checks      int                                 // counts the calls of CheckStatus
 }
 
 func newRecorder(t *testing.T, rule explain.Rule) *recorder { return &recorder{t: t, rule: rule} }
@@ -137,6 +140,7 @@ func (r *recorder) prewriteAll(req txn.PrewriteRequest) (result percolator.Prewr
 	return result
 }
 
+// CommitPrimary commits the leading keys that are in the primary's region, and returns the rest.
 func (r *recorder) CommitPrimary(_ context.Context, keys [][]byte, _, commitTS uint64) (rest [][]byte, err error) {
 	n := 0 // counts the keys in the primary's region
 	for n < len(keys) && keys[n][0] == keys[0][0] {
@@ -211,7 +215,8 @@ func (r *recorder) begin() *percolator.Transaction {
 	return core
 }
 
-// write runs a transaction that writes keys, and returns the error of its commit.
+// write runs a transaction that writes keys, and returns the error of its commit. After the commit
+// it records the line "Commit returns", and calls Finish.
 func (r *recorder) write(mode percolator.Mode, keys ...string) error {
 	r.t.Helper()
 	core := r.begin()
@@ -226,7 +231,8 @@ func (r *recorder) write(mode percolator.Mode, keys ...string) error {
 	return err
 }
 
-// requireCalls compares the calls with lines.
+// requireCalls ends the test unless the recorded calls are exactly these lines. It ignores their
+// indentation.
 func (r *recorder) requireCalls(lines string) {
 	r.t.Helper()
 	want := strings.ReplaceAll(strings.TrimSpace(lines), "\t", "")

@@ -19,6 +19,9 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	s.Do("prewrite 20 a=long")
 	s.Do("commit 20 25 a")
 	a := []byte("a")
+
+	// The names are in the notation of package scripttest. Transaction 10 locks or unlocks a, with
+	// the for-update timestamp 30.
 	for what, command := range map[string]func(engine.Snapshot) (*engine.Batch, error){
 		"lock 10 30 a --values": func(snap engine.Snapshot) (*engine.Batch, error) {
 			_, batch, err := txn.LockKeys(snap, txn.LockRequest{

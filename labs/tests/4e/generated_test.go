@@ -1,4 +1,7 @@
 // Generated commands and calls of a queue, each compared with a model of its contract.
+//
+// A few of the generated cases are "large". Only in those cases do explain.Grows and Case.Scale add
+// something. The notation of the queue's commands is in harness_test.go.
 
 package stage4e_test
 
@@ -12,17 +15,18 @@ import (
 	"tinykv/labs/tests/txnmodel"
 )
 
+// Package txnmodel runs random commands, and compares each result with a model of the contracts.
 func TestGeneratedCommands(t *testing.T) {
 	explain.Generate(t, "4e", 400, func(c *explain.Case) {
 		txnmodel.Run(c, txnmodel.Rules{Lock: newest, Unlock: released, Reported: reported})
 	})
 }
 
-// model is a queue as a list.
+// model is a simple version of lockwait.Queue, which keeps all requests in one list.
 type model struct {
-	requests []lockwait.Wait   // by ID
-	holder   map[string]uint64 // by key
-	woken    map[string]uint64 // the request for which a key is reserved, or 0
+	requests []lockwait.Wait   // in the order of their IDs
+	holder   map[string]uint64 // by key: the transaction that has its lock or its reservation
+	woken    map[string]uint64 // by key: the ID of the request for which it is reserved, or 0
 }
 
 // waits returns the requests that wait for another transaction.
@@ -36,8 +40,9 @@ func (m *model) waits() (waits []lockwait.Wait) {
 	return waits
 }
 
-// cycles returns all ways to continue a path of waits, which begins with a new request, until it is
-// back at that transaction.
+// cycles returns all deadlocks that a new request would close. path begins with that request, and
+// each further wait belongs to the transaction that the wait before it waits for. cycles extends
+// the path in all possible ways. Each cycle ends with the new request, as in a DeadlockError.
 func (m *model) cycles(path ...lockwait.Wait) (all [][]lockwait.Wait) {
 	next := path[len(path)-1].LockedBy
 	if next == path[0].StartTS {
@@ -67,6 +72,7 @@ func (m *model) release(key string) string {
 }
 
 // addLargeQueue gives a large case many requests to start with. It adds nothing in a small case.
+// add(ts, key, holder) lets the transaction ts wait for holder on key.
 func addLargeQueue(c *explain.Case, add func(ts uint64, key string, holder uint64)) {
 	shape := explain.Grows(c, "a chain", "one key", "one transaction", "a chain")
 	n := uint64(c.Scale(0, 270))
@@ -75,9 +81,9 @@ func addLargeQueue(c *explain.Case, add func(ts uint64, key string, holder uint6
 		switch {
 		case shape == "one key": // the oldest transaction comes last
 			add(1000-i, "a", 10)
-		case shape == "one transaction" && i < n-1:
+		case shape == "one transaction" && i < n-1: // transaction 10 waits for many others
 			add(10, key, 100+i)
-		case shape == "one transaction":
+		case shape == "one transaction": // its last request waits for transaction 20
 			add(10, key, 20)
 		case i == 0: // the chain leads from transaction 10 to transaction 20
 			add(10, key, 101)
@@ -89,6 +95,8 @@ func addLargeQueue(c *explain.Case, add func(ts uint64, key string, holder uint6
 	}
 }
 
+// The test sends random commands to a queue and to the model. After each command it compares the
+// result, the waits and the reservations.
 func TestGeneratedQueues(t *testing.T) {
 	explain.Generate(t, "4e", 1000, func(c *explain.Case) {
 		h := newHarness(c, cycles)
@@ -98,6 +106,9 @@ func TestGeneratedQueues(t *testing.T) {
 		transactions := []uint64{10, 20, 30, 40, 50}
 		transactions = transactions[:3+c.IntN(3)]
 		var lastID uint64
+
+		// add lets the transaction ts wait for holder on key. If that closes several cycles, the
+		// queue may report any of them.
 		add := func(ts uint64, key string, holder uint64) {
 			if holder != m.holder[key] {
 				m.holder[key], m.woken[key] = holder, 0
@@ -129,40 +140,46 @@ func TestGeneratedQueues(t *testing.T) {
 			ts := explain.Pick(c, transactions...)
 			switch explain.Pick(c, "add", "add", "add", "released", "remove", "remove", "locked") {
 			case "add":
+				// The request usually names the key's present holder, and sometimes a new one.
 				holder := explain.Pick(c, m.holder[key], m.holder[key], 0)
 				anyTransaction := explain.Pick(c, transactions...)
 				if holder == 0 {
 					holder = anyTransaction
 				}
 				reserved := m.woken[key] > 0 && holder == m.holder[key]
-				if ts == holder || reserved && ts < holder {
-					continue // an older transaction doesn't wait for a reserved key
+				overtakes := reserved && ts < holder // an older transaction doesn't wait for a reserved key
+				if ts == holder || overtakes {
+					continue
 				}
 				add(ts, key, holder)
 			case "released":
 				h.Rule = byAge
 				h.expect("released "+key, m.release(key))
 			case "remove":
-				id := explain.Pick(c, m.woken[key], uint64(c.IntN(int(lastID)+1)))
+				anyID := uint64(c.IntN(int(lastID) + 1))
+				id := explain.Pick(c, m.woken[key], anyID)
 				want := wakeText(0, false)
 				m.requests = slices.DeleteFunc(m.requests, func(w lockwait.Wait) bool { return w.ID == id })
-				itsKey := string(h.added[id].Key)
-				if id > 0 && m.woken[itsKey] == id { // a woken request passes its key on
-					want = m.release(itsKey)
+				removedKey := string(h.added[id].Key)
+				if id > 0 && m.woken[removedKey] == id { // a woken request passes its key on
+					want = m.release(removedKey)
 				}
 				h.Rule = passedOn
 				h.expect(fmt.Sprint("remove ", id), want)
-			default:
+			default: // "locked"
 				m.holder[key], m.woken[key] = ts, 0
 				h.expect(fmt.Sprint("locked ", key, " ", ts), "ok")
 			}
+
+			// Compare the whole state. The report keeps these checks only if one of them fails.
 			steps := h.Steps()
 			h.Rule = follows
 			h.expect("waits", h.waitsText(m.waits()))
 			h.Rule = byAge
 			for _, key := range keys {
 				h.ForgetSteps(steps)
-				h.expect("reserved "+key, fmt.Sprint(h.added[m.woken[key]].StartTS))
+				woken := h.added[m.woken[key]] // the zero Wait if the key is not reserved
+				h.expect("reserved "+key, fmt.Sprint(woken.StartTS))
 			}
 			h.ForgetSteps(steps)
 		}

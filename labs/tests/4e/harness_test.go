@@ -1,4 +1,5 @@
-// Scripts for a queue:
+// The harness that runs scripts on a lockwait.Queue. A transaction is named by its start timestamp.
+// The commands are:
 //
 //	add 1 20 a 10    request 1, of transaction 20, waits for the key a, which transaction 10 has
 //	locked a 30      transaction 30 has locked a
@@ -26,7 +27,7 @@ import (
 type harness struct {
 	explain.History
 	queue *lockwait.Queue
-	added map[uint64]lockwait.Wait
+	added map[uint64]lockwait.Wait // every request that was passed to Add, by ID
 }
 
 func newHarness(t testing.TB, rule explain.Rule) *harness {
@@ -60,6 +61,7 @@ func (h *harness) expect(command string, wants ...string) string {
 	return got
 }
 
+// do runs the command that consists of these words, and returns its result as text.
 func (h *harness) do(words []string) string {
 	number := func(i int) uint64 {
 		n, _ := strconv.ParseUint(words[i], 10, 64)
@@ -98,6 +100,7 @@ func (h *harness) do(words []string) string {
 	return "ok"
 }
 
+// wakeText formats the results of Queue.Released and Queue.Remove: "wakes 2" or "wakes none".
 func wakeText(id uint64, ok bool) string {
 	if !ok {
 		return "wakes none"
@@ -105,6 +108,8 @@ func wakeText(id uint64, ok bool) string {
 	return fmt.Sprint("wakes ", id)
 }
 
+// waitsText formats waits as in "20>10:a 30>10:a". It marks a wait whose ID and Tag don't match the
+// request that was added.
 func (h *harness) waitsText(waits []lockwait.Wait) string {
 	var texts []string
 	for _, w := range waits {

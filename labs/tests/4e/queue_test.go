@@ -1,4 +1,8 @@
 // The queue, and deadlocks.
+//
+// "add 1 30 a 10" adds request 1, in which transaction 30 waits for transaction 10 on the key a.
+// "30>10:a" is the same wait in a result, and "wakes 2" names a request. A transaction is named by
+// its start timestamp, so a lower number is older. harness_test.go lists all commands.
 
 package stage4e_test
 
@@ -135,8 +139,9 @@ func TestDeadlockWithTheNextHolder(t *testing.T) {
 		add 4 10 b 30`)
 }
 
-// A new holder can close a cycle without a new request. It lasts until one of its requests times
-// out.
+// A new holder can close a cycle without a new request: after "locked a 30", the transactions 20
+// and 30 wait for each other. Such a cycle lasts until one of its requests times out. The search
+// for request 3 runs into that cycle, and must still end.
 func TestSearchEndsInACycleOfOthers(t *testing.T) {
 	play(t, cycles, `
 		add 1 20 a 10
@@ -147,10 +152,11 @@ func TestSearchEndsInACycleOfOthers(t *testing.T) {
 }
 
 // Each transaction waits for the next one on two keys, so there are 2^60 ways from the first to the
-// last.
+// last. A search that tries every way would never end.
 func TestSearchVisitsEachTransactionOnce(t *testing.T) {
 	h := newHarness(t, cycles)
 	for ts := 60; ts > 0; ts-- {
+		// The requests 2*ts and 2*ts+1 wait for transaction ts+1, on the keys a<ts> and b<ts>.
 		h.expect(fmt.Sprintf("add %d %d a%d %d", 2*ts, ts, ts, ts+1), "ok")
 		h.expect(fmt.Sprintf("add %d %d b%d %d", 2*ts+1, ts, ts, ts+1), "ok")
 	}

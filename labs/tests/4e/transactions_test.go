@@ -23,16 +23,16 @@ type counters struct {
 	engine engine.Engine
 	table  *lockwait.Table
 	now    uint64
-	counts map[string]int // the committed increments
+	counts map[string]int // the committed increments, by key
 }
 
 // increment is a transaction that locks some counters one after the other, and then adds 1 to each.
 type increment struct {
 	lockwait.Request
-	wants       []string
+	wants       []string       // the keys that it still has to lock, in order
 	mutations   []txn.Mutation // one for each key that it has locked
 	forUpdateTS uint64
-	asleep      bool
+	asleep      bool // it waits in the queue until Request.Wake is called
 }
 
 func (x *increment) keys() (keys [][]byte) {
@@ -55,7 +55,9 @@ func (s *counters) execute(x *increment, command func(engine.Snapshot) (*engine.
 	return err
 }
 
-// lock sends the request for the next key, and reports whether the transaction must roll back.
+// lock sends the request for the transaction's next key. The transaction then has the lock, waits
+// in the queue, or has a new for-update timestamp for another try. lock reports whether the request
+// has met a deadlock, so that the transaction must roll back. force is LockRequest.Force.
 func (s *counters) lock(x *increment, force bool) (deadlock bool) {
 	key := []byte(x.wants[0])
 	primary := key
@@ -71,6 +73,8 @@ func (s *counters) lock(x *increment, force bool) (deadlock bool) {
 		ReturnValues: true,
 		Force:        force,
 	}
+
+	// If the request has to wait or is refused, its batch must not be written.
 	var locked []txn.LockedKey
 	var wait *lockwait.Wait
 	err := s.execute(x, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
@@ -98,6 +102,7 @@ func (s *counters) lock(x *increment, force bool) (deadlock bool) {
 		x.forUpdateTS = s.now
 		return false
 	}
+
 	s.Logf("%d locks %s as of %d", x.StartTS, key, x.forUpdateTS)
 	s.Check(err == nil, "the lock", "%s", explain.Error(err))
 	value, _ := strconv.Atoi(string(locked[0].Value))
@@ -113,6 +118,8 @@ func (s *counters) lock(x *increment, force bool) (deadlock bool) {
 	return false
 }
 
+// commit prewrites and commits the transaction's increments. Both must succeed, because the
+// transaction has its locks.
 func (s *counters) commit(x *increment) {
 	s.now++
 	s.Logf("%d commits at %d", x.StartTS, s.now)
@@ -131,6 +138,7 @@ func (s *counters) commit(x *increment) {
 	}
 }
 
+// rollBack takes the transaction out of the queue, and releases its locks.
 func (s *counters) rollBack(x *increment) {
 	s.Logf("%d releases its locks", x.StartTS)
 	s.table.Leave(&x.Request)
@@ -140,18 +148,20 @@ func (s *counters) rollBack(x *increment) {
 	s.Must("UnlockKeys", err)
 }
 
-// No wait has a timeout here, so a deadlock that isn't found, or a released lock that is forgotten,
-// stops transactions for good.
+// Six transactions lock random counters in random orders, and take turns at random. All of them
+// must end. No wait has a timeout here, so a deadlock that isn't found, or a released lock that
+// wakes no request, stops transactions for good.
 func TestGeneratedTransactionsEnd(t *testing.T) {
 	explain.Generate(t, "4e", 300, func(c *explain.Case) {
 		s := &counters{
 			History: explain.History{T: c, Rule: isolated},
 			engine:  scripttest.New(c).Engine,
 			table:   lockwait.NewTable(),
-			now:     100,
+			now:     100, // above all start timestamps
 			counts:  map[string]int{},
 		}
 		force := c.OneIn(2)
+
 		var running []*increment
 		for i := range c.Steps(6) {
 			x := &increment{forUpdateTS: s.now}
@@ -163,6 +173,7 @@ func TestGeneratedTransactionsEnd(t *testing.T) {
 			}
 			running = append(running, x)
 		}
+
 		for steps := 0; len(running) > 0; steps++ {
 			awake := slices.DeleteFunc(slices.Clone(running), func(x *increment) bool { return x.asleep })
 			s.Check(len(awake) > 0 && steps < 1000, "all transactions end", "%d of them wait forever", len(running))

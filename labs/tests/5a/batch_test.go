@@ -1,4 +1,14 @@
 // What a batch must preserve. A program that doesn't batch passes these tests.
+//
+// The tests build messages with these functions of package raftharness:
+//
+//	app(from, term, prevIndex, prevTerm, commit, entries...)
+//	ack(from, term, index)
+//	heartbeat(from, term, commit)
+//	entries(after, terms...)    one entry for each term, from the index after+1 on
+//
+// A round is the number in Message.Context. The leader sets it in an append, and the follower
+// returns it in the acknowledgement.
 
 package stage5a_test
 
@@ -37,6 +47,13 @@ func follower(
 	n := c.StartEmpty(2, raftharness.VotersUpTo(3), options...)
 	n.Receive(heartbeat(1, 1, 0))
 	return c, n
+}
+
+// appendFromStart returns an append of node 1, as the leader of a term, with entries from index 1
+// on. It commits nothing.
+func appendFromStart(term uint64, list ...raft.Entry) raft.Message {
+	const from, prevIndex, prevTerm, commit = 1, 0, 0, 0
+	return app(from, term, prevIndex, prevTerm, commit, list...)
 }
 
 // checkForwarded checks the commands that the messages forward to a node.
@@ -98,6 +115,8 @@ func TestForwardedProposalsKeepTheirType(t *testing.T) {
 	c.Check(leader.ProgressOf(4).IsLearner, "node 4 is a learner", "it isn't")
 }
 
+// The leader changes between two proposals of the same Ready. Only the second one goes to the new
+// leader, node 3.
 func TestProposalGoesToCurrentLeader(t *testing.T) {
 	c, n := follower(t, forwards)
 	n.MustPropose("a")
@@ -106,6 +125,7 @@ func TestProposalGoesToCurrentLeader(t *testing.T) {
 	checkForwarded(c, n.Drain(), 3, "b")
 }
 
+// Node 2 must not forward proposals, and node 3 knows no leader.
 func TestProposalThatCannotBeForwardedIsDropped(t *testing.T) {
 	c, disabled := follower(t, forwards, raftharness.With(raft.Config{DisableForwarding: true}))
 	c.Logf("node 2 has DisableForwarding")
@@ -118,62 +138,76 @@ func TestProposalThatCannotBeForwardedIsDropped(t *testing.T) {
 	}
 }
 
+// A follower gets several appends before its next Ready, in any order. It must acknowledge the
+// highest index, 3, and the highest round, 30.
 func TestAckHasHighestIndexAndRound(t *testing.T) {
+	const term, highestIndex, highestRound = 1, 3, 30
+
+	// Each number is the last index of one append, and the round is ten times that number.
 	for _, order := range [][]uint64{{3}, {1, 3}, {3, 1}, {1, 3, 2}} {
 		c, n := follower(t, acks)
 		for _, last := range order {
-			m := app(1, 1, 0, 0, 0, entries(0, 1, 1, 1)[:last]...)
+			m := appendFromStart(1, entries(0, 1, 1, 1)[:last]...)
 			m.Context = 10 * last
 			n.MustStep(m)
 		}
-		checkAcked(c, n.Drain(), 1, 3, 30)
+		checkAcked(c, n.Drain(), term, highestIndex, highestRound)
 	}
 
 	// The highest index and the highest round come from different appends.
 	c, n := follower(t, acks)
 	for _, tt := range []struct{ last, round uint64 }{{3, 10}, {1, 30}, {2, 20}} {
-		m := app(1, 1, 0, 0, 0, entries(0, 1, 1, 1)[:tt.last]...)
+		m := appendFromStart(1, entries(0, 1, 1, 1)[:tt.last]...)
 		m.Context = tt.round
 		n.MustStep(m)
 	}
-	checkAcked(c, n.Drain(), 1, 3, 30)
+	checkAcked(c, n.Drain(), term, highestIndex, highestRound)
 }
 
 func TestAckWaitsForTheWrite(t *testing.T) {
 	c, n := follower(t, acks)
-	n.MustStep(app(1, 1, 0, 0, 0, entries(0, 1)...))
+	n.MustStep(appendFromStart(1, entries(0, 1)...))
 	rd := n.TakeReady()
 	c.Check(len(rd.Immediate()) == 0, "no immediate message", "%s", format(rd.Immediate()))
 }
 
+// An acknowledgement must not replace the response to a heartbeat, or the rejection of an append.
+// The append after index 7 is rejected, because the follower's log is empty.
 func TestAckReplacesNoOtherResponse(t *testing.T) {
 	for _, first := range []raft.Message{heartbeat(1, 1, 0), app(1, 1, 7, 1, 0)} {
 		c, n := follower(t, acks)
-		ms := n.Receive(first, app(1, 1, 0, 0, 0, entries(0, 1)...))
+		ms := n.Receive(first, appendFromStart(1, entries(0, 1)...))
 		c.Check(len(ms) == 2, "two responses", "%s", format(ms))
-		checkAcked(c, ms, 1, 1, 0)
+		const term, index, round = 1, 1, 0
+		checkAcked(c, ms, term, index, round)
 	}
 }
 
-// Node 1 is elected again, with another log.
+// Node 1 sends two entries in term 1. Then it is elected again in term 3, with another log of one
+// entry. The acknowledgement of term 3 must not take over index 2 from term 1.
 func TestAcksOfTwoTermsStayApart(t *testing.T) {
 	c, n := follower(t, acks)
-	inTerm1 := app(1, 1, 0, 0, 0, entries(0, 1, 1)...)
-	inTerm3 := app(1, 3, 0, 0, 0, entries(0, 3)...)
-	checkAcked(c, n.Receive(inTerm1, inTerm3), 3, 1, 0)
+	inTerm1 := appendFromStart(1, entries(0, 1, 1)...)
+	inTerm3 := appendFromStart(3, entries(0, 3)...)
+	responses := n.Receive(inTerm1, inTerm3)
+	const term, index, round = 3, 1, 0
+	checkAcked(c, responses, term, index, round)
 }
 
+// Followers learn at once that a configuration change is committed, also if a command is committed
+// together with it.
 func TestCommittedConfChangeIsBroadcast(t *testing.T) {
-	for after := range 2 {
+	for commandsAfter := range 2 {
 		c, leader := elected(t, commits, raft.Config{})
 		leader.MustChange(raftharness.AddLearner(4))
-		change := leader.LastIndex()
-		for range after {
+		changeIndex := leader.LastIndex()
+		for range commandsAfter {
 			leader.MustPropose("a")
 		}
 		c.AtApply = nil // a leader that applies the change sends messages of its own
 		c.Run()
-		c.Check(c.Node(3).Commit() >= change, "node 3 knows without a tick that the change is committed", "it doesn't")
+		c.Check(c.Node(3).Commit() >= changeIndex,
+			"node 3 knows without a tick that the change is committed", "it doesn't")
 	}
 }
 
@@ -184,6 +218,7 @@ func TestEagerCommitIsBroadcastOnce(t *testing.T) {
 	c.Run()
 	c.Check(c.Node(2).Commit() == leader.LastIndex(), "node 2 knows without a tick that a is committed", "it doesn't")
 	c.Rule = commits
-	ms := find(leader.Receive(ack(3, leader.Term(), leader.LastIndex())), raft.MsgApp, 2)
+	lateAck := ack(3, leader.Term(), leader.LastIndex())
+	ms := find(leader.Receive(lateAck), raft.MsgApp, 2)
 	c.Check(len(ms) == 0, "no append for node 2: the commit index hasn't risen", "%s", format(ms))
 }

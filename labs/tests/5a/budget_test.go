@@ -1,4 +1,6 @@
-// The budgets.
+// The budgets of batching and pipelining. Each test measures one cost, and fails if the cost
+// exceeds Max. Reference is the cost of the reference solution, and no solution can get below
+// Limit. The helpers are in batch_test.go and window_test.go.
 
 package stage5a_test
 
@@ -13,6 +15,8 @@ import (
 	"tinykv/raft"
 )
 
+// One proposal needs an append and an acknowledgement for each of the two followers, and no further
+// message with the commit index. The earlier configuration change must not alter that.
 func TestBudgetOfOneProposal(t *testing.T) {
 	c, leader := elected(t, noDelay, raft.Config{})
 	leader.MustChange(raftharness.AddLearner(4))
@@ -29,11 +33,13 @@ func TestBudgetOfOneProposal(t *testing.T) {
 		Advice:    "The next append or heartbeat can carry the commit index: see maybeBroadcastCommit.",
 	}.Count(t, len(c.Sent))
 
+	// Node 2 acknowledges b, but not the change after it. That is no reason for a broadcast either.
 	c.Rule = commits
 	leader.MustPropose("b")
 	leader.MustChange(raftharness.AddLearner(5))
 	leader.Drain()
-	ms := find(leader.Receive(ack(2, leader.Term(), leader.LastIndex()-1)), raft.MsgApp, 3)
+	ackOfB := ack(2, leader.Term(), leader.LastIndex()-1)
+	ms := find(leader.Receive(ackOfB), raft.MsgApp, 3)
 	c.Check(len(ms) == 0, "no append for node 3: the change isn't committed yet", "%s", format(ms))
 }
 
@@ -54,15 +60,18 @@ func TestBudgetOfForwardedProposals(t *testing.T) {
 	}.Count(t, len(c.Sent))
 }
 
+// A follower gets 16 appends of one entry each before its next Ready.
 func TestBudgetOfAcks(t *testing.T) {
 	c, n := follower(t, acks)
-	n.MustStep(heartbeat(1, 1, 0))
+	const leaderID, term, commit = 1, 1, 0
+	n.MustStep(heartbeat(leaderID, term, commit))
 	for i := range uint64(16) {
 		previousTerm := min(i, 1) // 0 while the log is empty
-		n.MustStep(app(1, 1, i, previousTerm, 0, entries(i, 1)...))
+		n.MustStep(app(leaderID, term, i, previousTerm, commit, entries(i, term)...))
 	}
 	ms := find(n.Drain(), raft.MsgAppResp)
-	checkAcked(c, ms, 1, 16, 0)
+	const lastIndex, round = 16, 0
+	checkAcked(c, ms, term, lastIndex, round)
 	budget.Budget{
 		What:      "responses to 16 appends at once",
 		Max:       1,
@@ -91,6 +100,7 @@ func TestBudgetOfSyncs(t *testing.T) {
 	}.Count(t, syncs()-before)
 }
 
+// The leader must use its whole window, whether the number of appends or the bytes limit it.
 func TestBudgetOfWindow(t *testing.T) {
 	budget.Budget{
 		What:      "steps with room and unsent entries",
@@ -99,7 +109,7 @@ func TestBudgetOfWindow(t *testing.T) {
 		Limit:     0,
 		Advice: "Only maxCount and maxBytes may stop an append, and acknowledged appends no longer count: " +
 			"see inflights.",
-	}.Count(t, driveWindow(t, 11, 1<<20)+driveWindow(t, 256, 1500))
+	}.Count(t, driveWindow(t, 11, manyBytes)+driveWindow(t, manyAppends, 1500))
 }
 
 func TestBudgetOfLatency(t *testing.T) {

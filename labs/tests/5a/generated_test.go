@@ -1,5 +1,5 @@
-// Generated scripts. After each call, all that a node shows is compared with a model of the
-// contracts.
+// A test that runs generated scripts. After each call of a node, package raftharness compares
+// everything that the node exposes with a model of the contracts.
 
 package stage5a_test
 
@@ -14,7 +14,8 @@ import (
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "5a", Spares: 1,
-		Rules:  []explain.Rule{noDelay, forwards, acks, window, recovers, safety},
+		Rules: []explain.Rule{noDelay, forwards, acks, window, recovers, safety},
+		// An event that is listed several times is more likely.
 		Events: []h.Event{h.SlowDisk, h.SlowDisk, h.Unreachable, h.Reconfigure, h.Read},
 	}.Run(t)
 }

@@ -17,10 +17,17 @@ import (
 // entryOverhead is the number of bytes that limits count for each entry, in addition to its data.
 const entryOverhead = 16
 
-// driveWindow proposes entries of 100 to 300 bytes, while node 2 acknowledges some of them: whole
-// appends, parts of appends, and what it has acknowledged before. The appends in flight must stay
-// within the limits. driveWindow returns the number of steps that left an entry unsent although the
-// window had room.
+// Limits of a window that the tests never fill, so that only the other limit matters.
+const (
+	manyAppends = 256
+	manyBytes   = 1 << 20
+)
+
+// driveWindow runs a leader whose window holds at most maxCount appends and maxBytes bytes. It
+// proposes entries of 100 to 300 bytes, while node 2 acknowledges some of them: whole appends,
+// parts of appends, and what it has acknowledged before. The appends in flight must stay within the
+// limits. driveWindow returns the number of steps that left an entry unsent although the window had
+// room.
 func driveWindow(t *testing.T, maxCount int, maxBytes uint64) (waits int) {
 	t.Helper()
 	c, leader := elected(t, window, raft.Config{
@@ -28,9 +35,11 @@ func driveWindow(t *testing.T, maxCount int, maxBytes uint64) (waits int) {
 		MaxInflightBytes:    maxBytes,
 		MaxMessageBytes:     300,
 	})
+
+	// flying is the test's own list of the appends to node 2 that are not acknowledged yet.
 	var flying []raft.Message
-	last := func(m raft.Message) uint64 { return m.Index + uint64(len(m.Entries)) }
-	size := func() (sum uint64) {
+	lastIndexOf := func(m raft.Message) uint64 { return m.Index + uint64(len(m.Entries)) }
+	bytesInFlight := func() (sum uint64) {
 		for _, m := range flying {
 			for _, e := range m.Entries {
 				sum += uint64(len(e.Data)) + entryOverhead
@@ -38,7 +47,8 @@ func driveWindow(t *testing.T, maxCount int, maxBytes uint64) (waits int) {
 		}
 		return sum
 	}
-	hasRoom := func() bool { return len(flying) < maxCount && size() < maxBytes }
+	hasRoom := func() bool { return len(flying) < maxCount && bytesInFlight() < maxBytes }
+
 	rnd := rand.New(rand.NewPCG(1, 2))
 	acked, sent := leader.LastIndex(), leader.LastIndex()
 	for step := range 300 {
@@ -50,17 +60,19 @@ func driveWindow(t *testing.T, maxCount int, maxBytes uint64) (waits int) {
 		} else {
 			acked += rnd.Uint64N(sent - acked + 1)
 			leader.MustStep(ack(2, leader.Term(), acked))
-			flying = slices.DeleteFunc(flying, func(m raft.Message) bool { return last(m) <= acked })
+			flying = slices.DeleteFunc(flying, func(m raft.Message) bool { return lastIndexOf(m) <= acked })
 		}
+
 		for _, m := range find(leader.Drain(), raft.MsgApp, 2) {
 			if len(m.Entries) > 0 {
 				c.Check(hasRoom(),
 					fmt.Sprintf("no append while %d appends or %d bytes are in flight", maxCount, maxBytes),
-					"one more after %d appends with %d bytes", len(flying), size())
+					"one more after %d appends with %d bytes", len(flying), bytesInFlight())
 				flying = append(flying, m)
-				sent = last(m)
+				sent = lastIndexOf(m)
 			}
 		}
+
 		counted := leader.ProgressOf(2).Inflight
 		c.Check(counted == len(flying), fmt.Sprintf("inflights.count of node 2 is %d", len(flying)), "%d", counted)
 		if sent < leader.LastIndex() && hasRoom() {
@@ -73,17 +85,19 @@ func driveWindow(t *testing.T, maxCount int, maxBytes uint64) (waits int) {
 
 func TestWindowLimitsAppends(t *testing.T) {
 	for _, limit := range []int{1, 3, 11} {
-		driveWindow(t, limit, 1<<20)
+		driveWindow(t, limit, manyBytes)
 	}
 }
 
-func TestWindowLimitsBytes(t *testing.T) { driveWindow(t, 256, 1500) }
+func TestWindowLimitsBytes(t *testing.T) { driveWindow(t, manyAppends, 1500) }
 
-func TestEntryLargerThanWindowIsSent(t *testing.T) { driveWindow(t, 256, 1) }
+func TestEntryLargerThanWindowIsSent(t *testing.T) { driveWindow(t, manyAppends, 1) }
 
 // A program that allocates room for maxCount appends panics here.
-func TestWindowGrowsOnDemand(t *testing.T) { driveWindow(t, math.MaxInt, 1<<20) }
+func TestWindowGrowsOnDemand(t *testing.T) { driveWindow(t, math.MaxInt, manyBytes) }
 
+// All appends of a full window are lost, so no acknowledgement can free the window. The response to
+// a heartbeat must do it.
 func TestLostWindowIsSentAgain(t *testing.T) {
 	c, leader := elected(t, recovers, raft.Config{MaxInflightMessages: 3})
 	c.Isolate(2, 3)

@@ -1,4 +1,6 @@
-// The budgets.
+// The budgets of the parallel leader append. Each test measures one cost, and fails if the cost
+// exceeds Max. Reference is the cost of the reference solution, and no solution can get below
+// Limit. The helpers are in parallel_test.go.
 
 package stage5b_test
 
@@ -13,10 +15,14 @@ import (
 
 const sendEarly = "Messages that promise nothing can leave while the log is written: see send, Immediate and Deferred."
 
+// The test counts the deferred messages in one Ready of a leader and one Ready of a follower. Only
+// the response to the vote request has to wait for a write.
 func TestBudgetOfDeferredMessages(t *testing.T) {
 	_, n := leader(t, once)
 	n.Tick()
 	leading := mixedReady(n)
+
+	// Node 2 leads term 2. Once that term is durable, node 1 forwards a read and a proposal.
 	n.MustStep(raftharness.Heartbeat(2, 2, 0))
 	stepDown := beginWrite(n)
 	endWrite(n, leading)
@@ -33,7 +39,8 @@ func TestBudgetOfDeferredMessages(t *testing.T) {
 }
 
 func TestBudgetOfSyncsInARow(t *testing.T) {
-	// The network is so fast that only syncs count.
+	// The network is so fast that only syncs count. A sync takes 1 ms, so the latency in
+	// milliseconds is the number of syncs in a row.
 	m := budget.Measure(t, budget.Workload(sim.OpPut, 1, time.Microsecond))
 	budget.Budget{
 		What:      "syncs that a put waits for",
@@ -57,7 +64,8 @@ func TestBudgetOfLatency(t *testing.T) {
 	}.Check(t, budget.Measure(t, w).Millis(50))
 }
 
-// Node 3 is down, so every quorum needs the leader. Its disk is always one write behind.
+// Node 3 is down, so every quorum needs the leader. The leader's disk is always one write behind,
+// and only the entry of that write may stay uncommitted.
 func TestBudgetOfOverlappingWrites(t *testing.T) {
 	_, n := leader(t, commits)
 	pending := propose(n, 1)
@@ -76,6 +84,7 @@ func TestBudgetOfOverlappingWrites(t *testing.T) {
 	}.Count(t, int(n.LastIndex()-n.Commit()))
 }
 
+// The entries that a new leader has not replaced must be applied as soon as their write ends.
 func TestBudgetOfReplacedEntries(t *testing.T) {
 	applied := replaceWhileWriting(t)
 	// The log is durable up to entry 4 after the first write, and up to entry 7 after the second.

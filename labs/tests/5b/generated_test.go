@@ -1,5 +1,5 @@
-// Generated scripts. After each call, all that a node shows is compared with a model of the
-// contracts.
+// A test that runs generated scripts. After each call of a node, package raftharness compares
+// everything that the node exposes with a model of the contracts.
 
 package stage5b_test
 
@@ -15,6 +15,7 @@ func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "5b", Spares: 1,
 		Rules: []explain.Rule{once, promises, counts, commits, replaced, safety},
+		// An event that is listed several times is more likely.
 		Events: []h.Event{
 			h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.Reconfigure, h.Transfer,
 			h.Compact, h.Read,

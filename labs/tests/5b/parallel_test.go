@@ -1,5 +1,12 @@
 // Which messages may be sent before a write ends, and what counts as durable. A program that writes
 // first passes these tests.
+//
+// The tests build messages with these functions of package raftharness:
+//
+//	app(from, term, prevIndex, prevTerm, commit, entries...)
+//	ack(from, term, index)
+//	Heartbeat(from, term, commit)
+//	entries(after, terms...)    one entry for each term, from the index after+1 on
 
 package stage5b_test
 
@@ -53,16 +60,17 @@ func leader(t *testing.T, rule explain.Rule) (*raftharness.Cluster, *raftharness
 	return c, n
 }
 
-// propose appends n entries and begins their write.
-func propose(leader *raftharness.Node, n int) raft.Ready {
+// propose lets the leader append count entries, and begins their write.
+func propose(leader *raftharness.Node, count int) raft.Ready {
 	leader.Cluster.T.Helper()
-	for range n {
+	for range count {
 		leader.MustPropose("a")
 	}
 	return beginWrite(leader)
 }
 
-// mixedReady returns a Ready with two appends, and the response to a vote request.
+// mixedReady returns a Ready of the leader n with both kinds of messages: two appends, which may
+// leave at once, and the response to a vote request, which must wait for the write.
 func mixedReady(n *raftharness.Node) raft.Ready {
 	n.Cluster.T.Helper()
 	n.MustStep(raft.Message{Type: raft.MsgVote, From: 3, Term: 1, Force: true})
@@ -76,6 +84,7 @@ func TestEachMessageIsImmediateOrDeferred(t *testing.T) {
 	c.Check(len(find(both, raft.MsgApp)) == 2 && len(both) == 3, "two appends and one response", "%s", format(both))
 }
 
+// Appending to the result of Immediate must not overwrite the other messages of the Ready.
 func TestCallerMayAppendToImmediate(t *testing.T) {
 	c, n := leader(t, once)
 	rd := mixedReady(n)
@@ -89,6 +98,8 @@ func TestMessagesHaveSenderAndTerm(t *testing.T) {
 	c, n := leader(t, once)
 	ms := propose(n, 1).Messages
 	c.Check(len(ms) > 0 && ms[0].From == 1 && ms[0].Term == 1, "an append from node 1 in term 1", "%s", format(ms))
+
+	// Node 2 leads term 2, so node 1 forwards the next proposal.
 	n.MustStep(raftharness.Heartbeat(2, 2, 0))
 	ms = find(propose(n, 1).Messages, raft.MsgProp)
 	c.Check(len(ms) == 1 && ms[0].From == 1 && ms[0].Term == 0,
@@ -97,7 +108,9 @@ func TestMessagesHaveSenderAndTerm(t *testing.T) {
 
 func TestVotesAndAcksAreDeferred(t *testing.T) {
 	c, n := start(t, promises, raftharness.VotersUpTo(3))
-	for _, m := range []raft.Message{{Type: raft.MsgVote, From: 2, Term: 1}, app(2, 1, 0, 0, 0, entries(0, 1)...)} {
+	voteRequest := raft.Message{Type: raft.MsgVote, From: 2, Term: 1}
+	firstAppend := app(2, 1, 0, 0, 0, entries(0, 1)...)
+	for _, m := range []raft.Message{voteRequest, firstAppend} {
 		n.MustStep(m)
 		rd := beginWrite(n)
 		c.Check(len(rd.Immediate()) == 0, "no immediate message", "%s", format(rd.Immediate()))
@@ -106,7 +119,7 @@ func TestVotesAndAcksAreDeferred(t *testing.T) {
 }
 
 // A single voter wins before its term is durable. After a crash it could lead the same term again,
-// with other entries.
+// with other entries. So its appends to the learner must wait for the write of the term.
 func TestAppendsWaitForDurableTerm(t *testing.T) {
 	c, n := start(t, promises, raft.ConfState{Voters: []uint64{1}, Learners: []uint64{2}})
 	n.Must("Campaign()", n.Campaign())
@@ -114,6 +127,7 @@ func TestAppendsWaitForDurableTerm(t *testing.T) {
 	c.Check(len(rd.Immediate()) == 0, "no immediate message", "%s", format(rd.Immediate()))
 }
 
+// The leader writes the entries 2 and 3 separately, and only the first write ends.
 func TestLeaderCountsOnlyDurableEntries(t *testing.T) {
 	c, n := leader(t, counts)
 	first := propose(n, 1)
@@ -166,19 +180,25 @@ func replaceWhileWriting(t *testing.T) (applied []uint64) {
 	t.Helper()
 	c, n := leader(t, replaced)
 	writes := []raft.Ready{propose(n, 3), propose(n, 5), propose(n, 2)}
-	n.MustStep(app(2, 2, 7, 1, 9, entries(7, 2, 2)...))
+	const nextLeader, nextTerm, prevIndex, prevTerm, commit = 2, 2, 7, 1, 9
+	replacements := entries(prevIndex, nextTerm, nextTerm) // the entries 8 and 9
+	n.MustStep(app(nextLeader, nextTerm, prevIndex, prevTerm, commit, replacements...))
 	writes = append(writes, beginWrite(n))
-	last := uint64(1)
+
+	// The second and third write make the log durable only up to entry 7, because their later
+	// entries were replaced. The fourth write has the new entries 8 and 9.
+	lastApplied := uint64(1)
 	for i, durable := range []uint64{4, 7, 7, 9} {
 		endWrite(n, writes[i])
 		for _, e := range beginWrite(n).CommittedEntries {
-			last = e.Index
+			lastApplied = e.Index
 		}
-		c.Check(last <= durable,
-			fmt.Sprintf("no entry after %d to apply: the log is durable only up to there", durable), "entry %d", last)
-		applied = append(applied, last)
+		c.Check(lastApplied <= durable,
+			fmt.Sprintf("no entry after %d to apply: the log is durable only up to there", durable),
+			"entry %d", lastApplied)
+		applied = append(applied, lastApplied)
 	}
-	c.Check(last == 9, "the entries up to 9 to apply: all writes have ended", "up to %d", last)
+	c.Check(lastApplied == 9, "the entries up to 9 to apply: all writes have ended", "up to %d", lastApplied)
 	return applied
 }
 

@@ -1,4 +1,6 @@
-// The budgets.
+// The budgets of batched reads and follower reads. Each test measures one cost, and fails if the
+// cost exceeds Max. Reference is the cost of the reference solution, and no solution can get below
+// Limit. The helpers are in index_test.go and follower_test.go.
 
 package stage5c_test
 
@@ -13,7 +15,8 @@ import (
 	"tinykv/raft"
 )
 
-// messagesOfReads returns the messages that 64 reads at a node cost.
+// messagesOfReads returns the messages that 64 reads at a node cost. id is the node: 1 is the
+// leader, and 2 a follower.
 func messagesOfReads(t *testing.T, id uint64, mode raft.ReadMode) int {
 	t.Helper()
 	c, _ := elected(t, oneAnswer, raftharness.With(raft.Config{ReadMode: mode}))
@@ -21,6 +24,7 @@ func messagesOfReads(t *testing.T, id uint64, mode raft.ReadMode) int {
 	c.Run()
 	messages := len(c.Sent)
 	checkAnswered(c.Node(id), 64)
+	// No read may get a second answer later.
 	c.Tick(2)
 	checkAnswered(c.Node(id), 64)
 	return messages
@@ -57,7 +61,9 @@ func TestBudgetOfForwardedReads(t *testing.T) {
 	}.Count(t, messagesOfReads(t, 2, raft.ReadQuorum))
 }
 
-// The test loses the heartbeats to node 2, because they would carry the commit index.
+// A follower can serve its read only when it has applied the read index, so it must learn the
+// commit index together with the answer. The test loses the heartbeats to node 2, because they
+// would also carry the commit index.
 func TestBudgetOfCommitIndex(t *testing.T) {
 	c, leader := elected(t, oneAnswer, raftharness.With(raft.Config{ReadMode: raft.ReadLease}))
 	c.Drop = func(m raft.Message) bool { return m.Type == raft.MsgHeartbeat && m.To == 2 }
@@ -77,6 +83,7 @@ func TestBudgetOfCommitIndex(t *testing.T) {
 	}.Count(t, int(leader.Commit()-c.Node(2).Commit()))
 }
 
+// A follower and a learner each get two reads, twice. They must serve all eight.
 func TestBudgetOfRefusedReads(t *testing.T) {
 	c, leader, learner := stores(t, fresh)
 	c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 3)))

@@ -16,7 +16,9 @@ import (
 	"tinykv/raft"
 )
 
-// stores returns three stores with leases: the cluster, its leader, and the follower on store 3.
+// stores starts three stores with leases, and returns the cluster, its leader, and the follower on
+// store 3. The limits are low: a Ready has only one entry to apply, two reads may be pending, and a
+// follower that misses more than 20 entries needs a snapshot.
 func stores(t *testing.T, rule explain.Rule) (c *storetest.Cluster, leader, follower *storetest.Store) {
 	t.Helper()
 	c = storetest.New(t, storetest.Options{Rule: rule, Config: func(cfg *store.Config) {
@@ -52,6 +54,8 @@ func pendingRead(s *storetest.Store) *storetest.Request {
 	return read
 }
 
+// The follower has missed a write, and gets a read index before it gets the entry. The read must
+// wait for the entry.
 func TestFollowerReadSeesAcknowledgedWrite(t *testing.T) {
 	c, leader, follower := stores(t, fresh)
 	c.Isolate(follower)
@@ -97,8 +101,8 @@ func TestReadFailsWithoutLeader(t *testing.T) {
 	checkFails[*region.NotLeaderError](c, follower.ReplicaRead("k"))
 }
 
-// A read of the new term arrives in the same turn as the new leader's first message. It must not
-// keep the old read alive.
+// A pending read must fail when the term changes. Here a second read arrives in the same turn as
+// the new leader's first message. That second read must not keep the first one pending.
 func TestReadFailsInNewTerm(t *testing.T) {
 	c, _, follower := stores(t, ends)
 	read := pendingRead(follower)
@@ -109,6 +113,8 @@ func TestReadFailsInNewTerm(t *testing.T) {
 	checkFails[*region.NotLeaderError](c, read)
 }
 
+// The follower falls behind while a read is pending. The read fails when the follower gets a
+// snapshot.
 func TestReadFailsAtSnapshot(t *testing.T) {
 	c, leader, follower := stores(t, ends)
 	read := pendingRead(follower)
@@ -117,7 +123,7 @@ func TestReadFailsAtSnapshot(t *testing.T) {
 		leader.MustPut("k", "v")
 	}
 	c.Tick(3)
-	c.Isolate()
+	c.Isolate() // ends the isolation, but the network still drops the read index
 	c.Tick(4)
 	checkFails[*region.BusyError](c, read)
 }
@@ -137,6 +143,9 @@ func putThree(c *storetest.Cluster, leader *storetest.Store, check func()) {
 	c.MustSucceed(leader.Put("k", "1"), leader.Put("k", "2"), leader.Put("k", "3"))
 }
 
+// Once followers serve reads, a follower may apply and show an entry before the leader has applied
+// it. A later lease read at the leader would then return an older value. So the leader must publish
+// no lease while it has sent a commit index above its applied index.
 func TestLeaseIsNeverBehindFollower(t *testing.T) {
 	c, leader, follower := stores(t, lease)
 	read := follower.ReplicaRead("k")
@@ -155,6 +164,8 @@ func TestLeaseIsNeverBehindFollower(t *testing.T) {
 	c.Check(leader.View().LeaseUntil > 0, "a lease: the leader has applied all entries", "no lease")
 }
 
+// A follower read of an earlier term doesn't cost the leader its lease. The two transfers make
+// store 1 the leader of a new term.
 func TestLeaseStaysWithoutFollowerReads(t *testing.T) {
 	c, leader, follower := stores(t, lease)
 	follower.ReplicaRead("k")

@@ -1,5 +1,6 @@
-// Generated scripts. After each call, all that a node shows is compared with a model of the
-// contracts.
+// Tests that run generated scripts, and compare the results with a model. Package raftharness
+// checks each call of a Raft node, and package storemodel checks each effect of a store. An event
+// that a script lists several times is more likely.
 
 package stage5c_test
 

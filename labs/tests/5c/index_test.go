@@ -1,4 +1,8 @@
 // Read indexes in package raft. A program with one round for each read passes these tests.
+//
+// A round is the exchange of heartbeats with which a leader confirms that it still leads. A batch
+// is the reads that a follower forwards in one MsgReadIndex. ask(n, 1, 3) requests the reads 1 to 3
+// at a node, and checkAnswered(n, 3) checks that exactly these reads have their answers.
 
 package stage5c_test
 
@@ -64,13 +68,16 @@ func TestEachReadGetsOneAnswer(t *testing.T) {
 	}
 }
 
+// The test makes the leader's applied index, commit index and last index all differ. Every node
+// must get the commit index as its read index.
 func TestReadIndexIsLeadersCommitIndex(t *testing.T) {
 	c, leader := elected(t, index)
 	leader.PauseApply(true)
 	leader.MustPropose("committed")
 	c.Run()
 	c.Drop = func(m raft.Message) bool {
-		return m.Type == raft.MsgApp || m.Type == raft.MsgHeartbeat && m.To == 2
+		isHeartbeatToNode2 := m.Type == raft.MsgHeartbeat && m.To == 2
+		return m.Type == raft.MsgApp || isHeartbeatToNode2
 	}
 	leader.MustPropose("not committed")
 	for _, n := range c.Nodes {
@@ -93,6 +100,8 @@ func TestReadsWaitForEntryOfOwnTerm(t *testing.T) {
 	checkAnswered(leader, 2)
 }
 
+// Read 2 arrives after the heartbeats for read 1 were sent. Their responses don't prove that the
+// node still led when read 2 arrived, so they answer only read 1.
 func TestReadJoinsNoRoundInFlight(t *testing.T) {
 	c, leader := elected(t, later)
 	ask(leader, 1, 1)
@@ -124,6 +133,8 @@ func TestSingleVoterNeedsNoRound(t *testing.T) {
 	checkIndex(leader, leader.Commit())
 }
 
+// A follower gets read 2 after it has forwarded read 1. The leader's response to that first batch
+// answers only read 1, however often it arrives.
 func TestReadJoinsNoBatchInFlight(t *testing.T) {
 	c, _ := elected(t, later)
 	n := c.Node(2)
@@ -132,6 +143,7 @@ func TestReadJoinsNoBatchInFlight(t *testing.T) {
 	c.Run()
 	requests := c.SentOf(raft.MsgReadIndex)
 	c.Check(len(requests) == 1, "one MsgReadIndex", "%s", raftharness.FormatMessages(requests))
+
 	ask(n, 2, 2)
 	n.Receive(raftharness.Heartbeat(1, n.Term(), 0))
 	late := raft.Message{
@@ -144,12 +156,15 @@ func TestReadJoinsNoBatchInFlight(t *testing.T) {
 	n.Receive(late, late)
 	n.Receive(late)
 	checkAnswered(n, 1)
+
+	// Read 2 gets its answer when the network works again.
 	c.Rule = oneAnswer
 	c.Heal()
 	c.Tick(4)
 	checkAnswered(n, 2)
 }
 
+// Node 3 is removed while the leader confirms its read. The leader must still answer its own read.
 func TestFollowerLeavesBeforeItsAnswer(t *testing.T) {
 	c, leader := elected(t, oneAnswer)
 	ask(c.Node(3), 1, 1)

@@ -1,4 +1,9 @@
-// The budgets.
+// The budgets of asynchronous apply. Each test measures one cost, and fails if the cost exceeds
+// Max. Reference is the cost of the reference solution, and no solution can get below Limit. A
+// budget without these fields allows the cost 0.
+//
+// "The loop" is the store's own goroutine, which writes with the effect store.WriteData. A job
+// (store.Apply) writes in the background. The helpers are in rules_test.go.
 
 package stage5d_test
 
@@ -40,6 +45,7 @@ func TestBudgetOfOnePut(t *testing.T) {
 	budget.Budget{What: "batches of one put in the loop", Advice: useJobs}.Count(t, *inLoop)
 }
 
+// Only the loop can apply the CompactLog entries. Jobs must still write all puts between them.
 func TestBudgetOfMixedEntries(t *testing.T) {
 	c, s := newFollower(t, ordered, 1)
 	puts := 0
@@ -61,6 +67,8 @@ func TestBudgetOfMixedEntries(t *testing.T) {
 	}.Count(t, puts)
 }
 
+// The first put starts a job, which the test holds. The other eleven puts, of three regions, must
+// share the next job.
 func TestBudgetOfBatches(t *testing.T) {
 	_, s := newFollower(t, ordered, 3)
 	inLoop, inJobs := countBatches(s)
@@ -80,7 +88,8 @@ func TestBudgetOfBatches(t *testing.T) {
 	}.Count(t, *inLoop+*inJobs)
 }
 
-// One turn learns that a put is committed, and appends the next one.
+// In one turn the leader learns that a put is committed, and appends the next put. It must start to
+// apply the first put before it syncs the second.
 func TestBudgetOfSyncsBeforeApply(t *testing.T) {
 	c, s := newLeader(t, ordered, 1)
 	c.Network = storetest.HoldTypes(raft.MsgAppResp)
@@ -90,13 +99,15 @@ func TestBudgetOfSyncsBeforeApply(t *testing.T) {
 	for _, m := range c.Held {
 		c.Deliver(m)
 	}
+
+	// Carry out the turn's effects up to the one that applies the put, and count the syncs.
 	s.Turn()
-	start := slices.IndexFunc(s.Effects, func(e store.Effect) bool {
+	applyAt := slices.IndexFunc(s.Effects, func(e store.Effect) bool {
 		return simstore.Is[store.Apply](e) || simstore.Is[store.WriteData](e)
 	})
-	c.Check(start >= 0, "the turn starts to apply the committed put", "it has neither Apply nor WriteData")
+	c.Check(applyAt >= 0, "the turn starts to apply the committed put", "it has neither Apply nor WriteData")
 	before := s.LogSyncs()
-	for range start {
+	for range applyAt {
 		s.Next()
 	}
 	budget.Budget{

@@ -1,4 +1,5 @@
-// Generated scripts. Each effect of a store is compared with a model of the committed logs.
+// A test that runs generated scripts. Package storemodel compares each effect of a store with a
+// model of the committed logs.
 
 package stage5d_test
 
@@ -15,6 +16,7 @@ func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "5d",
 		Rules: []explain.Rule{written, ordered, reported, exclusive, together},
+		// An event that is listed several times is more likely.
 		Events: []m.Event{
 			m.Write, m.Write, m.Slow, m.Slow, m.Slow, m.Merge, m.Merge, m.Split, m.ReplacePeer, m.Snapshot, m.Snapshot,
 			m.Read, m.ReplicaRead, m.Report,

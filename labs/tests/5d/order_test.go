@@ -1,4 +1,8 @@
 // The order of entries, and what waits for a job.
+//
+// A job applies committed entries in the background, and a task is one region's part of a job. The
+// test holds the jobs of the store s until finishJobs. The number that newLeader and newFollower
+// get is the number of regions. The helpers are in rules_test.go.
 
 package stage5d_test
 
@@ -37,8 +41,9 @@ func TestFollowerReadWaitsForJob(t *testing.T) {
 	c.Check(read.Values[0] == "1", "the read returns the acknowledged value 1", "%q", read.Values[0])
 }
 
-// The second put is proposed before the split is applied, so it has an old epoch. It shares its
-// task with the third one.
+// The put stale is proposed before the split is applied, so it has an old epoch and must fail. The
+// put fresh must succeed, although it is in the same task. The put other, to region 2, keeps a job
+// running meanwhile, so that stale and fresh wait together.
 func TestEachProposerGetsItsOwnResult(t *testing.T) {
 	c, s := newLeader(t, reported, 2)
 	other := s.Put("b", "0")
@@ -63,13 +68,13 @@ func TestDeposedLeaderAnswersAfterJob(t *testing.T) {
 }
 
 // After a restart, raft doesn't campaign while a committed entry may be a membership change that is
-// not applied.
+// not applied. So a campaign shows that the store has told raft the applied index.
 func TestRaftLearnsAppliedIndex(t *testing.T) {
 	c, s := newFollower(t, reported, 1)
 	commit(s, 1, put("a", "1"), put("a", "2"))
 	s.LoseData()
 	finishJobs(s)
-	c.Tick(25, s)
+	c.Tick(25, s) // more than two election timeouts
 	c.Check(len(c.SentBy(s, raft.MsgPreVote)) > 0,
 		"store 2 campaigns, because it has applied its whole log", "it doesn't")
 }
@@ -95,7 +100,9 @@ func TestSplitWaitsForEarlierWrites(t *testing.T) {
 	c.MustSucceed(request, split)
 }
 
-// The job is as fast as it can be: it ends before the next effect of its turn.
+// The loop applies the CompactLog entry, and a job applies the put after it. The job is as fast as
+// it can be: it ends before the next effect of its turn. The loop's older applied position must not
+// overwrite the job's.
 func TestJobDoesNotOvertakeLoop(t *testing.T) {
 	c, s := newFollower(t, ordered, 1)
 	c.After = func(*storetest.Store, store.Effect) {

@@ -1,4 +1,10 @@
-// Snapshots, merges and removals that meet a job.
+// Snapshots, merges and removals that replace a region's data while a job is applying entries. The
+// job must not write afterwards.
+//
+// The test plays the leaders, in term 7, and holds the jobs of store 2 until finishJobs. The first
+// commit starts a job, and so has the value "running". Later entries wait, and have the value
+// "queued". The keys "a", "b" and "c" belong to the regions 1, 2 and 3. The helpers are in
+// rules_test.go.
 
 package stage5d_test
 
@@ -53,6 +59,7 @@ func TestSnapshotsWaitForJob(t *testing.T) {
 	mustHold(s, "a=snapshot b=snapshot")
 	c.Check(len(s.SnapshotFiles()) == 0, "all snapshot files are deleted", "%v", s.SnapshotFiles())
 
+	// The next job must not bring the waiting snapshots back.
 	c.Before = func(_ *storetest.Store, e store.Effect) {
 		c.Check(!simstore.Is[store.Discard](e), "each snapshot is received once", "the store deletes a file again")
 	}
@@ -60,7 +67,8 @@ func TestSnapshotsWaitForJob(t *testing.T) {
 	finishJobs(s)
 	mustHold(s, "a=later b=snapshot")
 
-	// Any number of snapshots must wait. The one that meets the job comes last.
+	// The store must let any number of snapshots wait. The snapshot of region 1, whose job is
+	// running, arrives last.
 	const regions = 70
 	_, s = newFollower(t, exclusive, regions)
 	commit(s, 1, put("a", "running"))
@@ -83,6 +91,7 @@ func TestSnapshotReplacesEntriesOfWaitingPeer(t *testing.T) {
 	mustHaveApplied(s, 1)
 }
 
+// A snapshot of region 1 covers the keys of region 2, whose job is still running.
 func TestSnapshotWaitsForJobOfMergedRegion(t *testing.T) {
 	c, s := newFollower(t, exclusive, 2)
 	commit(s, 2, put("b", "old"))
@@ -104,7 +113,7 @@ func TestRemovedPeersLeaveNoData(t *testing.T) {
 	for _, r := range c.Regions() {
 		c.Logf("store 2 learns that it is no member of region %d", r.ID)
 		r.Epoch.ConfVer = 9
-		r.Peers = r.Peers[:1]
+		r.Peers = r.Peers[:1] // only the peer on store 1
 		s.Deliver(store.CurrentRegion{Region: r})
 	}
 	finishJobs(s)
@@ -117,11 +126,13 @@ func takeOver(index uint64) command.CommitMerge {
 	return command.CommitMerge{Epoch: first, Source: 1, Index: index, Term: 7}
 }
 
+// The source's put, at index 6, is still in a job when the target gets the CommitMerge and a later
+// put of the same key. The later put must win.
 func TestMergeWaitsForJobOfSource(t *testing.T) {
 	c, s := newFollower(t, ordered, 2)
 	commit(s, 1, put("a", "source"))
 	merged := put("a", "target")
-	merged.Epoch.Version = 3
+	merged.Epoch.Version = 3 // the target's Version after the merge
 	commit(s, 2, takeOver(7), merged)
 	finishJobs(s)
 	c.Tick(1)
@@ -130,6 +141,8 @@ func TestMergeWaitsForJobOfSource(t *testing.T) {
 	mustHaveApplied(s, 2)
 }
 
+// The source has an entry after its PrepareMerge, which is at index 6. No job may write the
+// source's applied position after the merge has deleted it.
 func TestMergedSourceLeavesNoAppliedPosition(t *testing.T) {
 	c, s := newFollower(t, exclusive, 2)
 	commit(s, 1, command.PrepareMerge{Epoch: first, Target: 2, TargetEpoch: first}, put("a", "stale"))

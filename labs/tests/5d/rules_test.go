@@ -37,7 +37,7 @@ var (
 var first = region.Epoch{ConfVer: 1, Version: 1}
 
 // newCluster returns a cluster with asynchronous apply. Region 2 starts at key "b", region 3 at
-// "c".
+// "c". It fails the test if a store ever runs two apply jobs at once.
 func newCluster(t *testing.T, rule explain.Rule, regions int, changes ...func(*store.Config)) *storetest.Cluster {
 	t.Helper()
 	c := storetest.New(t, storetest.Options{Rule: rule, Regions: regions, Config: func(cfg *store.Config) {
@@ -77,6 +77,7 @@ func newFollower(t *testing.T, rule explain.Rule, regions int) (*storetest.Clust
 	return c, s
 }
 
+// jobs returns the running apply jobs of a store.
 func jobs(s *storetest.Store) []*storetest.Job { return storetest.Jobs[store.Apply](s) }
 
 // finishJob lets the running job end, and reports whether there was one.
@@ -134,7 +135,8 @@ func put(key, value string) command.Write {
 	return command.Write{Epoch: first, Batch: storetest.PutBatch(key, value)}
 }
 
-// compact is an entry for the loop. It changes nothing but the applied position.
+// compact is a command that only the store's loop applies, and no job. It compacts the log up to
+// 5/5, where the log already starts. So it changes nothing but the applied position.
 var compact = command.CompactLog{Index: 5, Term: 5}
 
 // mustHold ends the test unless a store has exactly these pairs.

@@ -1,4 +1,6 @@
-// The budgets.
+// The budgets of hibernation. Each test measures one cost, and fails if the cost exceeds Max.
+// Reference is the cost of the reference solution, and no solution can get below Limit. The helpers
+// are in hibernate_test.go: the number that elected and idle get is the number of regions.
 
 package stage5e_test
 
@@ -13,6 +15,8 @@ import (
 	"tinykv/raft"
 )
 
+// The test counts the ticks that the leader's peer gets after its last request, until it
+// hibernates.
 func TestBudgetOfIdleLeader(t *testing.T) {
 	c, leader := elected(t, onlyIdle, 1)
 	c.Tick(heartbeatTicks)
@@ -43,6 +47,7 @@ func TestBudgetOfIdleMessages(t *testing.T) {
 	c.Check(len(c.Sent) == 40, "40 heartbeats: one for each of two stores, every second tick", "%d", len(c.Sent))
 }
 
+// One of 20 regions gets writes all the time. Only its three peers may be awake.
 func TestBudgetOfOneBusyRegion(t *testing.T) {
 	c, leader := idle(t, wakes, 20, func(cfg *store.Config) { cfg.StoreHeartbeatTicks = 3 })
 	for range 3 * electionTicks {
@@ -63,6 +68,8 @@ func TestBudgetOfOneBusyRegion(t *testing.T) {
 		"%d", len(heartbeats))
 }
 
+// Store 1 is isolated, so the three regions wake up and elect other leaders. Then they must
+// hibernate again.
 func TestBudgetOfSecondHibernation(t *testing.T) {
 	c, leader := idle(t, wakes, 3)
 	c.Isolate(leader)
@@ -94,11 +101,13 @@ func TestBudgetOfHarmlessMessages(t *testing.T) {
 	}.Count(t, awake(c.Stores...))
 }
 
+// Store 3 leads region 4, and store 1 leads the other regions. Store 2 learns that store 3 has
+// restarted, and must wake only its peer of region 4.
 func TestBudgetOfOneRestart(t *testing.T) {
 	c, leader := elected(t, failover, 4)
 	c.MustSucceed(leader.TransferLeader(c.Store(3), 4))
 	c.Tick(2 * hibernateTicks)
-	deliver(c, storeHeartbeat(3, 2, 99))
+	deliver(c, storeHeartbeat(3, 2, otherIncarnation))
 	budget.Budget{
 		What:      "awake peers, 1 of 4 leaders lost",
 		Max:       1,
@@ -108,6 +117,8 @@ func TestBudgetOfOneRestart(t *testing.T) {
 	}.Count(t, awake(c.Store(2)))
 }
 
+// The loop of store 2 stands still for three election timeouts, and store 3 hears nothing for just
+// under one election timeout. Neither store may conclude that store 1 has failed.
 func TestBudgetOfShortSilence(t *testing.T) {
 	c, leader := idle(t, failover, 3)
 	c.Tick(heartbeatTicks, leader)

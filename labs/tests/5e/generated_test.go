@@ -1,4 +1,5 @@
-// Generated scripts. Each effect of a store is compared with a model of the committed logs.
+// A test that runs generated scripts. Package storemodel compares each effect of a store with a
+// model of the committed logs.
 
 package stage5e_test
 
@@ -15,6 +16,7 @@ func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "5e",
 		Rules: []explain.Rule{onlyIdle, members, unfinished, wakes, clock, failover, safety},
+		// An event that is listed several times is more likely.
 		Events: []m.Event{m.Idle, m.Idle, m.Idle, m.Idle, m.Read, m.ReplicaRead, m.Transfer, m.Transfer, m.ChangePeer,
 			m.ChangePeer, m.Split, m.Merge, m.Slow},
 		Config: func(cfg *store.Config) { cfg.HibernateTicks = 4 },

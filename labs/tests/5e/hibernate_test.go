@@ -1,4 +1,7 @@
 // When a region must stay awake. A program that never hibernates passes these tests.
+//
+// A hibernating peer gets no ticks. A leader begins the hibernation with a "last append": an empty
+// append that carries its store's incarnation, the number that the store has chosen at its start.
 
 package stage5e_test
 
@@ -18,6 +21,12 @@ const (
 	heartbeatTicks = 2
 	electionTicks  = 10
 	hibernateTicks = 15
+)
+
+// Incarnations for messages that the tests make up.
+const (
+	someIncarnation  = 7  // any number but 0, which means no incarnation
+	otherIncarnation = 99 // differs from a store's real incarnation, and so shows a restart
 )
 
 // elected returns three stores, and store 1, which leads all regions.
@@ -54,7 +63,8 @@ func awake(stores ...*storetest.Store) (n int) {
 	return n
 }
 
-// checkAwake checks that all peers of a store are awake, now and after each of the next ticks.
+// checkAwake checks that all peers of a store are awake, now and after each of the next ticks. With
+// 0 ticks it checks only now. why is the reason that the failure message gives.
 func checkAwake(s *storetest.Store, ticks int, why string) {
 	c := s.Cluster
 	c.T.Helper()
@@ -127,6 +137,8 @@ func TestNewLeaderStaysAwake(t *testing.T) {
 		c.MustSucceed(leader.Read("k"))
 		c.Tick(hibernateTicks - 1)
 	}
+
+	// Store 3 acknowledges the new leader's first entry late, without a tick in between.
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.From.StoreID == 3 && m.Raft.Type == raft.MsgAppResp {
 			return storetest.Hold
@@ -153,12 +165,16 @@ func TestLeaderWaitsForLaggingLearner(t *testing.T) {
 	checkAwake(leader, 3*hibernateTicks, "store 3 lacks an entry")
 }
 
+// Store 3 misses more than 20 entries, so it catches up by a snapshot. The leader must not
+// hibernate while its view still lists that peer as pending.
 func TestMemberIsNoLongerPendingAfterSnapshot(t *testing.T) {
 	c, leader := catchUp(t, 20)
 	c.Check(len(leader.View().Pending) == 0, "no pending peer in the leader's view: store 3 has caught up", "%v",
 		leader.View().Pending)
 }
 
+// The leader keeps its log for store 3, which then catches up by entries. The leader must compact
+// the log before it hibernates.
 func TestLongLogIsCompactedFirst(t *testing.T) {
 	c, leader := catchUp(t, 1000)
 	log := leader.LogState()
@@ -166,7 +182,8 @@ func TestLongLogIsCompactedFirst(t *testing.T) {
 		log.Last.Index-log.Truncated.Index)
 }
 
-// catchUp lets store 3 miss 30 entries, and receive them when the region has long been idle.
+// catchUp lets store 3 miss 30 entries, and receive them when the region has long been idle. maxLag
+// is Limits.MaxLagEntries: below 30, store 3 needs a snapshot.
 func catchUp(t *testing.T, maxLag uint64) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	c, leader := elected(t, unfinished, 1, func(cfg *store.Config) {
@@ -217,7 +234,7 @@ func TestFollowerHibernatesOnlyAtLastAppend(t *testing.T) {
 		c, _ := elected(t, follows, 1)
 		c.Tick(heartbeatTicks)
 		c.Network = storetest.DropAll
-		m := lastAppend(c, 7)
+		m := lastAppend(c, someIncarnation)
 		tt.change(&m)
 		deliver(c, m)
 		checkAwake(c.Store(2), 0, tt.why)
@@ -229,6 +246,6 @@ func TestFollowerWithPendingReadStaysAwake(t *testing.T) {
 	c.Tick(heartbeatTicks)
 	c.Network = storetest.DropAll
 	c.Store(2).ReplicaRead("k")
-	deliver(c, lastAppend(c, 7))
+	deliver(c, lastAppend(c, someIncarnation))
 	checkAwake(c.Store(2), 0, "only ticks repeat the request for the read index")
 }

@@ -1,5 +1,9 @@
 // What wakes a region, and what it knows of the time that has passed. A program that never
 // hibernates passes these tests.
+//
+// elected and idle (see hibernate_test.go) start a cluster with the given number of regions, all
+// led by store 1. After idle, the regions hibernate. checkAwake(s, 0, why) checks that all peers of
+// a store are awake now.
 
 package stage5e_test
 
@@ -34,8 +38,8 @@ func TestPutWakesRegion(t *testing.T) {
 
 func TestMessagesWakePeer(t *testing.T) {
 	for _, tt := range []struct {
-		to uint64
-		m  raft.Message // its term is relative to the leader's
+		to uint64       // the receiving store: 1 leads, and 2 follows
+		m  raft.Message // from store 3; the test adds the leader's term to its Term
 	}{
 		{1, raft.Message{Type: raft.MsgPreVote, Term: 1}},
 		{1, raft.Message{Type: raft.MsgVote}},
@@ -50,7 +54,8 @@ func TestMessagesWakePeer(t *testing.T) {
 	}
 }
 
-// The network loses every round that could renew the lease.
+// A read wakes a leader that has just begun to hibernate. Its lease must end at the same time as
+// before. The network loses all messages, so nothing can renew the lease.
 func TestWakingDoesNotMoveLease(t *testing.T) {
 	c, leader := elected(t, clock, 1)
 	c.Tick(hibernateTicks + 2)
@@ -66,6 +71,8 @@ func TestWakingDoesNotMoveLease(t *testing.T) {
 	}
 }
 
+// A request wakes a follower that has hibernated for several election timeouts. Its election
+// timeout must count from the last heartbeat of the leader's store.
 func TestWokenFollowerDoesNotCampaignAtOnce(t *testing.T) {
 	c, _ := idle(t, clock, 1)
 	c.Tick(3 * electionTicks)
@@ -106,14 +113,15 @@ func TestSilentStoreWakesItsFollowers(t *testing.T) {
 
 func TestRestartedStoreWakesItsFollowers(t *testing.T) {
 	c, _ := idle(t, failover, 3)
-	deliver(c, storeHeartbeat(1, 2, 99))
+	deliver(c, storeHeartbeat(1, 2, otherIncarnation))
 	checkAwake(c.Store(2), 0, "store 1 has another incarnation")
 }
 
-// The first sign of the restart is the last append of another region.
+// Store 2 gets a last append of region 1 with a new incarnation of store 1. That is its first sign
+// that store 1 has restarted, so its other two peers must wake up.
 func TestLastAppendRevealsRestart(t *testing.T) {
 	c, _ := idle(t, failover, 3)
-	deliver(c, lastAppend(c, 99))
+	deliver(c, lastAppend(c, otherIncarnation))
 	c.Check(awake(c.Store(2)) >= 2, "regions 2 and 3 wake up: store 1 has another incarnation",
 		"%d peers are awake", awake(c.Store(2)))
 }

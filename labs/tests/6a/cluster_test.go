@@ -1,5 +1,8 @@
 // A simulated group, and the steps from which all tests are made. No step assumes a certain timeout
 // or a certain message.
+//
+// The host of each node is in host_test.go, and the story that a failure prints is in
+// story_test.go. Time passes and messages arrive only when a step says so.
 
 package stage6a_test
 
@@ -21,21 +24,22 @@ type message struct {
 	data     string
 }
 
+// cluster is a group of nodes with its network, and what the tests have seen it do.
 type cluster struct {
 	t      *explain.Case
 	seed   uint64
-	hosts  group
-	flying []message
+	hosts  group       // hosts[i] runs the node with the id i+1
+	flying []message   // the messages in flight
 	sent   [][]message // by receiver, each distinct message that was ever sent; nil if no test needs them
 
-	leaders   map[uint64]int // by term
-	accepted  []string
-	committed []string // the commands that some node has applied, in order
-	padding   string   // ends each snapshot
+	leaders   map[uint64]int // by term: the id of the node that has won it
+	accepted  []string       // the commands that a leader has accepted
+	committed []string       // the commands that some node has applied, in order
+	padding   string         // is appended to each snapshot, to make it large
 
-	trace   []event
-	isProbe bool
-	probed  map[[sha256.Size]byte]bool // the probes that have passed
+	trace   []event                    // everything that has happened, for the report
+	isProbe bool                       // the cluster is a copy that probe has made
+	probed  map[[sha256.Size]byte]bool // the fingerprints of the probes that have passed
 }
 
 // run runs a test with n seeds, and shrinks a failure.
@@ -66,6 +70,8 @@ func newSeededCluster(t *explain.Case, size int, seed uint64) *cluster {
 	return c
 }
 
+// nodes returns the nodes with these ids, in this order. Many steps treat the first node of a group
+// as the candidate or the leader.
 func (c *cluster) nodes(ids ...int) (g group) {
 	for _, id := range ids {
 		g = append(g, c.hosts[id-1])
@@ -111,7 +117,8 @@ func (c *cluster) withinAGroup(m message, groups []group) bool {
 	return false
 }
 
-// pass lets time pass for the groups, each with a healthy network of its own.
+// pass lets ticks pass for the groups. Before each tick, the messages within each group arrive. All
+// other messages are lost, and nodes outside the groups get no ticks.
 func (c *cluster) pass(ticks int, groups ...group) {
 	for range ticks {
 		for _, m := range c.take(groups...) {
@@ -123,8 +130,8 @@ func (c *cluster) pass(ticks int, groups ...group) {
 	}
 }
 
-// round delivers the messages within a group. A receiver that is silent gets a tick, because it may
-// work in batches.
+// round delivers the messages within a group, and loses all others. A receiver that sends nothing
+// in response gets a tick, because a design may send its messages only at ticks.
 func (c *cluster) round(g group) {
 	messages := c.take(g)
 	for _, m := range messages {
@@ -138,6 +145,7 @@ func (c *cluster) round(g group) {
 	}
 }
 
+// sends reports whether a message of the node is in flight.
 func (c *cluster) sends(h *host) bool {
 	return slices.ContainsFunc(c.flying, func(m message) bool { return m.from == h.id })
 }
@@ -154,7 +162,8 @@ func (c *cluster) timeout(h *host) {
 	}
 }
 
-// exchange is a round in a group whose first node keeps the conversation going.
+// exchange runs one round in a group. If no message is in flight there, it first lets time pass for
+// the group's first node until that node sends something.
 func (c *cluster) exchange(g group) {
 	c.flying = c.take(g)
 	if len(c.flying) == 0 {
@@ -163,7 +172,7 @@ func (c *cluster) exchange(g group) {
 	c.round(g)
 }
 
-// replicate runs some exchanges.
+// replicate runs the given number of exchanges in a group.
 func (c *cluster) replicate(g group, rounds int) {
 	c.say("messages pass between %v; rounds: %d", g, rounds)
 	for range rounds {
@@ -187,8 +196,8 @@ func (c *cluster) mustElect(g group) {
 	}
 }
 
-// stand is like elect, but stops when the node enters a new term. Its requests for votes are then
-// still in flight.
+// stand makes the first node of a group a candidate in a new term, but lets no request for a vote
+// arrive. The requests stay in c.sent, so a test can deliver them later.
 func (c *cluster) stand(g group) {
 	c.say("node %d becomes a candidate, but its requests are delayed", g[0].id)
 	term := g[0].term
@@ -207,7 +216,9 @@ func (c *cluster) campaign(g group, done func() bool) {
 		if done() {
 			return
 		}
-		if attempt == 3 { // voters may refuse as long as they believe in a leader (dissertation §4.2.3)
+		// Voters may refuse as long as they believe in a leader (dissertation §4.2.3). So after
+		// three failed attempts, time passes for them too.
+		if attempt == 3 {
 			for _, voter := range g[1:] {
 				c.forgetLeader(voter)
 			}
@@ -235,6 +246,7 @@ func (c *cluster) forgetLeader(h *host) {
 	}
 }
 
+// propose calls Propose on a node, with the given number of new commands.
 func (c *cluster) propose(h *host, commands int) {
 	if commands > 0 {
 		c.say("a client calls Propose on node %d", h.id)
@@ -245,6 +257,7 @@ func (c *cluster) propose(h *host, commands int) {
 }
 
 // stream gives a leader many commands, while messages pass between it and the others of a group.
+// One tick passes after every fourth command.
 func (c *cluster) stream(leader *host, g group, commands int) {
 	if commands > 0 {
 		c.say("clients call Propose on node %d, %d times, and the network is healthy for %v", leader.id, commands, g)
@@ -271,7 +284,9 @@ func (c *cluster) agree(g group) *host {
 	return c.await(g, len(g))
 }
 
-// await lets time pass until enough nodes have applied a new command.
+// await lets time pass until at least enough nodes of a group have applied a new command, and
+// returns the leader. It proposes a new command to each new leader, because an earlier command may
+// be lost.
 func (c *cluster) await(g group, enough int) *host {
 	// Time for twenty elections, and for a follower that finds its place in the log and catches up
 	// one entry at a time.
@@ -332,7 +347,8 @@ func (c *cluster) fork() *cluster {
 	return f
 }
 
-// fingerprint identifies the disks of a group together with other facts.
+// fingerprint returns a hash of the disks of a group and of the given facts. The tests use it to
+// recognize a state that they have already seen.
 func (g group) fingerprint(facts ...any) [sha256.Size]byte {
 	text := fmt.Append(nil, facts...)
 	for _, h := range g {
@@ -342,14 +358,15 @@ func (g group) fingerprint(facts ...any) [sha256.Size]byte {
 	return sha256.Sum256(text)
 }
 
-// probe checks on a copy that a majority can continue alone, and has all committed commands. So a
-// premature commit fails at once, and not only if the right nodes happen to crash next. The first
-// node campaigns first.
+// probe checks that a majority can continue alone, and has all committed commands. It works on a
+// copy of the cluster, in which all nodes have crashed. So a premature commit fails at once, and
+// not only if the right nodes happen to crash next. The first node of the majority campaigns first.
 func (c *cluster) probe(majority group) {
 	id := majority.fingerprint(len(c.committed), strings.Join(c.committed, " "))
 	if len(c.committed) == 0 || c.probed[id] {
 		return
 	}
+
 	f := c.fork()
 	f.isProbe = true
 	var g group
@@ -365,14 +382,15 @@ func (c *cluster) probe(majority group) {
 	c.probed[id] = true
 }
 
-// probeWeakest probes the majority that seems to know least.
+// probeWeakest probes the majority that seems to know least: the nodes that have applied the fewest
+// commands, and among equals the nodes with the least data on disk.
 func (c *cluster) probeWeakest() {
 	g := slices.Clone(c.hosts)
 	slices.SortStableFunc(g, func(a, b *host) int { return cmp.Or(a.applied-b.applied, len(a.disk)-len(b.disk)) })
 	c.probe(g[:len(g)/2+1])
 }
 
-// probeAll probes each smallest majority.
+// probeAll probes each smallest majority. The node with the least data on disk campaigns first.
 func (c *cluster) probeAll() {
 	for bits := range 1 << len(c.hosts) {
 		g := c.hosts.subset(bits)

@@ -1,4 +1,6 @@
-// Runs that no person has chosen: seeded faults, and all short histories of three nodes.
+// Generated runs: random faults, random elections, and a search of all short histories of three
+// nodes. The steps are in cluster_test.go. An alternative that explain.Pick lists several times is
+// more likely.
 
 package stage6a_test
 
@@ -11,17 +13,24 @@ import (
 	"tinykv/labs/textbook/raft"
 )
 
+// The values of the argument compacts of simulate and search.
+const (
+	withSnapshots    = true
+	withoutSnapshots = false
+)
+
 func TestGeneratedFaults(t *testing.T) {
-	run(t, 600, func(t *explain.Case) { simulate(t, explain.Pick(t, 3, 3, 3, 5, 4, 1), false) })
+	run(t, 600, func(t *explain.Case) { simulate(t, explain.Pick(t, 3, 3, 3, 5, 4, 1), withoutSnapshots) })
 }
 
 func TestGeneratedFaultsWithSnapshots(t *testing.T) {
-	run(t, 600, func(t *explain.Case) { simulate(t, explain.Pick(t, 3, 3, 3, 5), true) })
+	run(t, 600, func(t *explain.Case) { simulate(t, explain.Pick(t, 3, 3, 3, 5), withSnapshots) })
 }
 
-// simulate takes large steps, such as a whole election, because they reach in ten steps what single
-// messages reach in thousands. Messages that a step doesn't deliver are lost, or arrive in a later
-// one.
+// simulate runs 24 random steps on a group of size nodes, and then checks that the group recovers.
+// If compacts is true, nodes also take snapshots. The steps are large, such as a whole election,
+// because ten such steps reach states that need thousands of single messages. Messages that a step
+// doesn't deliver are lost, or arrive in a later step.
 func simulate(t *explain.Case, size int, compacts bool) {
 	c := newCluster(t, size)
 	for range t.Steps(24) {
@@ -31,6 +40,8 @@ func simulate(t *explain.Case, size int, compacts bool) {
 		}
 		c.probeWeakest()
 	}
+
+	// Cancel the crashes that arm has planned.
 	for _, h := range c.hosts {
 		h.fuse = 0
 	}
@@ -61,6 +72,8 @@ var stepKinds = []stepKind{
 	stepPartition, stepDisturb,
 }
 
+// needsLeader reports whether a leader takes the step. Those kinds come first in the list of
+// constants.
 func (k stepKind) needsLeader() bool { return k <= stepRestartLeader }
 
 // takeStep draws a step and takes it. It returns the node that the step is about.
@@ -70,7 +83,7 @@ func (c *cluster) takeStep() *host {
 	size := len(c.hosts)
 	kind := explain.Pick(c.t, stepKinds...)
 	h := explain.Pick(c.t, c.hosts...)
-	bits := c.t.IntN(1 << size)
+	bits := c.t.IntN(1 << size) // selects the other nodes that take part
 	amount := c.t.IntN(60)
 	variant := c.t.IntN(12)
 
@@ -85,7 +98,7 @@ func (c *cluster) takeStep() *host {
 		kind = stepTimeout
 	}
 	commands := 1 + amount%3
-	if len(c.accepted) < 40 { // each step probes the whole log; the scenarios have longer ones
+	if len(c.accepted) < 40 { // the log stays short, because a probe follows each step
 		commands = c.t.Scale(commands, 20)
 	}
 	ticks := 1 + amount/2
@@ -101,7 +114,8 @@ func (c *cluster) takeStep() *host {
 			break
 		}
 		c.replicate(g, 1+variant/2)
-		if amount >= 48 { // has the follower saved what it has just acknowledged?
+		// In one of five cases a follower restarts. It must have saved what it has acknowledged.
+		if amount >= 48 {
 			c.restart(g[1])
 		}
 	case stepPropose:
@@ -116,7 +130,7 @@ func (c *cluster) takeStep() *host {
 		switch {
 		case h.leader:
 		// It needs no election.
-		case variant < 10:
+		case variant < 10: // five of six cases
 			c.elect(g)
 		default:
 			c.stand(g)
@@ -153,22 +167,28 @@ func (c *cluster) leaderFrom(h *host) *host {
 	return nil
 }
 
-// Nodes 1 and 3 are candidates at once. Node 3 then sleeps while the others go on, and its requests
-// arrive at the end. That finds each way to forget a vote, which would otherwise need much luck,
-// above all with pre-vote.
+// Nodes 1 and 3 are candidates at the same time. Node 3 then does nothing while the others go on,
+// and its requests for votes arrive at the end. A node that has forgotten its vote then elects a
+// second leader for the term. Random faults would need much luck to find such a bug, above all with
+// pre-vote.
 func TestGeneratedElections(t *testing.T) {
 	run(t, 1500, func(t *explain.Case) {
 		c := newCluster(t, 3)
-		if t.OneIn(2) && c.elect(c.nodes(2, 1, 3)) {
-			c.replicate(c.nodes(2, 1, 3), 6)
+		if t.OneIn(2) { // node 2 leads first
+			elected := c.elect(c.nodes(2, 1, 3))
+			if elected {
+				c.replicate(c.nodes(2, 1, 3), 6)
+			}
 		}
 		c.stand(c.nodes(3, 1+t.IntN(2)))
 		if !t.OneIn(4) {
 			c.stand(c.nodes(1, 2))
 		}
-		if t.OneIn(2) && c.hosts[1].leader { // it learns of the new term without a vote
+		if t.OneIn(2) && c.hosts[1].leader { // node 2 learns of the new term without a vote
 			c.replicate(c.nodes(2, 1), 2)
 		}
+
+		// Nodes 1 and 2 go on. A step that needs a leader becomes a replication unless g[0] leads.
 		for range t.Steps(6) {
 			kind := t.IntN(8)
 			first := t.IntN(2)
@@ -176,7 +196,7 @@ func TestGeneratedElections(t *testing.T) {
 			g := c.nodes(1+first, 2-first) // nodes 1 and 2, in either order
 			switch {
 			case kind < 2:
-				c.resend(c.hosts[0], c.hosts[1])
+				c.resend(c.hosts[0], c.hosts[1]) // from node 1 to node 2
 			case kind < 4:
 				c.restart(g[0])
 			case kind < 5:
@@ -193,6 +213,8 @@ func TestGeneratedElections(t *testing.T) {
 				c.replicate(g, 1+n)
 			}
 		}
+
+		// The requests of node 3 arrive.
 		c.resend(c.hosts[2], c.hosts[0])
 		c.resend(c.hosts[2], c.hosts[1])
 		if c.hosts[2].leader && len(c.committed) > 0 {
@@ -222,6 +244,8 @@ func (c *cluster) arm(h *host, n int) {
 }
 
 // repeatSome delivers a part of the messages that were ever sent to a node, forwards or backwards.
+// position selects the first of them. kind, from 0 to 11, selects the direction and whether 1, 3 or
+// 30 messages arrive.
 func (c *cluster) repeatSome(h *host, position, kind int) {
 	old := slices.Clone(c.sent[h.id])
 	if kind%2 == 1 {
@@ -250,20 +274,22 @@ func (c *cluster) disturb(choice int) {
 	}
 }
 
-func TestSmallWorlds(t *testing.T) { search(t, 4, false) }
+func TestSmallWorlds(t *testing.T) { search(t, 4, withoutSnapshots) }
 
-func TestSmallWorldsWithSnapshots(t *testing.T) { search(t, 3, true) }
+func TestSmallWorldsWithSnapshots(t *testing.T) { search(t, 3, withSnapshots) }
 
-// search tries all histories of three nodes with a few leaders in a row, breadth first. Each leader
-// is elected by one other node, gets a command or none, and exchanges any number of messages with
-// its voter. Then all nodes crash. So a state is just the three disks, and needs no knowledge of a
-// node's types. Figure 8 has three leaders and a probe.
+// search tries all histories of three nodes with the given number of leaders in a row, breadth
+// first. Each leader is elected by one other node, gets a command or none, and exchanges any
+// number of messages with its voter. Then all nodes crash. So a state is just the three disks, and
+// the search needs no knowledge of a node's types. Three leaders and a probe are enough for figure
+// 8 of the Raft paper.
 func search(t *testing.T, leaders int, compacts bool) {
 	maxStates := explain.Cases(500) // another design may have far more states than the reference
-	var states, continued int
+	var states, continued int       // count the states that were found, and the states that were expanded
 	run(t, 1, func(t *explain.Case) {
 		s := &searcher{compacts: compacts, seen: map[[sha256.Size]byte]bool{}}
-		level := []*cluster{newSeededCluster(t, 3, 1).fork()}
+		const size, seed = 3, 1
+		level := []*cluster{newSeededCluster(t, size, seed).fork()}
 		continued = 0
 		for depth := range leaders {
 			level = level[:min(len(level), maxStates-continued)]
@@ -272,9 +298,9 @@ func search(t *testing.T, leaders int, compacts bool) {
 		}
 		states = len(s.seen)
 		if s.commits == 0 {
-			// Without a commit the search has shown nothing. In a healthy network, a node that is
-			// only slow passes, and one that can't commit fails with an explanation.
-			c := newSeededCluster(t, 3, 1)
+			// Without a commit the search has shown nothing. So try a healthy network: a design
+			// that is only slow passes, and a design that can't commit fails with an explanation.
+			c := newSeededCluster(t, size, seed)
 			c.agree(c.hosts)
 		}
 	})
@@ -298,8 +324,8 @@ func (s *searcher) expand(level []*cluster, depth int) []*cluster {
 	s.next = nil
 	for _, state := range level {
 		for _, pair := range pairs {
-			s.lead(state, pair.leader, pair.voter, 0)
-			s.lead(state, pair.leader, pair.voter, 1)
+			s.lead(state, pair.leader, pair.voter, 0) // without a command
+			s.lead(state, pair.leader, pair.voter, 1) // with one command
 		}
 	}
 	return s.next
@@ -315,7 +341,7 @@ func (s *searcher) lead(from *cluster, leader, voter, commands int) {
 	g[1].start()
 	if len(c.leaders) == 0 {
 		c.mustElect(g)
-	} else if !c.elect(g) {
+	} else if elected := c.elect(g); !elected {
 		return
 	}
 	c.propose(g[0], commands)
@@ -327,8 +353,9 @@ func (s *searcher) lead(from *cluster, leader, voter, commands int) {
 		if round > 0 {
 			c.exchange(g)
 		}
+		compactsNow := s.compacts && round%4 == 0
 		for _, h := range g {
-			if s.compacts && h.applied > 0 && round%4 == 0 {
+			if compactsNow && h.applied > 0 {
 				h.compact()
 			}
 		}

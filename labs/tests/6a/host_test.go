@@ -20,30 +20,33 @@ type host struct {
 	c       *cluster
 	id      int
 	node    raft.Node // nil: it is down
-	starts  uint64
-	disk    string
-	applied int
+	starts  uint64    // counts the starts
+	disk    string    // the state of the last Save
+	applied int       // the number of applied commands
 
-	term   uint64 // the last Status
+	term   uint64 // term and leader are the results of the last Status
 	leader bool
 
-	fuse    int  // if above 0, the number of the Save before which it crashes
-	crashed bool // within the current call, whose further effects don't happen
+	fuse    int  // 1: the node crashes before its next Save; 2: before the second; and so on. 0 or less: never
+	crashed bool // it has crashed within the current call, so the host ignores the rest of that call
 }
 
+// start starts or restarts the node from its disk, with an empty state machine.
 func (h *host) start() {
 	h.starts++
 	h.applied = 0
 	h.leader = false
 	h.crashed = false
 	h.fuse = 0
+	// Each start of each node gets its own random numbers.
 	random := rand.New(rand.NewPCG(h.c.seed, h.starts<<8|uint64(h.id)))
 	h.call(func() {
 		h.node = raft.New(raft.Config{ID: h.id, Size: len(h.c.hosts), Saved: []byte(h.disk), Rand: random, Host: h})
 	})
 }
 
-// call runs a method of the node, and checks its status afterwards.
+// call runs a method of the node. If the node has crashed within the method, call restarts it.
+// Otherwise call checks that the node's term has no other leader.
 func (h *host) call(method func()) {
 	c := h.c
 	returned := false
@@ -52,17 +55,22 @@ func (h *host) call(method func()) {
 			c.t.Logf("%s", c.report())
 		}
 	}()
+
 	before := len(c.flying)
 	method()
 	term, leader := h.node.Status()
 	returned = true
-	// The order of the receivers doesn't matter, so a node may keep them in a map.
+
+	// Sort the new messages by receiver. So a run is repeatable even if the node iterates over a
+	// map of its peers.
 	slices.SortStableFunc(c.flying[before:], func(a, b message) int { return cmp.Compare(a.to, b.to) })
 	if h.crashed {
 		h.start()
 		return
 	}
-	if leader && (!h.leader || term != h.term) {
+
+	ledThisTermBefore := h.leader && term == h.term
+	if leader && !ledThisTermBefore {
 		c.note(event{verb: "leads term", node: h.id, text: strconv.FormatUint(term, 10)})
 		if first := c.leaders[term]; first != 0 {
 			c.fail(oneLeader, fmt.Sprintf("term %d has no other leader after node %d has won it", term, first),
@@ -73,6 +81,7 @@ func (h *host) call(method func()) {
 	h.term, h.leader = term, leader
 }
 
+// Save stores the state on the disk, unless the fuse makes the node crash first.
 func (h *host) Save(state []byte) {
 	h.fuse--
 	if h.fuse == 0 {
@@ -88,6 +97,7 @@ func (h *host) Save(state []byte) {
 // maxFlying is far more messages than a correct group has in flight.
 const maxFlying = 5000
 
+// Send puts a message in flight.
 func (h *host) Send(to int, data []byte) {
 	c := h.c
 	m := message{from: h.id, to: to, data: string(data)}
@@ -107,13 +117,15 @@ func (h *host) Send(to int, data []byte) {
 	}
 }
 
+// Apply checks that the command is the next one in the order that all nodes share, c.committed. The
+// first node that reaches a position defines the command there.
 func (h *host) Apply(command string) {
 	c := h.c
 	if h.crashed {
 		return
 	}
 	c.note(event{verb: "applies", node: h.id, text: command})
-	at := slices.Index(c.committed, command)
+	at := slices.Index(c.committed, command) // -1 if no node has applied it yet
 	switch {
 	case !slices.Contains(c.accepted, command):
 		c.fail(sameOrder,
@@ -136,8 +148,10 @@ func (h *host) Apply(command string) {
 	h.applied++
 }
 
+// A snapshot is snapshotPrefix, the number of applied commands, and cluster.padding.
 const snapshotPrefix = "the state after command number "
 
+// Restore checks that the snapshot comes from compact, and doesn't take the state machine back.
 func (h *host) Restore(snapshot string) {
 	c := h.c
 	if h.crashed {
@@ -158,6 +172,7 @@ func (h *host) Restore(snapshot string) {
 
 func (h *host) tick() { h.call(h.node.Tick) }
 
+// compact gives the node a snapshot of its state machine, unless it has applied nothing.
 func (h *host) compact() {
 	if h.applied > 0 {
 		h.c.note(event{verb: "compacts", node: h.id})
@@ -165,7 +180,8 @@ func (h *host) compact() {
 	}
 }
 
-// propose proposes a new command that ends with the suffix, and returns it.
+// propose proposes a new command that ends with the suffix, and returns the command. A node that is
+// no leader gets the command "refused", and must refuse it.
 func (h *host) propose(suffix string) string {
 	c := h.c
 	wasLeader := h.leader

@@ -1,5 +1,9 @@
 // One scenario for each part of the algorithm. The hosts check the rules about safety in every
 // call.
+//
+// The steps, such as agree, elect and probe, are in cluster_test.go. run(t, n, ...) runs a scenario
+// with n seeds. A few cases are "large", and only there does explain.Grows return one of its
+// arguments; otherwise it returns the zero value.
 
 package stage6a_test
 
@@ -79,6 +83,8 @@ func TestMinorityElectsNoLeader(t *testing.T) {
 	})
 }
 
+// Node 2 votes for node 1, and both restart. Then node 3 asks one of them for its vote. A node that
+// has forgotten its vote elects a second leader for the same term.
 func TestVoteSurvivesARestart(t *testing.T) {
 	run(t, 30, func(t *explain.Case) {
 		c := newCluster(t, 3)
@@ -89,7 +95,7 @@ func TestVoteSurvivesARestart(t *testing.T) {
 				c.flying = nil
 			}
 		}
-		crash := t.IntN(4)
+		crash := t.IntN(4) // node 1 or 2 crashes before its first, second or third Save; 0: no crash
 		c.arm(c.hosts[t.IntN(2)], crash)
 		if crash > 0 {
 			c.elect(c.nodes(1, 2))
@@ -106,14 +112,17 @@ func TestAllNodesApplyTheCommands(t *testing.T) {
 		c := newCluster(t, explain.Pick(t, 3, 1, 2, 5))
 		leader := c.agree(c.hosts)
 		c.say("clients call Propose on all nodes")
-		for _, suffix := range []string{"", " \"two\"\nlines\x00, 世界", strings.Repeat(".", explain.Grows(t, 70_000))} {
+		awkward := " \"two\"\nlines\x00, 世界"
+		long := strings.Repeat(".", explain.Grows(t, 70_000))
+		for _, suffix := range []string{"", awkward, long} {
 			for _, h := range c.hosts {
 				h.propose(suffix)
 			}
 		}
 		term := leader.term
-		accepted := slices.Clone(c.accepted[len(c.accepted)-3:])
-		if c.agree(c.hosts).term != term {
+		accepted := slices.Clone(c.accepted[len(c.accepted)-3:]) // one command for each suffix
+		leaderNow := c.agree(c.hosts)
+		if leaderNow.term != term {
 			return // a new leader may drop them
 		}
 		for _, command := range accepted {
@@ -140,17 +149,21 @@ func TestFollowerCatchesUp(t *testing.T) {
 // logs has the numbers of entries that two leaders have in common, and that only one of them has.
 type logs struct{ common, old, new int }
 
+// An isolated leader appends entries that are never committed. The next leaders must replace them.
 func TestEntriesOfADeposedLeaderAreReplaced(t *testing.T) {
 	run(t, 30, func(t *explain.Case) {
 		c := newCluster(t, 3)
-		// A leader that goes back by a whole term sends entries that the follower has. If a message
-		// can't hold them all, it ends before the first difference.
+		// Large cases have long logs. A leader that goes back by a whole term sends entries that
+		// the follower already has. If one message can't hold them all, that message ends before
+		// the first entry that differs.
 		more := explain.Grows(t, logs{common: 1100, old: 4, new: 4}, logs{common: 20, old: 270, new: 270})
 		old := c.agree(c.hosts)
 		if more.common > 0 {
 			c.stream(old, c.hosts, more.common)
 			old = c.agree(c.hosts)
 		}
+
+		// The entries of the old leader reach no other node.
 		c.propose(old, 1+t.IntN(8)+more.old)
 		leader := c.agree(c.hosts.without(old))
 		c.stream(leader, c.hosts.without(old), more.new)
@@ -180,13 +193,22 @@ func TestCommandsSurviveARestartOfAllNodes(t *testing.T) {
 	})
 }
 
-// The paper's figure 8, with three nodes. The long backlog is for a leader that appends a no-op,
-// but limits the size of a message.
+// The paper's figure 8, with three nodes. Node 1 appends a backlog of commands and crashes. Node 3
+// appends one command in a later term and crashes. Node 1 leads again and replicates its backlog to
+// node 2. It must not commit these old entries before an entry of its own term, because node 3
+// could still be elected and replace them.
+//
+// The long backlog is for a design that appends a no-op in each term, but limits the size of a
+// message. Its first messages then have only old entries.
 func TestFigure8(t *testing.T) {
 	run(t, 1, func(t *explain.Case) {
 		for _, backlog := range []int{1, 130} {
 			c := newCluster(t, 3)
-			for _, step := range []struct{ leader, commands int }{{1, backlog}, {3, 1}, {1, 0}} {
+			for _, step := range []struct{ leader, commands int }{
+				{leader: 1, commands: backlog},
+				{leader: 3, commands: 1},
+				{leader: 1, commands: 0},
+			} {
 				c.mustElect(c.nodes(step.leader, 2))
 				if step.commands > 0 {
 					c.propose(c.hosts[step.leader-1], step.commands)
@@ -203,17 +225,23 @@ func TestFigure8(t *testing.T) {
 	})
 }
 
-// What node 1 has heard in its first term says nothing about the logs in its second.
+// Node 1 leads twice. The acknowledgements from its first term say nothing about the logs in its
+// second term, so they must not count towards a commit.
 func TestLeaderOfAnEarlierTermLeadsAgain(t *testing.T) {
 	run(t, 20, func(t *explain.Case) {
 		c := newCluster(t, 5)
 		first := c.hosts[0]
+		// Node 1 replicates six commands to node 2 only.
 		c.mustElect(c.nodes(1, 2, 3))
 		c.propose(first, 6)
 		c.replicate(c.nodes(1, 2), 16)
+
+		// Node 3 leads, and replaces these entries on node 1.
 		c.elect(c.nodes(3, 4, 5))
 		c.propose(c.hosts[2], 1)
 		c.replicate(c.nodes(3, 1, 4, 5), 12)
+
+		// Node 1 leads again. Its new command reaches only node 4, which is no majority.
 		old := slices.Clone(c.sent[1])
 		c.elect(c.nodes(1, 4, 5))
 		c.propose(first, 1)
@@ -226,6 +254,8 @@ func TestLeaderOfAnEarlierTermLeadsAgain(t *testing.T) {
 	})
 }
 
+// Two nodes get all their old messages again, newest first. Whenever such a message changes a disk,
+// every majority must still have all committed commands.
 func TestOldMessagesDoNoHarm(t *testing.T) {
 	run(t, 15, func(t *explain.Case) {
 		c := newCluster(t, 3)
@@ -267,7 +297,7 @@ func TestCompactShrinksTheDisk(t *testing.T) {
 			c.pass(2, c.hosts)
 		}
 		c.agree(c.hosts)
-		before := c.fork()
+		before := c.fork() // keeps a copy of the disks
 		c.compact(c.hosts...)
 		c.agree(c.hosts)
 		for i, h := range c.hosts {
@@ -301,17 +331,22 @@ func TestNodeRestartsFromItsSnapshot(t *testing.T) {
 	})
 }
 
+// The first leader is cut off, perhaps with uncommitted entries. The other nodes go on and compact
+// their logs, so it needs a snapshot. It may restart right after it has applied something.
 func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 	run(t, 20, func(t *explain.Case) {
 		c := newCluster(t, 3)
 		behind := c.agree(c.hosts)
 		c.propose(behind, explain.Pick(t, 0, 2, 30))
+
 		rest := c.hosts.without(behind)
-		c.propose(c.agree(rest), 20)
+		nextLeader := c.agree(rest)
+		c.propose(nextLeader, 20)
 		leader := c.agree(rest)
 		c.padding = strings.Repeat(".", explain.Grows(t, 70_000, 0))
 		c.stream(leader, rest, explain.Grows(t, 0, 270))
 		c.compact(rest...)
+
 		if t.OneIn(2) {
 			c.say("messages pass between %v, until the second applies something", group{leader, behind})
 			was := behind.applied
@@ -327,20 +362,25 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 	})
 }
 
-// The follower gets the entries after all, so the snapshot that was meant for it is out of date
-// when it arrives.
+// A follower misses some entries, and the leader compacts them and sends a snapshot, which is
+// delayed too. The follower then gets the entries after all, so the snapshot is out of date when it
+// arrives.
 func TestLateSnapshotDoesNoHarm(t *testing.T) {
 	run(t, 20, func(t *explain.Case) {
 		c := newCluster(t, 3)
 		leader := c.agree(c.hosts)
 		behind := c.hosts.without(leader)[0]
 		rest := c.hosts.without(behind)
+
+		// Collect the messages that the follower misses: entries[first:] are from before the
+		// compaction, and late are from after it.
 		first := len(c.sent[behind.id])
 		c.agree(rest)
 		entries := slices.Clone(c.sent[behind.id])
 		c.compact(leader)
 		c.agree(rest)
 		late := slices.Clone(c.sent[behind.id][len(entries):])
+
 		c.flying = nil
 		c.repeat(entries[first:])
 		behind.tick()
@@ -348,6 +388,7 @@ func TestLateSnapshotDoesNoHarm(t *testing.T) {
 		c.agree(group{leader, behind})
 		c.propose(leader, 1)
 		c.replicate(group{leader, behind}, 1+t.IntN(4))
+
 		c.repeat(late)
 		c.probeAll()
 		c.agree(c.hosts)

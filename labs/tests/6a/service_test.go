@@ -25,19 +25,25 @@ import (
 	"tinykv/labs/textbook/service"
 )
 
+// serverEnv is the environment variable that turns a copy of this program into a server.
 const serverEnv = "TINYKV_6A_SERVER"
 
-// The grader has its own TestMain, so a copy of this program becomes a server here.
+// init runs the server, if this process is a copy that processes.start has started. The arguments
+// are the server's id, its directory, and the addresses of all servers. This can't be in TestMain,
+// because the grader has its own TestMain.
 func init() {
 	if os.Getenv(serverEnv) == "" {
 		return
 	}
-	go func() { // as launcher.ExitWithParent does
+	// Exit when the test's process ends, which closes the pipe on descriptor 3.
+	// launcher.ExitWithParent does the same with the standard input.
+	go func() {
 		_, _ = io.Copy(io.Discard, os.NewFile(3, "the test"))
 		os.Exit(1)
 	}()
 	id, _ := strconv.Atoi(os.Args[1])
-	log.Fatal(service.Serve(id, os.Args[3:], os.Args[2]))
+	dir, addrs := os.Args[2], os.Args[3:]
+	log.Fatal(service.Serve(id, addrs, dir))
 }
 
 // access is a get or a put of the only key. The value of a get is its output.
@@ -46,6 +52,8 @@ type access struct {
 	value string
 }
 
+// register is the specification for the linearizability checker. The state is the key's value. A
+// put is always possible, and a get must return the state.
 var register = porcupine.Model{
 	Init: func() any { return "" },
 	Step: func(state, input, _ any) (bool, any) {
@@ -54,6 +62,7 @@ var register = porcupine.Model{
 	},
 }
 
+// processes are the three servers, and the history of the operations that clients have run on them.
 type processes struct {
 	explain.History
 	t       *testing.T
@@ -61,11 +70,12 @@ type processes struct {
 	client  service.Client
 	servers [3]*launcher.Process
 
-	clock      atomic.Int64
-	mu         sync.Mutex
+	clock      atomic.Int64 // a logical clock, which orders the calls and returns
+	mu         sync.Mutex   // guards operations
 	operations []porcupine.Operation
 }
 
+// start starts or restarts the servers with these ids.
 func (p *processes) start(ids ...int) {
 	self, err := os.Executable()
 	require.NoError(p.t, err)
@@ -94,8 +104,8 @@ func (p *processes) kill(ids ...int) {
 	}
 }
 
-// work lets three clients read and write. It begins with gets, since a put would hide that the last
-// one is lost.
+// work lets three clients get and put the key, eight times each. Each client begins with a get,
+// because a put would hide that the previous put was lost.
 func (p *processes) work() {
 	p.Logf("three clients get and put one key")
 	ctx, cancel := context.WithTimeout(p.t.Context(), 45*time.Second)
@@ -120,6 +130,8 @@ func (p *processes) work() {
 	}
 }
 
+// access runs one put or get, and records it for the checker. A put writes its own call time, so
+// each value is unique.
 func (p *processes) access(ctx context.Context, put bool) {
 	call := p.clock.Add(1)
 	value := fmt.Sprint(call)
@@ -155,6 +167,7 @@ func TestServiceOnThreeProcesses(t *testing.T) {
 		c := newCluster(t, 3)
 		c.agree(c.hosts)
 	})
+
 	p := &processes{History: explain.History{T: t, Rule: linearizable}, t: t, dir: t.TempDir()}
 	for range p.servers {
 		addr, err := launcher.Reserve()
@@ -164,17 +177,24 @@ func TestServiceOnThreeProcesses(t *testing.T) {
 	}
 	p.start(1, 2, 3)
 	p.work()
+
+	// Kill the leader.
 	first := p.leader()
 	p.kill(first)
 	p.work()
+
+	// Restart it, and kill the next server.
 	p.start(first)
 	second := first%3 + 1
-	p.kill(second) // now the first must catch up, from a snapshot
+	p.kill(second) // now the restarted server must catch up, from a snapshot
 	p.work()
+
+	// Kill the two running servers, and restart all three.
 	third := second%3 + 1
 	p.kill(first, third)
 	p.start(1, 2, 3)
 	p.work()
+
 	var history []string
 	for _, o := range p.operations {
 		history = append(history, fmt.Sprintf("%+v@%d", o.Input, o.Call))

@@ -11,13 +11,14 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// event is a sentence of the test, or something that a node does.
+// event is an entry of the trace. It is a sentence with which the test describes a step, a message
+// that a node receives, or something that a node does.
 type event struct {
-	node  int // 0: text is a sentence
-	verb  string
-	from  int // the sender of a message that the node receives
+	node  int    // 0: text is a sentence
+	verb  string // what the node does, such as "applies"
+	from  int    // the sender of a message that the node receives
 	text  string
-	noted bool // the story has it, and not only the file
+	noted bool // the event appears in the story, and not only in the file
 }
 
 func (e event) String() string {
@@ -33,6 +34,7 @@ func (e event) String() string {
 // say begins a step of the story.
 func (c *cluster) say(format string, args ...any) { c.note(event{text: fmt.Sprintf(format, args...)}) }
 
+// note records an event that appears in the story.
 func (c *cluster) note(e event) {
 	e.noted = true
 	c.trace = append(c.trace, e)
@@ -52,10 +54,11 @@ func (c *cluster) writeFile() {
 	_ = os.WriteFile(c.file(), []byte(all.String()), 0o644)
 }
 
-// report returns the story. The file is written only if the test reports this failure.
+// report returns the story: one line for each sentence of the test, and below it one line with what
+// the nodes did in that step. The file is written only if the test reports this failure.
 func (c *cluster) report() string {
 	c.t.Reported = c.writeFile
-	var lines, effects []string
+	var lines, effects []string // effects are the actions of the nodes since the last sentence
 	flush := func() {
 		if len(effects) > 0 {
 			lines = append(lines, "  → "+strings.Join(shorten(effects), "; "))
@@ -85,6 +88,7 @@ func (c *cluster) report() string {
 	return strings.Join(lines, "\n")
 }
 
+// shorten replaces the middle of a list of more than five items by "…".
 func shorten(list []string) []string {
 	if n := len(list); n > 5 {
 		return []string{list[0], list[1], "…", list[n-2], list[n-1]}
@@ -92,11 +96,14 @@ func shorten(list []string) []string {
 	return list
 }
 
-// file is in the directory from which the grader keeps the files of failed runs.
+// file returns the path of the file with all events. The grader keeps the files of failed runs that
+// are in this directory.
 func (c *cluster) file() string {
 	return filepath.Join(os.TempDir(), "tinykv-traces", "6a-"+c.t.Name()+".txt")
 }
 
+// fail ends the test, because a rule is broken. want says what should hold, and format and args say
+// what holds instead.
 func (c *cluster) fail(rule explain.Rule, want, format string, args ...any) {
 	rule.Broken(c.t, c.report(), want, fmt.Sprintf(format, args...),
 		"details: every message and every Save is in "+c.file())

@@ -1,4 +1,7 @@
 // Two stores, and clients that a test can stop before each request.
+//
+// c is the cluster and k a client, which runs one transaction. The story is the list of steps that
+// a failed test prints.
 
 package stage6b_test
 
@@ -19,12 +22,13 @@ import (
 )
 
 const (
-	hour = 3_600_000 << 18 // as a difference of timestamps
+	// hour is a difference of timestamps. The milliseconds of a timestamp begin at bit 18.
+	hour = 3_600_000 << 18
 	// maxCalls is more than any transaction of these tests needs, with callsPerKey more for each
 	// key that it reads or writes.
 	maxCalls    = 300
 	callsPerKey = 10
-	// patience is the number of waits that a client grants.
+	// patience is how often a client's Wait succeeds. After that it returns errPatience.
 	patience = 3
 )
 
@@ -39,21 +43,24 @@ func run(t *testing.T, n int, test func(c *cluster)) {
 	explain.Generate(t, "6b", max(1, explain.Cases(n)), func(t *explain.Case) { test(newCluster(t)) })
 }
 
+// cluster is two stores and a clock for timestamps.
 type cluster struct {
 	explain.History
 	t       *explain.Case
-	stores  [2]engine.Engine
-	clock   uint64
-	sent    []request
-	clients int
+	stores  [2]engine.Engine // the first byte of a key selects its store: even or odd
+	clock   uint64           // the last timestamp
+	sent    []request        // every request of every client, lost ones included
+	clients int              // counts the transactions that have begun
 	// wrap lets a test change the snapshots that Execute gets.
 	wrap func(engine.Snapshot) engine.Snapshot
 }
 
+// request is what a client has passed to Send. client is the name of its transaction.
 type request struct{ client, key, data string }
 
 func newCluster(t *explain.Case) *cluster {
-	// The timestamps soon need another byte and another digit, which tests the order of versions.
+	// From 5 the timestamps soon need another digit, and from 250 another byte. That tests whether
+	// a design keeps versions in order.
 	c := &cluster{History: explain.History{T: t, Rule: progress}, t: t, clock: explain.Pick[uint64](t, 5, 250)}
 	for i := range c.stores {
 		var err error
@@ -63,6 +70,7 @@ func newCluster(t *explain.Case) *cluster {
 	return c
 }
 
+// require ends the test unless ok, and cites the rule.
 func (c *cluster) require(rule explain.Rule, ok bool, want, format string, args ...any) {
 	if !ok {
 		c.Rule = rule
@@ -124,18 +132,19 @@ type client struct {
 	startTS uint64
 	txn     percolator.Transaction
 
-	quiet      bool  // the story leaves its requests out
-	fault      fault // what happens to the next request
-	outage     int   // so many further requests for the same key have the same fault
-	faultyKey  string
-	calls      int
-	keys       int  // the number of its reads and writes
-	wantsTime  bool // it has called Timestamp
+	quiet      bool   // the story leaves its requests out
+	fault      fault  // what happens to the next request
+	outage     int    // how many more requests for the same key have the same fault
+	faultyKey  string // the key of the current outage, or ""
+	calls      int    // counts its calls of Timestamp, Wait and Send
+	keys       int    // the number of its reads and writes
+	wantsTime  bool   // it has called Timestamp
 	waits      int
-	unanswered bool
-	pause      func() // nil: it runs without a break
+	unanswered bool   // some request got no reply
+	pause      func() // is called before each request and timestamp (see background); may be nil
 }
 
+// begin begins a transaction at a new timestamp.
 func (c *cluster) begin() *client {
 	c.clock++
 	return c.beginAt(c.clock)
@@ -149,6 +158,7 @@ func (c *cluster) beginAt(ts uint64) *client {
 	return k
 }
 
+// count counts a call, and ends the test if the transaction seems to loop forever.
 func (k *client) count() {
 	k.calls++
 	k.c.require(progress, k.calls < maxCalls+callsPerKey*k.keys, k.name+" comes to an end", "it goes on and on")
@@ -217,11 +227,13 @@ func (k *client) nextFault(key string) fault {
 	return f
 }
 
-// background prepares work that stops before each request and each timestamp. Each call of step
-// runs it up to the next one, and reports whether there is more. If step isn't called again, the
-// client has died.
+// background runs work as a coroutine, which pauses before each request and each timestamp. It runs
+// work up to the first pause at once. Each call of step continues to the next pause, and reports
+// whether work is still unfinished. A test lets the client die by not calling step again.
 func (k *client) background(work func()) (step func() bool) {
 	type death struct{}
+	// At the end of the test, stop makes yield return false. The panic then unwinds work, and the
+	// deferred function recovers from it.
 	next, stop := iter.Pull(func(yield func(bool) bool) {
 		dead := false
 		defer func() {
@@ -255,7 +267,8 @@ const absent = "(none)"
 // pairs are values by key.
 type pairs map[string]string
 
-// write writes keys and values, which alternate.
+// write calls Set for keys and values, which alternate: write("a", "1", "b", "2"). For the value
+// absent it calls Delete.
 func (k *client) write(words ...string) *client {
 	var calls []string
 	for pair := range slices.Chunk(words, 2) {
@@ -272,6 +285,7 @@ func (k *client) write(words ...string) *client {
 	return k
 }
 
+// get calls Get, and returns absent for a key without a value.
 func (k *client) get(key string) (string, error) {
 	k.keys++
 	value, found, err := k.txn.Get(key)
@@ -311,6 +325,8 @@ func (k *client) expect(rule explain.Rule, words ...string) {
 	}
 }
 
+// commit calls Commit. It ends the test if the outcome is undetermined although every request got a
+// reply.
 func (k *client) commit() (uint64, error) {
 	ts, err := k.txn.Commit()
 	if err != nil {
@@ -331,15 +347,16 @@ func (k *client) mustCommit() uint64 {
 	return ts
 }
 
-// load commits first values, in few lines of the story.
+// load commits keys and values, as in write, and leaves the requests out of the story.
 func (c *cluster) load(words ...string) {
 	k := c.begin()
 	k.quiet = true
 	k.write(words...).mustCommit()
 }
 
-// crowd runs n transactions on a key, in one line of the story. They commit their numbers, or they
-// die before they have a commit timestamp, and a reader rolls them back.
+// crowd runs n transactions on a key, and summarizes them in one line of the story. If commit is
+// true, they commit the values 1 to n. Otherwise each one dies before it has a commit timestamp,
+// and a reader rolls it back.
 func (c *cluster) crowd(key string, n int, commit bool) {
 	steps := c.Steps()
 	for i := range n {
@@ -354,7 +371,8 @@ func (c *cluster) crowd(key string, n int, commit bool) {
 				}
 			}
 			c.expire()
-			c.require(atomic, c.begin().read(key) != "never",
+			got := c.begin().read(key)
+			c.require(atomic, got != "never",
 				"no value of a transaction without a commit timestamp", "its value")
 		}
 		c.ForgetSteps(steps)

@@ -1,4 +1,7 @@
-// Runs that no person has chosen: generated transactions, and all orders of two.
+// Generated runs: random transactions, and all orders of two transactions.
+//
+// The cluster and its clients are in cluster_test.go. A few of the generated cases are "large".
+// Only in those cases do explain.Grows and Case.Scale add something.
 
 package stage6b_test
 
@@ -35,20 +38,24 @@ var awkwardKeys = []string{
 	"aÿ",
 }
 
-// Calls don't overlap here, so a map is an exact model.
+// Up to three transactions are open at a time, and make random calls. Each call runs to its end
+// before the next one begins, so a map is an exact model.
 func TestGeneratedCalls(t *testing.T) {
 	run(t, 600, func(c *cluster) {
 		m := newModel(c)
 		var slots [3]*open
 		for i := range c.t.Steps(30) {
 			slot := c.t.IntN(len(slots))
+			// "crowd and get" is a get. In some large cases, many versions of the key are committed
+			// first.
 			call := explain.Pick(c.t, "crowd and get", "get", "write", "write", "write", "commit", "commit")
 			key := explain.Pick(c.t, m.keys...)
 			value := explain.Pick(c.t, fmt.Sprint("v", i), absent, "", "\x00\"é")
 			if m.grows == "bytes" && value != absent {
 				value = strings.Repeat("v", c.t.Scale(0, 70_000)) + value
 			}
-			if m.grows == "versions" && c.clients < 70 && call == "crowd and get" {
+			mayAddVersions := m.grows == "versions" && c.clients < 70
+			if mayAddVersions && call == "crowd and get" {
 				m.addVersions(key)
 			}
 
@@ -70,6 +77,7 @@ func TestGeneratedCalls(t *testing.T) {
 			}
 		}
 
+		// A last transaction must see the newest value of every key.
 		last := c.begin()
 		steps := c.Steps()
 		for _, key := range slices.Concat(m.keys, m.more) {
@@ -95,12 +103,12 @@ func (k *open) set(key, value string) {
 // model is what the stores of a cluster must contain.
 type model struct {
 	c           *cluster
-	grows       string // what is large in this case
+	grows       string // what is large in this case: "keys", "versions", "bytes", or "" for nothing
 	keys        []string
 	more        []string // keys that only large transactions write
 	newest      pairs
-	committedAt map[string]uint64 // the last commit of each key
-	triedAt     map[string]uint64 // the last attempt to commit each key
+	committedAt map[string]uint64 // by key: the clock after its last commit
+	triedAt     map[string]uint64 // by key: the clock after the last attempt to commit it
 }
 
 func newModel(c *cluster) *model {
@@ -121,10 +129,11 @@ func newModel(c *cluster) *model {
 func (m *model) addVersions(key string) {
 	c := m.c
 	n := c.t.Scale(1, 70)
-	if m.committedAt[key] > 0 { // a design may leave locks to readers
+	if m.committedAt[key] > 0 { // a design may leave the locks of a commit for a reader to resolve
 		c.begin().expect(snapshot, key, m.newest[key])
 	}
-	c.crowd(key, n, true)
+	const allCommit = true
+	c.crowd(key, n, allCommit)
 	m.newest[key] = fmt.Sprint(n)
 	m.committedAt[key] = c.clock
 	m.triedAt[key] = c.clock
@@ -145,8 +154,8 @@ func (m *model) writeMoreKeys(k *open) {
 	k.quiet = len(m.more) > 0
 }
 
-// commit commits a transaction. That must fail if another one has committed one of its keys since
-// its start, and may fail if another one has tried to.
+// commit commits a transaction. The commit must fail if another transaction has committed one of
+// the written keys since this one started. It may fail if another transaction has only tried to.
 func (m *model) commit(k *open) {
 	c := m.c
 	_, err := k.commit()
@@ -167,16 +176,17 @@ func (m *model) commit(k *open) {
 // history records what transactions have read and written.
 type history struct {
 	records []*isolation.Transaction
-	now     int64
+	now     int64 // a logical clock for the begin and the end of transactions
 }
 
-// transact reads some of the keys a, b and c, and then writes some. Each bit of reads and writes
-// stands for a key.
+// transact runs a transaction that reads some of the keys a, b and c, writes some, and commits.
+// reads and writes are sets of keys: bit 0 stands for a, bit 1 for b, and bit 2 for c. The record's
+// outcome stays isolation.Unknown if the client dies or can't tell.
 func (h *history) transact(k *client, reads, writes int) {
 	h.now++
 	record := &isolation.Transaction{Name: k.name, Begin: h.now}
 	h.records = append(h.records, record)
-	value := len(h.records)
+	value := len(h.records) // each transaction writes its own number
 
 	for _, key := range keysOf(reads) {
 		got, err := k.get(key)
@@ -217,18 +227,21 @@ func keysOf(bits int) (keys []string) {
 	return keys
 }
 
-// Three clients at a time, with lost and late requests, deaths and expiry. Package isolation judges
-// what they saw.
+// Three clients run at a time. Requests are lost or late, clients die, and locks expire. Package
+// isolation then checks what the transactions have read and written.
 func TestGeneratedHistories(t *testing.T) {
 	faultOfKind := map[int]fault{9: twice, 10: replyLost, 11: requestLost} // the other kinds have none
 	run(t, 1500, func(c *cluster) {
 		var h history
 		var clients [3]*client
 		var steps [3]func() bool
+
+		// Each step draws one of 16 kinds. Kind 15 lets the locks expire, 13 and 14 repeat a recent
+		// request, and 12 kills a client. All other kinds let a client take a few steps.
 		for range c.t.Steps(25) {
 			slot := c.t.IntN(len(clients))
 			kind := c.t.IntN(16)
-			n := c.t.IntN(60)
+			n := c.t.IntN(60) // each kind derives its own parameters from n
 			reads := c.t.IntN(8)
 			writes := c.t.IntN(8)
 			switch {
@@ -247,19 +260,23 @@ func TestGeneratedHistories(t *testing.T) {
 					steps[slot] = k.background(func() { h.transact(k, reads, writes) })
 				}
 				clients[slot].fault = faultOfKind[kind]
-				clients[slot].outage = n / 20
+				clients[slot].outage = n / 20 // 0 to 2
 				for range 1 + n%5 {
-					if !steps[slot]() {
+					if more := steps[slot](); !more {
 						clients[slot] = nil
 					}
 				}
 			}
 		}
+
+		// A last transaction reads all keys.
 		c.expire()
 		last := c.begin()
-		h.transact(last, 0b111, 0)
+		const allKeys, noKeys = 0b111, 0
+		h.transact(last, allKeys, noKeys)
 		c.require(progress, h.records[len(h.records)-1].Outcome == isolation.Committed,
 			"the last transaction can read", "it can't")
+
 		var all []isolation.Transaction
 		for _, record := range h.records {
 			all = append(all, *record)
@@ -270,6 +287,8 @@ func TestGeneratedHistories(t *testing.T) {
 	})
 }
 
+// Package smallworld tries all orders in which two transactions can run. In a Program, each letter
+// is a key.
 func TestSmallWorlds(t *testing.T) {
 	type clients = [2]smallworld.Program
 	writer := smallworld.Program{Writes: "ab"}
@@ -346,6 +365,7 @@ type network struct {
 	calls int
 }
 
+// Send passes a request to the search of package smallworld, which decides when it is executed.
 func (n *network) Send(key string, data []byte) ([]byte, error) {
 	n.calls++
 	if n.calls > maxCalls {

@@ -1,5 +1,8 @@
-// One scenario for each part of the protocol. Those with a fault try it at each request, however
-// many a design has.
+// One scenario for each part of the protocol. A scenario with a fault tries the fault at each
+// request of a commit, however many requests a design has.
+//
+// The cluster and its clients are in cluster_test.go. write, load and expect take keys and values
+// in turn, and the value absent stands for a delete or a missing key.
 
 package stage6b_test
 
@@ -53,32 +56,40 @@ func TestFirstCommitterWins(t *testing.T) {
 		if c.t.OneIn(2) {
 			first, second = second, first
 		}
+
 		want := pairs{"a": "old", "b": "old", "c": "old"}
 		want[key] = explain.Pick(c.t, "first", absent)
 		first.write(key, want[key]).mustCommit()
 		_, err := second.write("a", "second", "b", absent, "c", "second").commit()
 		c.require(conflicts, err != nil, "Commit fails", "no error")
 		c.begin().expect(truthful, "a", want["a"], "b", want["b"], "c", want["c"])
+
+		// The failed transaction must leave nothing that blocks the next writer.
 		c.load("a", "new", "b", "new", "c", "new")
 	})
 }
 
-// transfer is a transaction that is stopped in the middle of its commit.
+// transfer is a transaction whose commit the test runs step by step.
 type transfer struct {
 	*client
-	step     func() bool
-	done     bool
+	step     func() bool // runs the commit up to its next request or timestamp; see client.background
+	done     bool        // Commit has returned commitTS and err
 	commitTS uint64
 	err      error
 }
 
+// The keys and values before and after the transfer of atEachStep, in turn.
 var (
 	before = []string{"a", "old", "b", "old", "c", "old"}
 	after  = []string{"a", "new", "b", absent, "c", ""}
 )
 
+// transferKey returns key number i of the transfer: a, b or c.
+func transferKey(i int) string { return before[2*i] }
+
 // atEachStep runs a test for each point within a commit of three keys, and for each variant from 0
-// to n-1.
+// to n-1. Each run gets a new cluster with the values of before, and a transfer w that writes the
+// values of after and is stopped at that point.
 func atEachStep(t *testing.T, n int, test func(c *cluster, w *transfer, variant int)) {
 	t.Helper()
 	ended := false // the commit has ended within this number of steps
@@ -86,7 +97,7 @@ func atEachStep(t *testing.T, n int, test func(c *cluster, w *transfer, variant 
 		for variant := range n {
 			run(t, 1, func(c *cluster) {
 				c.load(before...)
-				c.clock++ // for a transaction that began earlier
+				c.clock++ // leaves the timestamp w.startTS-1 free for an older transaction
 				w := &transfer{client: c.begin().write(after...)}
 				w.step = w.background(func() {
 					w.commitTS, w.err = w.commit()
@@ -102,13 +113,15 @@ func atEachStep(t *testing.T, n int, test func(c *cluster, w *transfer, variant 
 	}
 }
 
+// finish runs the commit to its end.
 func (w *transfer) finish() {
 	for w.step() {
 	}
 }
 
-// outcome reads all keys, beginning with one of them. It checks that they are from before or after
-// the transfer, and reports which.
+// outcome reads the three keys of the transfer, beginning with key number first. It checks that the
+// values are all from before or all from after the transfer, and reports whether they are from
+// after it.
 func (c *cluster) outcome(k *client, first int) (committed bool) {
 	for i := range 3 {
 		at := 2 * ((first + i) % 3) // keys and values alternate
@@ -140,25 +153,29 @@ func (c *cluster) checkAnswer(w *transfer, committed bool) {
 	}
 }
 
+// A reader meets the transfer before its locks have expired. The transfer must still commit, and a
+// value that the reader got must stay the value of its snapshot.
 func TestReaderDoesNotEndALiveTransaction(t *testing.T) {
 	atEachStep(t, 3, func(c *cluster, w *transfer, key int) {
 		c.clock += percolator.LockTTL - 1000
 		c.Logf("time passes, but less than LockTTL")
 		reader := c.begin()
-		got, err := reader.get(before[2*key])
+		got, err := reader.get(transferKey(key))
 		c.require(progress, err == nil || reader.waits > patience, "Get succeeds, or waits until Wait fails", "%s",
 			explain.Error(err))
 		w.finish()
 		c.require(alive, w.err == nil, w.name+" commits", "%s", explain.Error(w.err))
 		if err == nil {
-			c.beginAt(reader.startTS).expect(snapshot, before[2*key], got)
+			c.beginAt(reader.startTS).expect(snapshot, transferKey(key), got)
 		}
 	})
 }
 
+// Another writer of one key commits while the transfer is stopped. At most one of two overlapping
+// writers may commit.
 func TestWriterDoesNotEndALiveTransaction(t *testing.T) {
-	// Just before it gets its commit timestamp, a transaction has all of its locks. So at some step
-	// the other one must lose.
+	// Just before it gets its commit timestamp, the transfer has all of its locks. So at some step
+	// the other writer must fail. lost records for each variant whether that has happened.
 	var lost [6]bool
 	atEachStep(t, len(lost), func(c *cluster, w *transfer, variant int) {
 		// The variants cover each key, with an older and with a younger writer.
@@ -168,16 +185,20 @@ func TestWriterDoesNotEndALiveTransaction(t *testing.T) {
 			startTS = c.clock
 		}
 		other := c.beginAt(startTS)
-		key := before[variant%3*2]
-		done := w.done
+		key := transferKey(variant % 3)
+
+		atLastStep := w.done
 		_, err := other.write(key, "other").commit()
-		now := c.clock
+		otherEndedAt := c.clock
 		w.finish()
-		c.require(conflicts, err != nil || w.err != nil || startTS > w.commitTS, "one of the two fails", "both commit")
-		if err != nil && w.commitTS > now {
+
+		bothCommit := err == nil && w.err == nil
+		overlap := startTS <= w.commitTS
+		c.require(conflicts, !bothCommit || !overlap, "one of the two fails", "both commit")
+		if err != nil && w.commitTS > otherEndedAt {
 			lost[variant] = true
 		}
-		c.require(alive, !done || lost[variant],
+		c.require(alive, !atLastStep || lost[variant],
 			fmt.Sprintf("at some earlier step of %s, its lock stops the other writer of %s", w.name, key),
 			"at each step before its commit timestamp, the other writer makes %s fail", w.name)
 	})
@@ -198,19 +219,21 @@ func TestWriterFinishesForADeadClient(t *testing.T) {
 		c.expire()
 		reader := c.begin()
 		// A writer may give up after it has removed a lock.
-		if _, err := c.begin().write(before[2*key], "other").commit(); err != nil {
-			c.begin().write(before[2*key], "other").mustCommit()
+		if _, err := c.begin().write(transferKey(key), "other").commit(); err != nil {
+			c.begin().write(transferKey(key), "other").mustCommit()
 		}
 		c.checkAnswer(w, c.outcome(reader, key))
 	})
 }
 
+// The transfer's locks expire, and a reader may roll it back. Then the transfer goes on. Its client
+// must get the true outcome, and the reader's snapshot must not change.
 func TestSlowClientLearnsOfItsRollback(t *testing.T) {
 	atEachStep(t, 6, func(c *cluster, w *transfer, variant int) {
 		c.expire()
 		// The variants cover each key, without and with a repetition of the requests.
 		reader := c.begin()
-		key := before[variant%3*2]
+		key := transferKey(variant % 3)
 		got := reader.read(key)
 		if variant >= 3 {
 			for _, r := range slices.Clone(c.sent) {
@@ -226,6 +249,7 @@ func TestSlowClientLearnsOfItsRollback(t *testing.T) {
 	})
 }
 
+// The transfer's next request or its reply is lost. Whatever Commit then returns must be true.
 func TestCommitWithoutAReply(t *testing.T) {
 	atEachStep(t, 8, func(c *cluster, w *transfer, variant int) {
 		// Each bit of the variant is one choice.
@@ -236,13 +260,13 @@ func TestCommitWithoutAReply(t *testing.T) {
 		if losesReply {
 			w.fault = replyLost
 		}
-		if lasts { // for a client that tries again
+		if lasts { // the fault also hits a client that tries again
 			w.outage = 20
 		}
-		lost := len(c.sent)
+		firstLost := len(c.sent)
 		w.finish()
-		if arrivesLate && lost < len(c.sent) {
-			c.repeat(c.sent[lost])
+		if arrivesLate && firstLost < len(c.sent) {
+			c.repeat(c.sent[firstLost])
 		}
 		c.expire()
 		c.checkAnswer(w, c.outcome(c.begin(), 2))
@@ -258,6 +282,8 @@ func TestRequestArrivesTwice(t *testing.T) {
 	})
 }
 
+// The transfer's client dies, and later transactions overwrite its keys. All old requests then
+// arrive again and again, and must change neither the new values nor an old snapshot.
 func TestLateRequestsChangeNothing(t *testing.T) {
 	atEachStep(t, 1, func(c *cluster, w *transfer, _ int) {
 		c.Logf("the client of %s dies", w.name)
@@ -265,6 +291,7 @@ func TestLateRequestsChangeNothing(t *testing.T) {
 		reader := c.begin()
 		committed := c.outcome(reader, 0)
 		c.load("a", "later", "b", "later", "c", "later")
+
 		old := slices.Clone(c.sent)
 		next := c.begin().write("a", "last", "b", "last", "c", "last")
 		step := next.background(func() { next.mustCommit() })
@@ -274,29 +301,34 @@ func TestLateRequestsChangeNothing(t *testing.T) {
 				_, _ = c.execute(r)
 			}
 		}
+
 		c.begin().expect(atomic, "a", "last", "b", "last", "c", "last")
-		c.require(atomic, c.outcome(c.beginAt(reader.startTS), 0) == committed,
+		sameSnapshot := c.beginAt(reader.startTS)
+		c.require(atomic, c.outcome(sameSnapshot, 0) == committed,
 			"the snapshot of "+reader.name+" stays", "it has changed")
 	})
 	run(t, 20, outliveCrowd)
 }
 
-// outliveCrowd stops a transaction at each step of its commit. Later transactions on its keys must
-// not make a store forget how it has ended. The transactions share the keys a and c, one of which
-// is the primary in most designs, and each has a key of its own between those.
+// outliveCrowd checks that a store remembers how a transaction has ended, however many later
+// transactions (the crowd) use its keys. It stops one transaction at each step of a commit. These
+// transactions share the keys a and c, one of which is the primary in most designs. Each also has a
+// key of its own between a and c.
 func outliveCrowd(c *cluster) {
-	n := c.t.IntN(3)
-	commit := c.t.OneIn(2)
-	resolvesLate := c.t.OneIn(2)
+	n := c.t.IntN(3)             // the size of the crowd
+	commit := c.t.OneIn(2)       // whether the crowd commits, or is rolled back
+	resolvesLate := c.t.OneIn(2) // whether the own keys are read only after the crowd
 	if c.t.Large() {
 		n = 270
 		commit = explain.Grows(c.t, false, true)
 		resolvesLate = commit
 	}
+
 	type stopped struct {
 		*transfer
-		own, seen string // its own key; the value of a in the snapshot of reader
-		reader    *client
+		own    string  // the key that only this transaction writes
+		reader *client // began after this transaction had stopped
+		seen   string  // the value of a in the snapshot of reader
 	}
 	var all []stopped
 	begin := func() stopped {
@@ -307,6 +339,7 @@ func outliveCrowd(c *cluster) {
 		w.step = w.background(func() { w.commitTS, w.err = w.commit() })
 		return stopped{transfer: w, own: own}
 	}
+	// resolve reads the own key of w, which must agree with what the reader has seen of a.
 	resolve := func(w stopped) {
 		got := w.reader.read(w.own)
 		wroteOwnKey := got == w.name
@@ -314,6 +347,7 @@ func outliveCrowd(c *cluster) {
 		c.require(atomic, wroteOwnKey == wroteSharedKey, "all writes of "+w.name+" or none",
 			"%s, and a is %s", quote(got), quote(w.seen))
 	}
+
 	// A first transaction runs to its end, to count the steps of a commit.
 	steps := 0
 	first := begin()
@@ -323,7 +357,10 @@ func outliveCrowd(c *cluster) {
 	c.expire()
 	c.begin().read("a")
 	c.begin().read("c")
-	for ; steps > 0; steps-- { // those that commit come first, so they conflict with none of the others
+
+	// Stop one transaction after each number of steps. The transactions that get far enough to
+	// commit come first, so they conflict with none of the others.
+	for ; steps > 0; steps-- {
 		w := begin()
 		for range steps {
 			w.step()
@@ -339,8 +376,11 @@ func outliveCrowd(c *cluster) {
 		}
 		all = append(all, w)
 	}
+
 	c.crowd("a", n, commit)
 	c.crowd("c", n, commit)
+
+	// Each stopped transaction goes on. Its result must be true, and old snapshots must stay.
 	for _, w := range all {
 		if resolvesLate {
 			resolve(w)
@@ -370,6 +410,7 @@ type failing struct {
 	calls *int // how many more calls succeed before one fails
 }
 
+// fails counts a call, and reports whether it is the one that fails.
 func (f failing) fails() bool {
 	*f.calls--
 	return *f.calls == -1
@@ -390,6 +431,8 @@ func (f failing) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterato
 	return &failingIterator{Iterator: it, snapshot: f}, err
 }
 
+// failingIterator is an iterator of a failing snapshot. Each move counts as a call, and after the
+// failure the iterator stays invalid.
 type failingIterator struct {
 	engine.Iterator
 	snapshot failing
@@ -413,6 +456,8 @@ func (it *failingIterator) Valid() bool            { return it.err == nil && it.
 func (it *failingIterator) Err() error             { return it.err }
 func (it *failingIterator) Close() error           { return errors.Join(it.Iterator.Close(), it.err) }
 
+// The test executes each request of a commit and a read again, and lets each of its reads of the
+// engine fail in turn.
 func TestErrorsOfTheEngineAreReturned(t *testing.T) {
 	run(t, 1, func(c *cluster) {
 		c.load(before...)
