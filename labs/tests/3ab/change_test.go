@@ -446,7 +446,7 @@ func TestNewMemberCountsAsActiveAtFirst(t *testing.T) {
 	leader := c.Elect(1)
 	c.Tick(5)
 	leader.MustChange(add(2))
-	c.Tick(8) // the leader checks its quorum in this time, and node 2 never responds
+	c.Tick(8) // less than an election timeout; node 2 never responds
 	c.Check(leader.Role() == raft.StateLeader, "node 1 stays the leader while node 2 starts",
 		"it is a %v", leader.Role())
 }
