@@ -1,5 +1,14 @@
 // Applying: data and applied position in one batch, each entry exactly once, and a second check of
 // each write.
+//
+// Every log starts after the entry 5/5 (index 5, term 5), and the first leader has term 6. Some
+// tests drop all messages, and play the leader for store 2 by hand:
+//
+//	deliverAppend(c, s, term, previousIndex, previousTerm, commit, entries...)
+//	storetest.PutEntry(index, term, key, value)
+//
+// checkData compares a store's data with the result of its applied entries. checkBatches checks
+// that each batch for the data store contains an applied position.
 
 package stage2bb_test
 
@@ -34,7 +43,7 @@ func TestDataAndAppliedPositionAreOneBatch(t *testing.T) {
 	for i := range 8 {
 		r := leader.Write(batch(putOp(engine.Default, "a", fmt.Sprint(i)),
 			putOp(engine.Write, fmt.Sprint("b", i%3), "1")))
-		if i%3 == 2 {
+		if i%3 == 2 { // sometimes two writes arrive in one turn
 			leader.Write(batch(deleteRangeOp("a", "b"), deleteOp("b1")))
 		}
 		c.MustSucceed(r)
@@ -57,6 +66,7 @@ func TestAppliedPositionAdvancesWithEachEntry(t *testing.T) {
 	compact, err := command.Encode(command.CompactLog{Index: 6, Term: 6})
 	c.Must("encoding a CompactLog", err)
 	noOp := raft.Entry{Term: 6}
+	// The loop sets the indexes. Each append brings one entry, and commits it.
 	entries := []raft.Entry{noOp, {Term: 6, Data: compact}, noOp, storetest.PutEntry(0, 6, "a", "1"), noOp}
 	last := raftlog.Position{Index: 5, Term: 5} // the end of the log of store 2
 	for _, e := range entries {
@@ -71,25 +81,26 @@ func TestAppliedPositionAdvancesWithEachEntry(t *testing.T) {
 	c.Check(s.Pairs() == "default: a=1", "store 2 has a=1", "%s", s.Pairs())
 }
 
-// The leader or a follower crashes before one of its effects. After its restart, it continues after
-// the applied position.
+// The leader (store 1) or a follower (store 2) crashes before one of its effects, while a client
+// sends three writes. After its restart, the store must continue after its applied position. Each
+// write deletes all keys and puts one, so the data shows which write was applied last.
 func TestCrashesNeitherLoseNorRepeatEntries(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
-		var acked []*storetest.Request
+		var writes []*storetest.Request
 		create := func() (*storetest.Cluster, *storetest.Store) {
 			c := storetest.New(t, storetest.Options{Rule: once})
 			c.Elect(1)
 			return c, c.Store(id)
 		}
 		run := func(c *storetest.Cluster, s *storetest.Store) {
-			acked = nil
+			writes = nil
 			leader := c.Store(1)
 			for i := range 3 {
 				if !leader.Running() {
 					break
 				}
 				b := batch(deleteRangeOp("", ""), putOp(engine.Default, fmt.Sprint("k", i), fmt.Sprint(i)))
-				acked = append(acked, leader.Write(b))
+				writes = append(writes, leader.Write(b))
 				c.Run()
 			}
 			c.Tick(1)
@@ -99,7 +110,7 @@ func TestCrashesNeitherLoseNorRepeatEntries(t *testing.T) {
 			leader := c.WaitForLeader()
 			c.Tick(3)
 			want := storetest.NoValue
-			for i, r := range acked {
+			for i, r := range writes {
 				if r.OK() {
 					want = fmt.Sprintf("default: k%d=%d", i, i)
 				}
@@ -143,6 +154,8 @@ func TestLostDataIsAppliedAgain(t *testing.T) {
 
 // One turn applies three entries of 6 MiB, more than fits into one batch of an engine. Each batch
 // has its own applied position, so a crash between two of them neither loses nor repeats an entry.
+// Each large entry deletes all keys in default and puts one, so the data shows which of them was
+// applied last.
 func TestLargeEntriesNeedSeveralBatches(t *testing.T) {
 	large := func(index uint64, key string) raft.Entry {
 		b := new(engine.Batch)
@@ -174,7 +187,7 @@ func TestLargeEntriesNeedSeveralBatches(t *testing.T) {
 			}
 			batches++
 		}
-		deliverAppend(c, s, 6, 10, 6, 10)
+		deliverAppend(c, s, 6, 10, 6, 10) // commits all entries
 		c.Before = nil
 
 		if !s.Running() {
@@ -195,7 +208,8 @@ func TestLargeEntriesNeedSeveralBatches(t *testing.T) {
 		} else if batches < 2 {
 			c.Fail("store 2 writes the entries in several batches", "%d", batches)
 		}
-		c.Check(s.Applied().Index == 10 && s.Get("c") == "c" && s.Get("d") == "d" && s.Get("b") == storetest.NoValue,
+		rightData := s.Get("c") == "c" && s.Get("d") == "d" && s.Get("b") == storetest.NoValue
+		c.Check(s.Applied().Index == 10 && rightData,
 			"store 2 applies the entries up to 10: c=c d=d, and a and b are deleted",
 			"applied up to %d: b=%s c=%s d=%s", s.Applied().Index, s.Get("b"), s.Get("c"), s.Get("d"))
 	}
@@ -232,17 +246,22 @@ func TestRegionsShareABatch(t *testing.T) {
 	}
 }
 
+// A region can change between the proposal of a write and its application. So each replica checks
+// the write again. Region 1 has the keys before "b", and the epoch 1/1. Each entry of the table
+// puts "a" and has one more operation. If the write doesn't fit the region, neither may take
+// effect.
 func TestEpochIsCheckedAgainWhenApplied(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: again, Regions: 2})
 	c.Network = storetest.DropAll
 	s := c.Store(2)
+	// The next append commits entry 7.
 	deliverAppend(c, s, 6, 5, 5, 6, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "before"))
 	index := uint64(7)
 	for _, tt := range []struct {
 		name  string
 		epoch region.Epoch
 		op    engine.Op
-		fits  bool
+		fits  bool // the write takes effect
 	}{
 		{"a write that was proposed at an earlier Version",
 			region.Epoch{ConfVer: 1}, putOp(engine.Default, "a", "x"), false},
@@ -256,7 +275,8 @@ func TestEpochIsCheckedAgainWhenApplied(t *testing.T) {
 	} {
 		index++
 		c.Logf("the next entry is %s", tt.name)
-		e := storetest.WriteEntry(index, 6, tt.epoch, batch(putOp(engine.Default, "a", tt.name), tt.op))
+		b := batch(putOp(engine.Default, "a", tt.name), tt.op)
+		e := storetest.WriteEntry(index, 6, tt.epoch, b)
 		deliverAppend(c, s, 6, index-1, 6, index, e)
 		c.Check(s.Running() && s.Applied().Index == index,
 			fmt.Sprintf("the applied position of store 2 is %d/6, also if the entry changes nothing", index),

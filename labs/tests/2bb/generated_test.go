@@ -1,4 +1,5 @@
-// Generated scripts. Each effect of a store is compared with a model of the committed logs.
+// The generated test of this stage. It runs random scripts on a cluster of stores, and compares
+// each effect of a store with a model of the committed logs.
 
 package stage2bb_test
 
@@ -14,6 +15,7 @@ func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "2bb",
 		Rules: []explain.Rule{admitted, leads, fits, bounded, acknowledged, lost, waits, once, together},
+		// An event that is listed more often is drawn more often.
 		Events: []m.Event{
 			m.Write, m.Write, m.Write, m.Cancel, m.Transfer, m.Split, m.ChangePeer, m.Snapshot, m.Repeat, m.Slow,
 		},

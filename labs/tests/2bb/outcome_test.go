@@ -1,4 +1,11 @@
 // The outcomes of proposals: acknowledged, stale, undetermined, or still pending.
+//
+// A stale proposal will never take effect. An undetermined one may or may not have taken effect.
+// Every log starts after the entry 5/5 (index 5, term 5), and the first leader has term 6. Some
+// tests play the other stores by hand:
+//
+//	deliverAppend(c, s, term, previousIndex, previousTerm, commit, entries...)
+//	storetest.PutEntry(index, term, key, value)
 
 package stage2bb_test
 
@@ -17,6 +24,8 @@ import (
 	"tinykv/raft"
 )
 
+// The request with the id n writes kn=n. So for each answer, the hook knows which pair the data
+// store must already have.
 func TestWriteIsAcknowledgedWhenApplied(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: acknowledged})
 	leader := c.Elect(1)
@@ -57,9 +66,10 @@ func TestEachCallerWaitsForItsOwnEntry(t *testing.T) {
 	leader := c.Elect(1)
 	var all []*storetest.Request
 	for i := range 10 {
-		all = append(all, leader.Put(string(rune('a'+i%2)), fmt.Sprint(i)))
+		key := string(rune('a' + i%2)) // "a" is in region 1, and "b" in region 2
+		all = append(all, leader.Put(key, fmt.Sprint(i)))
 	}
-	outside := leader.Write(storetest.PutBatch("b", "outside"))
+	outside := leader.Write(storetest.PutBatch("b", "outside")) // Write sends it to region 1
 	c.MustSucceed(all...)
 	mustFail[*region.KeyNotInRegionError](c, outside, "the key b is in region 2")
 	c.Check(leader.Get("a") == "8" && leader.Get("b") == "9", "store 1 has the last values: a=8 b=9",
@@ -102,7 +112,7 @@ func TestLaterTermDecidesEarlierProposals(t *testing.T) {
 		replaced = append(replaced, old.Put("a", fmt.Sprint(i)))
 	}
 	c.Run()
-	c.Heal()
+	c.Heal() // ends the loss of acknowledgements, but store 1 is isolated again at once
 	c.Isolate(old)
 	next := c.Elect(2)
 	c.Check(lastIndex(next) < lastIndex(old), "the log of store 2 is shorter than the log of store 1",
@@ -116,7 +126,8 @@ func TestLaterTermDecidesEarlierProposals(t *testing.T) {
 	c.Check(old.Get("a") == "kept", "store 1 has a=kept", "a=%s", old.Get("a"))
 }
 
-// The next leader commits an entry of the old leader. Then the old leader acknowledges the write.
+// The followers receive an entry, but their leader gets no responses and is deposed. The next
+// leader commits the entry. When the old leader learns that, it acknowledges the write.
 func TestNextLeaderCommitsPendingWrite(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: waits})
 	old := c.Elect(1)
@@ -141,8 +152,9 @@ func TestNextLeaderCommitsPendingWrite(t *testing.T) {
 	c.Check(r.Term() == 6, "the answer contains term 6, in which the write was proposed", "term %d", r.Term())
 }
 
-// A leader is deposed and elected again before it has applied the entries of the leader in between.
-// Those entries decide its earlier proposals, and its later proposal waits for its own entry.
+// Store 1 proposes three writes in term 6 and is deposed. It is elected again before it has applied
+// the entries of term 7, and proposes one more write. The entries of term 7 make the three early
+// proposals stale, but the late proposal must wait for its own entry.
 func TestProposalsOfTwoTermsArePending(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: lost})
 	s := c.Elect(1)
@@ -152,7 +164,8 @@ func TestProposalsOfTwoTermsArePending(t *testing.T) {
 	other := c.Elect(2)
 	other.MustPut("a", "between")
 	c.Heal()
-	// store 1 receives the entries, but not their commit index
+
+	// Store 1 receives the entries of term 7, but the network lowers their commit index to 6.
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		m.Raft.Commit = min(m.Raft.Commit, 6)
 		return storetest.Deliver
@@ -161,6 +174,8 @@ func TestProposalsOfTwoTermsArePending(t *testing.T) {
 	for _, r := range early {
 		c.MustWait(r, "store 1 has not applied an entry of a later term yet")
 	}
+
+	// Store 1 is elected again, but can't commit anything yet.
 	c.Isolate(other)
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.Raft.Type == raft.MsgAppResp && m.To.StoreID == s.ID {
@@ -172,6 +187,8 @@ func TestProposalsOfTwoTermsArePending(t *testing.T) {
 	late := s.Put("a", "late")
 	c.Run()
 	c.MustWait(late, "no follower has acknowledged its entry")
+
+	// Now everything is committed at once.
 	c.Network = nil
 	c.DeliverHeld()
 	c.Tick(2)
@@ -200,6 +217,8 @@ func TestCancelledWriteWaitsForItsOutcome(t *testing.T) {
 	c.Tick(1) // both are answered already; a second answer would end the test
 }
 
+// A write is undetermined as soon as it is cancelled and its peer no longer leads. The test tries
+// these two events in both orders.
 func TestCancelledWriteIsUndeterminedWithoutLeadership(t *testing.T) {
 	for _, cancelFirst := range []bool{true, false} {
 		c := storetest.New(t, storetest.Options{Rule: cancelled})
@@ -250,8 +269,9 @@ func TestCancelledWriteOfAnEarlierTerm(t *testing.T) {
 	c.Tick(5)
 }
 
-// A deposed leader that lags far behind receives a snapshot. It contains the data, and not the
-// outcomes of single writes.
+// A deposed leader with 60 pending writes lags far behind, and receives a snapshot. A snapshot has
+// the data, but not the outcomes of single writes. So the proposals up to its index are
+// undetermined. The later proposals are stale, because the snapshot has a later term.
 func TestSnapshotDecidesPendingWrites(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: covered, Config: func(cfg *store.Config) {
 		cfg.Limits = replica.Limits{CompactEntries: 4, MaxLagEntries: 4}
@@ -259,7 +279,7 @@ func TestSnapshotDecidesPendingWrites(t *testing.T) {
 	old := c.Elect(1)
 	c.Isolate(old)
 	var all []*storetest.Request
-	var indexes []uint64
+	var indexes []uint64 // indexes[i] is the index of the entry of all[i]
 	for i := range 60 {
 		all = append(all, old.Put("a", fmt.Sprint(i)))
 		c.Run()
@@ -273,27 +293,29 @@ func TestSnapshotDecidesPendingWrites(t *testing.T) {
 	for _, r := range all {
 		c.MustWait(r, "store 1 does not know whether its entry will be committed")
 	}
+
+	// Hold the installation. Then no later entry is applied, so the snapshot alone decides.
 	c.Heal()
-	old.HoldJobs = simstore.Is[store.Install] // no entry after the snapshot is applied, so the snapshot alone decides
+	old.HoldJobs = simstore.Is[store.Install]
 	for range 20 {
 		if old.View().Installs > 0 {
 			break
 		}
 		c.Tick(1)
 	}
-	covered := old.LogState().Truncated.Index
-	c.Check(covered > indexes[0] && covered < indexes[59],
-		fmt.Sprintf("store 1 installs a snapshot that covers a part of its proposals, %d to %d",
-			indexes[0], indexes[59]),
-		"its log starts after %d", covered)
+	snapshotIndex := old.LogState().Truncated.Index
+	first, last := indexes[0], indexes[len(indexes)-1]
+	c.Check(snapshotIndex > first && snapshotIndex < last,
+		fmt.Sprintf("store 1 installs a snapshot that covers a part of its proposals, %d to %d", first, last),
+		"its log starts after %d", snapshotIndex)
 	for i, r := range all {
-		if indexes[i] <= covered {
-			why := fmt.Sprintf("its index %d is covered by the snapshot at %d", indexes[i], covered)
+		if indexes[i] <= snapshotIndex {
+			why := fmt.Sprintf("its index %d is covered by the snapshot at %d", indexes[i], snapshotIndex)
 			mustFail[*region.UndeterminedError](c, r, why)
 			continue
 		}
 		mustFail[*region.StaleCommandError](c, r,
-			fmt.Sprintf("its index %d is after the snapshot at %d, which has a later term", indexes[i], covered))
+			fmt.Sprintf("its index %d is after the snapshot at %d, which has a later term", indexes[i], snapshotIndex))
 	}
 	for _, j := range slices.Clone(old.Jobs) {
 		j.Finish()
@@ -310,7 +332,7 @@ func twoProposals(
 	t.Helper()
 	c = storetest.New(t, storetest.Options{Rule: rule, Stores: 5})
 	c.Network = storetest.DropTypes(raft.MsgApp, raft.MsgAppResp)
-	deliverAppend(c, c.Store(2), 6, 5, 5, 5)
+	deliverAppend(c, c.Store(2), 6, 5, 5, 5) // store 2 enters term 6, so it campaigns in term 7
 	s = c.Campaign(2)
 	c.Isolate(s)
 	first, second = s.Put("a", "1"), s.Put("b", "2")
@@ -329,7 +351,8 @@ func TestEarlierEntryDoesNotAnswerProposal(t *testing.T) {
 	c.MustWait(first, "its entry is 7/7, and only 6/7 is applied")
 }
 
-// The leader of term 6 is elected again, and commits its old entries (Raft, figure 8).
+// The leader of term 6 is elected again in term 8, and commits its old entries (Raft, figure 8). So
+// store 2 applies the entry 7/6 at the index of its proposal 7/7.
 func TestEntryOfEarlierTermDoesNotAnswerProposal(t *testing.T) {
 	c, s, first, _ := twoProposals(t, acknowledged)
 	deliverAppend(c, s, 8, 5, 5, 8, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "other"),
@@ -338,7 +361,8 @@ func TestEntryOfEarlierTermDoesNotAnswerProposal(t *testing.T) {
 	mustFail[*region.StaleCommandError](c, first, "its entry was 7/7, and the applied ones are 7/6 and 8/8")
 }
 
-// deliverSnapshot lets store 2 install a snapshot from store 1, the leader of term 9.
+// deliverSnapshot lets store 2 install a snapshot from store 1, the leader of term 9. index and
+// term are the snapshot's last entry.
 func deliverSnapshot(c *storetest.Cluster, index, term uint64) {
 	c.T.Helper()
 	h := c.SnapshotHeader(1, 2, raftlog.Position{Index: index, Term: term})
@@ -347,8 +371,9 @@ func deliverSnapshot(c *storetest.Cluster, index, term uint64) {
 	c.Run()
 }
 
-// The leader of term 8 replaces the proposals in this log only. The leader of term 9 still has
-// them, and commits them.
+// The leader of term 8 replaces the proposals 7/7 and 8/7, but only in the log of store 2. The
+// leader of term 9 still has them. It sends a snapshot at 7/7, and then commits 8/7. So the second
+// proposal must wait, and succeeds in the end.
 func TestProposalAfterSnapshotOfItsTermWaits(t *testing.T) {
 	c, s, first, second := twoProposals(t, covered)
 	deliverAppend(c, s, 8, 5, 5, 5, raft.Entry{Index: 6, Term: 8})

@@ -1,4 +1,8 @@
 // Proposing: which writes the leader accepts, and how the others are refused.
+//
+// The first regions have the epoch 1/1 (ConfVer/Version). Region 1 has the peers 11, 12 and 13 on
+// the stores 1, 2 and 3. With several regions, region 2 starts at the key "b", and region 3 at "c".
+// Store.Write sends a batch to region 1, unless a function among its arguments changes the request.
 
 package stage2bb_test
 
@@ -40,7 +44,7 @@ func TestWriteIsAppliedOnAllStores(t *testing.T) {
 func TestRequestsWithWrongPeerOrEpochAreRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: admitted})
 	leader := c.Elect(1)
-	before := lastIndex(leader)
+	wantLast := lastIndex(leader) // grows by one with each write that succeeds
 	peer := func(id uint64) func(w *store.Write) { return func(w *store.Write) { w.PeerID = id } }
 	epoch := func(confVer, version uint64) func(w *store.Write) {
 		return func(w *store.Write) { w.Epoch = region.Epoch{ConfVer: confVer, Version: version} }
@@ -68,11 +72,11 @@ func TestRequestsWithWrongPeerOrEpochAreRefused(t *testing.T) {
 		c.Run()
 		if tt.is == nil {
 			c.MustSucceed(r)
-			before++
+			wantLast++
 		} else if !tt.is(r.Err()) {
 			c.Fail(fmt.Sprintf("the request fails with %s, because it names %s", tt.want, tt.name), "%s", r)
 		}
-		checkNoProposal(c, leader, before)
+		checkNoProposal(c, leader, wantLast)
 	}
 }
 
@@ -83,8 +87,8 @@ func TestEpochNotMatchNamesCurrentRegion(t *testing.T) {
 	r := leader.Write(storetest.PutBatch("a", "1"), func(w *store.Write) { w.Epoch.Version = 9 })
 	c.Run()
 	e := mustFail[*region.EpochNotMatchError](c, r, "the request names Version 9, and the region has Version 1")
-	right := len(e.Current) == 1 && e.Current[0].ID == 1 && e.Current[0].Epoch == firstEpoch
-	if !right || len(e.Current[0].Peers) != 3 {
+	hasRegion1 := len(e.Current) == 1 && e.Current[0].ID == 1
+	if !hasRegion1 || e.Current[0].Epoch != firstEpoch || len(e.Current[0].Peers) != 3 {
 		c.Fail("EpochNotMatchError contains region 1 with epoch 1/1 and three peers", "%+v", e.Current)
 	}
 }
@@ -132,6 +136,8 @@ func TestOnlyTheLeaderProposes(t *testing.T) {
 			"region %d, peer %v", e.RegionID, e.Leader)
 		checkNoProposal(c, s, before)
 	}
+
+	// A restarted follower gets a write in its first turn, before any message of the leader.
 	follower.Restart(storetest.LoseUnsynced)
 	r = follower.Put("a", "1")
 	follower.Turn()
@@ -185,7 +191,7 @@ func TestWriteWithWrongTermIsRefused(t *testing.T) {
 			mustFail[*region.StaleCommandError](c, r, fmt.Sprintf("store 1 leads in term %d", term))
 			checkNoProposal(c, leader, before)
 		}
-		if round == 0 {
+		if round == 0 { // store 1 loses its leadership, and leads the second round in a later term
 			c.Isolate(leader)
 			c.Elect(2)
 			c.Heal()
@@ -197,12 +203,14 @@ func TestWriteWithWrongTermIsRefused(t *testing.T) {
 	}
 }
 
+// Each write goes to region 2, which has the keys in [b, c). Its batch has a valid put and one
+// operation from the table. If that operation is invalid, the whole batch must be refused.
 func TestBatchOutsideRegionIsRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: fits, Regions: 3})
 	leader := c.Elect(1)
-	ownRange := deleteRangeOp("b", "c")
-	ownRange.CF = engine.Meta
-	value := func(size int) engine.Op {
+	metaRange := deleteRangeOp("b", "c")
+	metaRange.CF = engine.Meta
+	putOfSize := func(size int) engine.Op {
 		return engine.Op{Kind: engine.OpPut, Key: []byte("b"), Value: make([]byte, size)}
 	}
 	outside := is[*region.KeyNotInRegionError]
@@ -229,18 +237,19 @@ func TestBatchOutsideRegionIsRefused(t *testing.T) {
 		{"a delete of an empty range outside the region", deleteRangeOp("z", "d"), nil},
 		{"a put of the empty key", putOp(engine.Default, "", "1"), emptyKey},
 		{"a put in the column family meta", putOp(engine.Meta, "b", "1"), unknownCF},
-		{"a delete of a range in the column family meta", ownRange, unknownCF},
+		{"a delete of a range in the column family meta", metaRange, unknownCF},
 		{"the operation that raises the safe point", raiseSafePointOp(), nil},
 		{"a put in an unknown column family", putOp(9, "b", "1"), unknownCF},
 		{"a put of a key above the limit",
 			putOp(engine.Default, "b"+string(make([]byte, engine.MaxKeySize)), "1"), tooLarge},
-		{"a put of a value above the limit", value(engine.MaxValueSize + 1), tooLarge},
-		{"a put that makes the command larger than an entry may be", value(engine.MaxValueSize), tooLarge},
-		{"a put of a large value within the limits", value(engine.MaxValueSize - 4096), nil},
+		{"a put of a value above the limit", putOfSize(engine.MaxValueSize + 1), tooLarge},
+		{"a put that makes the command larger than an entry may be", putOfSize(engine.MaxValueSize), tooLarge},
+		{"a put of a large value within the limits", putOfSize(engine.MaxValueSize - 4096), nil},
 	} {
 		c.Logf("region 2 contains the keys from b up to, not including, c. A batch puts bb and contains %s", tt.name)
 		before := leader.LogState(2).Last.Index
-		r := leader.Write(batch(putOp(engine.Default, "bb", tt.name), tt.op), func(w *store.Write) { w.RegionID = 2 })
+		b := batch(putOp(engine.Default, "bb", tt.name), tt.op)
+		r := leader.Write(b, func(w *store.Write) { w.RegionID = 2 })
 		c.Run()
 		switch {
 		case tt.is == nil:
@@ -256,6 +265,8 @@ func TestBatchOutsideRegionIsRefused(t *testing.T) {
 	}
 }
 
+// raiseSafePointOp returns the operation that Batch.RaiseSafePoint adds to a batch. Its timestamp
+// is arbitrary.
 func raiseSafePointOp() engine.Op {
 	var b engine.Batch
 	b.RaiseSafePoint(7)
@@ -273,7 +284,7 @@ func TestFirstAndLastRegionHaveOpenEnds(t *testing.T) {
 	for _, tt := range []struct {
 		region uint64
 		op     engine.Op
-		ok     bool
+		ok     bool // the region contains all keys of op; region 2 starts at "b"
 	}{
 		{1, deleteRangeOp("", "b"), true},
 		{1, deleteRangeOp("", "a"), true},
@@ -324,6 +335,8 @@ func TestBatchLeavesRoomForAppliedPosition(t *testing.T) {
 		{Kind: engine.OpPut, Key: []byte("a"), Value: []byte("111")},
 		{Kind: engine.OpPut, Key: []byte("aa"), Value: []byte("11")},
 	}
+
+	// Fill a batch up to the limit of an engine.
 	b := new(engine.Batch)
 	b.Grow(engine.MaxBatchSize / each)
 	for i := range engine.MaxBatchSize / each {
@@ -339,6 +352,7 @@ func TestBatchLeavesRoomForAppliedPosition(t *testing.T) {
 	leader.MustPut("a", "1")
 }
 
+// An empty batch gets the same checks as any write, but adds no entry to the log.
 func TestEmptyBatchIsOnlyChecked(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: fits})
 	leader := c.Elect(1)
@@ -398,8 +412,9 @@ func TestDroppedProposalsAreBusy(t *testing.T) {
 	c.Check(len(accepted) > 0 && len(dropped) > 0,
 		"with MaxUncommittedBytes 200, some of 10 writes are accepted and some dropped",
 		"%d accepted, %d dropped", len(accepted), len(dropped))
-	c.Check(lastIndex(leader) == 6+uint64(len(accepted)),
-		fmt.Sprintf("the log has one entry for each accepted write and ends at %d", 6+len(accepted)),
+	wantLast := storetest.FirstIndex + uint64(len(accepted)) // the first entry is the leader's empty one
+	c.Check(lastIndex(leader) == wantLast,
+		fmt.Sprintf("the log has one entry for each accepted write and ends at %d", wantLast),
 		"the log ends at %d", lastIndex(leader))
 	c.Heal()
 	c.Tick(2)
@@ -454,7 +469,8 @@ func TestMembershipChangeWaitsForItsEntry(t *testing.T) {
 
 func TestRemovedPeerRefusesWrites(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: admitted})
-	c.MustSucceed(c.Elect(1).ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3)))
+	leader := c.Elect(1)
+	c.MustSucceed(leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3)))
 	c.Tick(2)
 	r := c.Store(3).Put("a", "1")
 	c.Run()

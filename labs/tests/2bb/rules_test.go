@@ -8,6 +8,7 @@ package stage2bb_test
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -86,6 +87,8 @@ func deleteOp(key string) engine.Op {
 	return engine.Op{Kind: engine.OpDelete, CF: engine.Default, Key: []byte(key)}
 }
 
+// deleteRangeOp deletes the keys in [start, end). An empty end is no bound. An engine.Op of this
+// kind keeps the end in its field Value.
 func deleteRangeOp(start, end string) engine.Op {
 	return engine.Op{Kind: engine.OpDeleteRange, CF: engine.Default, Key: []byte(start), Value: []byte(end)}
 }
@@ -100,7 +103,7 @@ func checkNoProposal(c *storetest.Cluster, s *storetest.Store, before uint64) {
 // model is the expected content of a data store. It applies entries to a region that never changes.
 type model struct {
 	region region.Region
-	pairs  [3]map[string]string
+	pairs  [3]map[string]string // by column family: Default, Lock and Write
 }
 
 func newModel(r region.Region) *model {
@@ -111,6 +114,7 @@ func newModel(r region.Region) *model {
 	return m
 }
 
+// apply applies an entry. Only a write that was proposed at the region's Version changes the model.
 func (m *model) apply(e *raft.Entry) {
 	if e.Type != raft.EntryNormal || len(e.Data) == 0 {
 		return
@@ -143,16 +147,12 @@ func (m *model) apply(e *raft.Entry) {
 func (m *model) String() string {
 	var lines []string
 	for i, pairs := range m.pairs {
-		var keys []string
-		for key := range pairs {
-			keys = append(keys, key)
+		var texts []string
+		for _, key := range slices.Sorted(maps.Keys(pairs)) {
+			texts = append(texts, key+"="+pairs[key])
 		}
-		slices.Sort(keys)
-		for j, key := range keys {
-			keys[j] = key + "=" + pairs[key]
-		}
-		if len(keys) > 0 {
-			lines = append(lines, fmt.Sprintf("%v: %s", engine.CF(i), strings.Join(keys, " ")))
+		if len(texts) > 0 {
+			lines = append(lines, fmt.Sprintf("%v: %s", engine.CF(i), strings.Join(texts, " ")))
 		}
 	}
 	return strings.Join(lines, "\n")
@@ -187,7 +187,8 @@ func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 		positions := 0
 		for op := range w.Batch.Ops() {
 			// The key of an applied position is 'a' and the 8 bytes of the region's id.
-			if op.CF == engine.Meta && len(op.Key) == 9 && op.Key[0] == 'a' {
+			isPositionKey := len(op.Key) == 1+8 && op.Key[0] == 'a'
+			if op.CF == engine.Meta && isPositionKey {
 				positions++
 			}
 		}
@@ -200,7 +201,8 @@ func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 	}
 }
 
-// deliverAppend delivers an append to a store, as if store 1 led and had sent it, and calls Run.
+// deliverAppend delivers an append to a store, as if store 1 led in term and had sent it, and calls
+// Run. The entries follow the entry with the index after and the term afterTerm.
 func deliverAppend(
 	c *storetest.Cluster, s *storetest.Store, term, after, afterTerm, commit uint64, entries ...raft.Entry,
 ) {

@@ -1,4 +1,5 @@
-// Generated scripts. Each effect of a store is compared with a model of the committed logs.
+// The generated test of this stage. It runs random scripts on a cluster of stores, and compares
+// each effect of a store with a model of the committed logs.
 
 package stage2bc_test
 
@@ -17,6 +18,7 @@ func TestGeneratedEffects(t *testing.T) {
 			newest, confirmed, appliedFirst, refusals, leaseEnds, ownTerm, revokedFirst, viewRule, readerRule,
 			linearizable,
 		},
+		// An event that is listed more often is drawn more often.
 		Events: []m.Event{
 			m.Read, m.Read, m.Read, m.Read, m.Cancel, m.Transfer, m.Transfer, m.Slow, m.Split, m.Snapshot, m.ChangePeer,
 		},

@@ -1,4 +1,11 @@
 // Reads by read index: what they return, when they are answered, and what they cost.
+//
+// The leader takes its commit index as the read index. It confirms its leadership with a round: it
+// sends heartbeats, and a quorum responds. It answers the read when it has applied the read index.
+// The reads of one turn form a batch, and share one round.
+//
+// c.ElectBehind(old, next) isolates the leader old and elects next. No time passes on old, so it
+// still believes that it leads.
 
 package stage2bc_test
 
@@ -84,8 +91,9 @@ func TestDeposedLeaderServesNoRead(t *testing.T) {
 	checkNotLeader(c, r, 2)
 }
 
-// The running round began before the read arrived. Followers may have answered it before they
-// elected another leader.
+// The followers respond to the round of a first read, but their responses are delayed. Then they
+// elect another leader, which acknowledges a write. A second read arrives at the old leader before
+// the delayed responses do. These responses must not confirm the second read.
 func TestEarlierRoundDoesNotConfirmRead(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: confirmed})
 	old := c.Elect(1)
@@ -130,7 +138,8 @@ func TestReadWaitsForEntryOfOwnTerm(t *testing.T) {
 	next := c.Store(2)
 	c.After = func(s *storetest.Store, e store.Effect) {
 		_, publishes := e.(store.Publish)
-		if publishes && s == next && next.Leads() && r == nil {
+		nextLeads := publishes && s == next && next.Leads()
+		if nextLeads && r == nil { // read once, as soon as store 2 has won
 			r = next.Read("a")
 		}
 	}
@@ -143,13 +152,15 @@ func TestReadWaitsForEntryOfOwnTerm(t *testing.T) {
 	checkValue(c, r, "1")
 }
 
+// The leader has committed 20 writes, and applies one per turn. A read of the last key arrives when
+// two are applied. It must wait for all 20.
 func TestReadWaitsUntilItsIndexIsApplied(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: appliedFirst, Config: applyOnePerTurn})
 	leader := c.Elect(1)
 	var r *storetest.Request
-	var index uint64
+	var index uint64 // the read index
 	const never = "it has no answer"
-	got := never
+	got := never // for the failure message
 	whileApplying(t, c, leader, 20, func(written int) {
 		if written == 2 {
 			c.Logf("all 20 writes are committed; store 1 applies one per turn, and has applied up to index %d",
@@ -157,7 +168,8 @@ func TestReadWaitsUntilItsIndexIsApplied(t *testing.T) {
 			index = leader.LogState().Last.Index
 			r = leader.Read("key19")
 		}
-		if r != nil && r.OK() && got == never { // the first moment at which the read has its answer
+		answered := r != nil && r.OK()
+		if answered && got == never { // the first moment at which the read has its answer
 			got = fmt.Sprintf("it is answered at applied index %d and returns %q", leader.Applied().Index, r.Values)
 		}
 	})
@@ -175,7 +187,8 @@ func TestNewLeaderAppliesBeforeItServes(t *testing.T) {
 	var r *storetest.Request
 	c.After = func(s *storetest.Store, e store.Effect) {
 		_, publishes := e.(store.Publish)
-		if publishes && s == next && next.Leads() && r == nil {
+		nextLeads := publishes && s == next && next.Leads()
+		if nextLeads && r == nil { // read the last key once, as soon as store 2 has won
 			r = next.Read("key11")
 		}
 	}
@@ -194,7 +207,7 @@ func TestOneRoundForAllReads(t *testing.T) {
 		for range each {
 			reads = append(reads, leader.Read("a"))
 		}
-		c.ForgetSteps(c.Steps() - each)
+		c.ForgetSteps(c.Steps() - each) // one line in the report replaces a line for each read
 		c.Logf("store 1 receives %d reads at once", each)
 		c.Run()
 		sent := len(c.SentBy(leader, raft.MsgHeartbeat)) - before
@@ -207,8 +220,12 @@ func TestOneRoundForAllReads(t *testing.T) {
 		c.ForgetSteps(1)
 		c.Logf("store 1 has served %d times %d reads", round+1, each)
 	}
-	c.Check(len(c.SentBy(leader, raft.MsgApp)) <= 2*4, "reads add no entry to the log: store 1 sends at most 8 appends",
-		"%d appends", len(c.SentBy(leader, raft.MsgApp)))
+
+	// The log has only two entries: the leader's empty one, and the put.
+	const followers, appendsForEach = 2, 4
+	appends := len(c.SentBy(leader, raft.MsgApp))
+	c.Check(appends <= followers*appendsForEach, "reads add no entry to the log: store 1 sends at most 8 appends",
+		"%d appends", appends)
 }
 
 // A read waits for the entries that were committed when it arrived, not for later ones.
@@ -248,7 +265,8 @@ func TestRegionsConfirmReadsIndependently(t *testing.T) {
 	checkValue(c, b, "2")
 }
 
-// takeHeld removes the held messages from the network, and returns a function that delivers them.
+// takeHeld lets the stores work, and removes the messages that the network then holds. It returns a
+// function that delivers these messages. So a test can deliver groups of responses in any order.
 func takeHeld(c *storetest.Cluster) (deliver func()) {
 	c.Run()
 	held := c.Held
@@ -260,7 +278,8 @@ func takeHeld(c *storetest.Cluster) (deliver func()) {
 	}
 }
 
-// A split fails the pending reads. Raft doesn't know that, and confirms their batch later.
+// A split fails the pending reads. Raft doesn't know that, and confirms their batch later. That
+// confirmation must not count for the batch of a newer read.
 func TestFailedBatchConfirmsNoOtherRead(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: confirmed})
 	leader := c.Elect(1)
@@ -299,7 +318,7 @@ func TestBatchesAreConfirmedInAnyOrder(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: oneAnswer, Config: withLeases})
 	leader := c.Elect(1)
 	holdResponses(c)
-	c.Tick(leaseTicks + 1)
+	c.Tick(leaseTicks + 1) // the lease ends, because the responses to the heartbeats are held
 	renewLease := takeHeld(c)
 	first := leader.Read("a")
 	confirmFirst := takeHeld(c)

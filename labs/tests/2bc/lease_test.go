@@ -1,4 +1,8 @@
 // Published leases: when they start and end, and when they are revoked.
+//
+// A round is one broadcast of heartbeats. When a quorum has responded to a round, no other leader
+// can be elected for leaseTicks ticks from the start of that round. The leader publishes the end of
+// that time in its view, as LeaseUntil on its own clock. 0 means that it has no lease.
 
 package stage2bc_test
 
@@ -66,21 +70,23 @@ func TestLeaseEndsWithQuorumPromise(t *testing.T) {
 	leader := c.Elect(1)
 	c.Tick(3)
 	mustHaveLease(c, leader)
-	last := leader.Clock() + leaseTicks*tick
+	latestEnd := leader.Clock() + leaseTicks*tick
 	c.Isolate(leader)
 	c.Logf("the last round of store 1 began no later than %v; a lease lasts %d ticks of %v",
 		leader.Clock(), leaseTicks, tick)
 	for range 30 {
 		v := leader.View()
-		c.Check(v.LeaseUntil <= last, fmt.Sprintf("the lease ends by %v", last), "%s", formatLease(v.LeaseUntil))
+		c.Check(v.LeaseUntil <= latestEnd, fmt.Sprintf("the lease ends by %v", latestEnd),
+			"%s", formatLease(v.LeaseUntil))
 		c.Tick(1, leader)
 	}
 	c.Check(leader.View().LeaseUntil == 0, "store 1 has no lease, because no quorum has answered it for 30 ticks",
 		"%s", formatLease(leader.View().LeaseUntil))
 }
 
-// The leader's loop stands still for several ticks and then processes them late. The lease counts
-// from when they were due.
+// The leader's loop stands still for a while, and then processes the missed ticks late. The lease
+// must be computed from the times at which the ticks were due, not from the time at which they are
+// processed. Most pauses end between two ticks.
 func TestLateTicksDoNotExtendLease(t *testing.T) {
 	for _, late := range []time.Duration{
 		tick + tick/10, 2*tick + tick/2, 5*tick + 9*tick/10, 7 * tick, 9*tick + tick/2,
@@ -89,7 +95,7 @@ func TestLateTicksDoNotExtendLease(t *testing.T) {
 		leader := c.Elect(1)
 		c.Tick(3)
 		mustHaveLease(c, leader)
-		last := leader.Clock() + leaseTicks*tick
+		latestEnd := leader.Clock() + leaseTicks*tick
 		c.Isolate(leader)
 		c.Logf("the last round of store 1 began no later than %v; a lease lasts %d ticks of %v",
 			leader.Clock(), leaseTicks, tick)
@@ -97,7 +103,8 @@ func TestLateTicksDoNotExtendLease(t *testing.T) {
 		for range 8 {
 			c.Run()
 			v := leader.View()
-			c.Check(v.LeaseUntil <= last, fmt.Sprintf("the lease ends by %v", last), "%s", formatLease(v.LeaseUntil))
+			c.Check(v.LeaseUntil <= latestEnd, fmt.Sprintf("the lease ends by %v", latestEnd),
+				"%s", formatLease(v.LeaseUntil))
 			leader.Pause(tick/2 + tick/10)
 		}
 	}
@@ -111,16 +118,19 @@ func TestLateResponsesDoNotExtendLease(t *testing.T) {
 	mustHaveLease(c, leader)
 	holdResponses(c)
 	c.Tick(1)
-	last := leader.Clock() + leaseTicks*tick
+	latestEnd := leader.Clock() + leaseTicks*tick
 	c.Logf("a round begins at %v", leader.Clock())
 	c.Isolate(leader)
 	c.Tick(5, leader)
 	c.DeliverHeld()
 	c.Run()
 	v := leader.View()
-	c.Check(v.LeaseUntil <= last, fmt.Sprintf("the lease ends by %v", last), "%s", formatLease(v.LeaseUntil))
+	c.Check(v.LeaseUntil <= latestEnd, fmt.Sprintf("the lease ends by %v", latestEnd),
+		"%s", formatLease(v.LeaseUntil))
 }
 
+// After a pause of 25.5 ticks, an isolated follower must make up for the missed ticks in all its
+// regions. That is more than any election timeout, so it campaigns in each of them.
 func TestAllDueTicksAreProcessed(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: leaseEnds, Regions: 3, Config: withLeases})
 	c.Elect(1)
@@ -139,12 +149,13 @@ func TestAllDueTicksAreProcessed(t *testing.T) {
 	c.Check(len(campaigns) == 3, "store 2 campaigns in all 3 regions after 25 ticks without a leader",
 		"it campaigns in %d", len(campaigns))
 	next := s.Core.NextTick()
-	want := s.Clock().Truncate(tick) + tick
+	want := s.Clock().Truncate(tick) + tick // the next multiple of tick
 	c.Check(next == want, fmt.Sprintf("at %v, NextTick returns %v", s.Clock(), want), "%v", next)
 }
 
-// A process that was stopped for ten years is three billion ticks late. The first pause is short,
-// so that a store that processes every tick fails the check instead of hanging.
+// A process that was stopped for ten years is three billion ticks late, so a store processes only
+// the last of its missed ticks. The test begins with a short pause of 1000 ticks. A store that
+// processes every tick fails there, instead of hanging in the long pause.
 func TestOldTicksAreSkipped(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: leaseEnds, Config: withLeases})
 	s := c.Elect(1)
@@ -178,7 +189,8 @@ func TestOldTicksAreSkipped(t *testing.T) {
 	}
 }
 
-// A new leader must apply every write that the old one acknowledged before it serves reads.
+// A new leader must apply every write that the old one acknowledged before it serves reads. Here it
+// has 12 such writes to apply, one per turn, and must publish no lease until it has applied them.
 func TestLeaseWaitsForEntryOfOwnTerm(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: ownTerm, Config: combine(withLeases, applyOnePerTurn)})
 	old := c.Elect(1)
@@ -190,7 +202,7 @@ func TestLeaseWaitsForEntryOfOwnTerm(t *testing.T) {
 			return
 		}
 		if next.Leads() && r == nil {
-			r = next.Read("key11") // its round confirms the leader, so Raft has a lease at once
+			r = next.Read("key11") // starts a round, which gives Raft a lease at once
 		}
 		if hasLease(next) && next.Get("key11") != "v" {
 			c.Fail(
@@ -207,8 +219,9 @@ func TestLeaseWaitsForEntryOfOwnTerm(t *testing.T) {
 		"%s", formatLease(next.View().LeaseUntil))
 }
 
-// checkRevocation ends the test if a store has a lease while it sends a message that can make
-// another leader, or while it stops.
+// checkRevocation installs a hook that ends the test if a store has a lease while it stops, or
+// while it sends a message that can make another leader. Such a message is a TimeoutNow, or has a
+// later term than the store's view.
 func checkRevocation(c *storetest.Cluster) {
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		switch e := e.(type) {
@@ -259,7 +272,8 @@ func TestFailedTransferDoesNotRestoreLease(t *testing.T) {
 	leader.TransferLeader(c.Store(2))
 	c.Run()
 	for range 25 {
-		c.Check(!hasLease(leader) || len(c.Held) == 0,
+		sentTimeoutNow := len(c.Held) > 0
+		c.Check(!hasLease(leader) || !sentTimeoutNow,
 			"store 1 has no lease, because it has sent TimeoutNow to store 2",
 			"%s", formatLease(leader.View().LeaseUntil))
 		c.Tick(1)
@@ -318,7 +332,8 @@ func TestViewsMatchDisk(t *testing.T) {
 	c.Tick(2)
 	for _, s := range c.Stores {
 		v := s.View()
-		c.Check(v.Applied == s.Applied() && v.Leader.StoreID == 3 && v.Term == s.LogState().Hard.Term,
+		matchesDisks := v.Applied == s.Applied() && v.Term == s.LogState().Hard.Term
+		c.Check(matchesDisks && v.Leader.StoreID == 3,
 			fmt.Sprintf("store %d publishes: term %d, leader on store 3, applied %d",
 				s.ID, s.LogState().Hard.Term, s.Applied().Index),
 			"%s", s)

@@ -1,4 +1,12 @@
 // Readers outside the loop: when they may rely on a lease, and when they must not.
+//
+// A reader is the goroutine of a request. If the store's published view has a lease, the reader
+// takes a snapshot of the engine itself. Otherwise it asks the store's loop.
+//
+// onServer(t, rule, peers, test) runs a real store 1 in virtual time (server_test.go). Its region
+// has that many peers, and the keys before "n". The test plays the other peers. The hooks
+// s.data.beforeSnapshot and afterSnapshot run inside the reader, so they can change the store at
+// the worst moment.
 
 package stage2bc_test
 
@@ -22,10 +30,12 @@ import (
 	"tinykv/raft"
 )
 
-// blockLoop blocks writes to the raft log and starts a write, so that the loop waits for the disk.
+// blockLoop blocks writes to the raft log and starts the write b=2, so that the loop waits for the
+// disk. The channel receives the result of that write, after the test has opened s.log.gate.
 func blockLoop(s *server) <-chan error {
 	s.t.Helper()
-	s.log.gate.close(0)
+	const writesThatPass = 0
+	s.log.gate.close(writesThatPass)
 	done := s.write("b", "2")
 	synctest.Wait()
 	s.logf("the loop is blocked by a write to the raft log: b=2")
@@ -90,7 +100,7 @@ func TestExpiredLeaseServesNoRead(t *testing.T) {
 
 // A request with a wrong context is refused, with or without a lease.
 func TestLeaseReadChecksRequest(t *testing.T) {
-	var (
+	var ( // targets for errors.As
 		cluster *store.ClusterError
 		other   *region.StoreNotMatchError
 		peer    *region.PeerNotMatchError
@@ -127,7 +137,7 @@ func TestLeaseReadChecksRequest(t *testing.T) {
 			if tt.want == nil {
 				s.check(result.get("a") == "1", "the read returns a=1", "a=%s", result.get("a"))
 			} else {
-				errorType := strings.TrimPrefix(fmt.Sprintf("%T", tt.want), "*")
+				errorType := strings.TrimPrefix(fmt.Sprintf("%T", tt.want), "*") // **T becomes *T
 				want := "the read fails with " + errorType
 				s.check(result.err != nil, want, "it is served: a=%s", result.get("a"))
 				s.check(errors.As(result.err, tt.want), want, "%v (%T)", result.err, result.err)
@@ -180,7 +190,9 @@ func TestInstallationDuringLeaseRead(t *testing.T) {
 		s.data.beforeSnapshot = func() {
 			s.logf("a reader finds a valid lease, and is paused before it takes its engine snapshot")
 			s.receive(raft.Message{Type: raft.MsgHeartbeat, Term: term})
-			s.data.gate.close(1)
+			// The snapshot is so large that it needs several batches. Only the first is written.
+			const writesThatPass = 1
+			s.data.gate.close(writesThatPass)
 			large := strings.Repeat("x", 3<<20)
 			pairs := [][2]string{{"a", "2"}, {"b", large}, {"c", large}, {"d", large}, {"m", "1"}}
 			s.receiveSnapshot(raftlog.Position{Index: 100, Term: term}, pairs...)
@@ -220,7 +232,9 @@ func TestSplitDuringLeaseRead(t *testing.T) {
 	})
 }
 
-// A reader's engine snapshot must not be older than the view that it checks.
+// A reader's engine snapshot must not be older than the view that it checks. Here store 1 is a
+// follower with a=1. If a reader takes its snapshot first, the store then applies a=2 and becomes
+// the leader. A reader that checks the view only now finds a lease, and would return the old value.
 func TestViewIsCheckedBeforeEngineSnapshot(t *testing.T) {
 	onServer(t, readerRule, 3, func(s *server) {
 		s.receive(raft.Message{Type: raft.MsgApp, Term: 6, Index: 5, LogTerm: 5, Commit: 6,
@@ -253,8 +267,8 @@ func TestLeaderWithoutQuorumServesNoRead(t *testing.T) {
 		end := s.clock() + leaseTicks*tick
 		for range 30 {
 			began := s.clock()
-			c := s.startRead(s.context())
-			result, ok := poll(c)
+			read := s.startRead(s.context())
+			result, ok := poll(read)
 			served := ok && result.err == nil
 			s.check(!served || began < end,
 				fmt.Sprintf("no read that starts after %v is served: the other peers stopped 8 ticks before", end),
@@ -262,8 +276,8 @@ func TestLeaderWithoutQuorumServesNoRead(t *testing.T) {
 			if ok {
 				result.close()
 			} else {
-				go func() {
-					late := <-c
+				go func() { // the read still waits; close its snapshot whenever it ends
+					late := <-read
 					late.close()
 				}()
 			}
@@ -272,6 +286,8 @@ func TestLeaderWithoutQuorumServesNoRead(t *testing.T) {
 	})
 }
 
+// A reader checks the view and is paused. Meanwhile the store learns that its peer was replaced by
+// a newer one, and deletes the region's data.
 func TestPeerIsDestroyedDuringLeaseRead(t *testing.T) {
 	onServer(t, readerRule, 3, func(s *server) {
 		s.waitForLease()
@@ -279,10 +295,11 @@ func TestPeerIsDestroyedDuringLeaseRead(t *testing.T) {
 		s.data.beforeSnapshot = func() {
 			s.logf("a reader finds a valid lease, and is paused before it takes its engine snapshot")
 			m := storetest.Message(2, 1, raft.Message{Type: raft.MsgHeartbeat, Term: s.view().Term + 1})
-			m.To.ID = 99
-			m.Raft.To = 99
-			m.Epoch.ConfVer = 3
-			s.store.Receive(context.Background(), 2, []replica.Message{m})
+			const newerPeer, fromStore = 99, 2
+			m.To.ID = newerPeer
+			m.Raft.To = newerPeer
+			m.Epoch.ConfVer = 3 // later than the region's ConfVer, which is 1
+			s.store.Receive(context.Background(), fromStore, []replica.Message{m})
 			synctest.Wait()
 			s.logf("a message for a newer peer destroys the peer and its data, so the region has no view; " +
 				"the reader continues")

@@ -148,9 +148,10 @@ func formatLease(until time.Duration) string {
 	return fmt.Sprintf("a lease until %v", until)
 }
 
-// whileApplying writes n keys at once to a store that applies one entry per turn, and calls
-// afterWrite after each data write. All entries are committed by then, so a read that arrives
-// meanwhile waits for the rest. It returns the last key. All values are "v".
+// whileApplying writes the keys key00, key01 and so on, n in all, to a leader that applies one
+// entry per turn. All values are "v". After each write to the leader's data, it calls afterWrite
+// with the number of such writes so far. All entries are committed by then, so a read that
+// afterWrite starts must wait for the remaining ones. whileApplying returns the last key.
 func whileApplying(
 	t *testing.T, c *storetest.Cluster, leader *storetest.Store, n int, afterWrite func(written int),
 ) (last string) {

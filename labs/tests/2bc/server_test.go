@@ -1,4 +1,6 @@
-// A running store in virtual time. The test plays the other peers of its region.
+// The harness of readers_test.go: a real store with its goroutines, which runs in virtual time on
+// engines in memory. The harness is also the store's transport, and plays the other peers of its
+// region.
 
 package stage2bc_test
 
@@ -41,7 +43,7 @@ type server struct {
 	region region.Region
 	log    *blockableLog
 	data   *hookedData
-	began  time.Time
+	began  time.Time // the time at which the store's clock was 0
 
 	mu     sync.Mutex    // guards the fields below
 	ahead  time.Duration // how far pauseLoop has set the clock forward
@@ -75,20 +77,23 @@ func newEngine(seed uint64) engine.Engine {
 	return e
 }
 
+// open bootstraps the region on new engines, and starts the store.
 func (s *server) open() {
 	s.t.Helper()
 	s.data = &hookedData{Engine: newEngine(1)}
 	log, err := raftlog.Open(newEngine(2), raftlog.Options{})
 	s.must(err)
 	s.log = &blockableLog{Log: log}
-	s.must(store.Bootstrap(log, s.data, s.region, 1))
+	const storeID = 1
+	s.must(store.Bootstrap(log, s.data, s.region, storeID))
 	_, err = raftstore.Open(raftstore.Options{
 		ClusterID: storetest.ClusterID,
-		StoreID:   1,
+		StoreID:   storeID,
 		Log:       s.log,
 		Data:      s.data,
 		Snapshots: snapshot.NewMemory(rand.New(rand.NewPCG(3, 1))),
-		Connect: func(opened *raftstore.RaftStore) raftstore.Transport { // before anything runs
+		// Open calls Connect before the store runs, so s.store is set before Send needs it.
+		Connect: func(opened *raftstore.RaftStore) raftstore.Transport {
 			s.store = opened
 			return s
 		},
@@ -100,6 +105,7 @@ func (s *server) open() {
 	s.must(err)
 }
 
+// close stops the store. It opens the gates first, so that no write is left blocked.
 func (s *server) close() {
 	s.log.gate.open()
 	s.data.gate.open()
@@ -110,6 +116,8 @@ func (s *server) logf(format string, args ...any) {
 	s.steps = append(s.steps, fmt.Sprintf(format, args...))
 }
 
+// check ends the test unless ok. want says what should hold, and format and args what holds
+// instead.
 func (s *server) check(ok bool, want, format string, args ...any) {
 	s.t.Helper()
 	if !ok {
@@ -124,6 +132,7 @@ func (s *server) must(err error) {
 	}
 }
 
+// clock is the store's clock.
 func (s *server) clock() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,7 +160,7 @@ func (s *server) hasLease() bool {
 	return v.Leads() && s.clock() < v.LeaseUntil
 }
 
-// waitUntil lets time pass until a condition holds.
+// waitUntil lets time pass until a condition holds. It ends the test if that takes 100 ticks.
 func (s *server) waitUntil(what string, holds func() bool) {
 	s.t.Helper()
 	for range 100 {
@@ -266,7 +275,7 @@ func (s *server) Send(messages []replica.Message) {
 	}
 }
 
-// respond returns the response of a healthy peer.
+// respond returns the response of a healthy peer, and false if the message needs none.
 func respond(m *raft.Message) (raft.Message, bool) {
 	answer := raft.Message{Term: m.Term, Context: m.Context}
 	switch m.Type {
@@ -290,8 +299,8 @@ func (s *server) SendSnapshot(context.Context, uint64, transport.Source) error {
 	return errors.New("the test sends no snapshots")
 }
 
-// receiveSnapshot delivers a snapshot of the region from the peer on store 2: these pairs, taken at
-// a position.
+// receiveSnapshot delivers a snapshot of the region from the peer on store 2. The snapshot has
+// these pairs, and its last entry is at.
 func (s *server) receiveSnapshot(at raftlog.Position, pairs ...[2]string) {
 	s.t.Helper()
 	e := newEngine(4)
@@ -308,7 +317,8 @@ func (s *server) receiveSnapshot(at raftlog.Position, pairs ...[2]string) {
 	for _, p := range s.region.Peers {
 		head.ConfState.Voters = append(head.ConfState.Voters, p.ID)
 	}
-	source := snapshot.NewSource(snap, head, 0)
+	const defaultChunkBytes = 0
+	source := snapshot.NewSource(snap, head, defaultChunkBytes)
 	s.logf("store 1 receives a snapshot at %d/%d from the leader on store 2", at.Index, at.Term)
 	s.must(s.store.ReceiveSnapshot(context.Background(), 2, source.Next))
 	synctest.Wait()
@@ -321,11 +331,11 @@ func (s *server) entry(index, term uint64, key, value string) raft.Entry {
 	return raft.Entry{Index: index, Term: term, Data: data}
 }
 
-// gate blocks callers of pass between close and open.
+// gate lets a test block other goroutines. While the gate is closed, its method pass blocks.
 type gate struct {
 	mu      sync.Mutex
 	blocked chan struct{} // nil if the gate is open
-	letPass int
+	letPass int           // how many calls of pass may still get through the closed gate
 }
 
 // close closes the gate. The next letPass calls of pass still return at once.
@@ -369,8 +379,8 @@ func (l *blockableLog) Write(b *raftlog.Batch, d engine.Durability) error {
 	return l.Log.Write(b, d)
 }
 
-// hookedData is a data store that counts open snapshots and calls the test when the next one is
-// taken.
+// hookedData is a data store whose writes the test can block. It counts its open snapshots. Its
+// hooks and snapshotErr each affect only the next call of Snapshot.
 type hookedData struct {
 	engine.Engine
 	gate gate
@@ -389,15 +399,16 @@ func (e *hookedData) Write(b *engine.Batch, d engine.Durability) error {
 
 func (e *hookedData) Snapshot() (engine.Snapshot, error) {
 	e.mu.Lock()
-	before := e.beforeSnapshot
+	beforeSnapshot := e.beforeSnapshot
 	afterSnapshot := e.afterSnapshot
 	snapshotErr := e.snapshotErr
 	e.beforeSnapshot = nil
 	e.afterSnapshot = nil
 	e.snapshotErr = nil
 	e.mu.Unlock()
-	if before != nil {
-		before()
+
+	if beforeSnapshot != nil {
+		beforeSnapshot()
 	}
 	snap, err := e.Engine.Snapshot()
 	err = errors.Join(err, snapshotErr)
@@ -407,14 +418,15 @@ func (e *hookedData) Snapshot() (engine.Snapshot, error) {
 		}
 		return nil, err
 	}
-	w := &trackedSnapshot{Snapshot: snap, e: e}
+
+	tracked := &trackedSnapshot{Snapshot: snap, e: e}
 	e.mu.Lock()
-	e.opened = append(e.opened, w)
+	e.opened = append(e.opened, tracked)
 	e.mu.Unlock()
 	if afterSnapshot != nil {
-		afterSnapshot(w)
+		afterSnapshot(tracked)
 	}
-	return w, nil
+	return tracked, nil
 }
 
 // count returns the number of open snapshots.
@@ -424,6 +436,7 @@ func (e *hookedData) count() int {
 	return len(e.opened)
 }
 
+// trackedSnapshot is a snapshot that stays in hookedData.opened until it is closed.
 type trackedSnapshot struct {
 	engine.Snapshot
 	e *hookedData

@@ -28,6 +28,7 @@ var rules = map[string]string{
 	"stop":              "A store stopped by itself. Reads and views never stop a store; the error names the cause.",
 }
 
+// broken returns the first line of the report for a broken rule.
 func broken(r explain.Rule) string { return r.ID + " is broken: " + r.Says + "." }
 
 var byLease = raft.Config{ReadMode: raft.ReadLease}

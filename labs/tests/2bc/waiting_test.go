@@ -1,4 +1,9 @@
 // Pending reads: limits, lost leadership, and cancellation.
+//
+// A read waits in three stages: for the end of the turn in which it has arrived, for a quorum to
+// respond to a round of heartbeats, and for its read index to be applied. The reads of one turn
+// form a batch. checkNotLeader(c, r, id) expects an error that names the leader on that store, and
+// depose(c, s) tells a store that store 2 leads in the next term.
 
 package stage2bc_test
 
@@ -18,7 +23,8 @@ func TestOnlyTheLeaderReads(t *testing.T) {
 	})
 	early := c.Store(2).Read("a")
 	c.Run()
-	checkNotLeader(c, early, 0)
+	const anyLeader = 0 // no store leads yet
+	checkNotLeader(c, early, anyLeader)
 	c.Elect(1)
 	c.Tick(1)
 	for _, s := range c.Stores[1:] {
@@ -61,6 +67,8 @@ func TestRequestsWithWrongPeerOrEpochAreRefused(t *testing.T) {
 	c.Check(r.OK(), r.Name+" succeeds", "%s", r)
 }
 
+// Only pending reads count toward MaxReads. The test fills the limit four times, and in between it
+// ends the pending reads in each possible way: by an answer, a cancellation, and lost leadership.
 func TestTooManyReadsAreRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{
 		Rule:   refusals,
@@ -126,6 +134,8 @@ func TestLostLeadershipFailsPendingReads(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: oneAnswer, Config: applyOnePerTurn})
 	leader := c.Elect(1)
 	var reads []*storetest.Request
+
+	// checkFailedAndReelect checks that all reads have failed, and makes store 1 the leader again.
 	checkFailedAndReelect := func() {
 		t.Helper()
 		for _, r := range reads {
@@ -164,11 +174,11 @@ func TestLostLeadershipFailsPendingReads(t *testing.T) {
 	reads = nil
 	whileApplying(t, c, leader, 20, func(written int) {
 		switch written {
-		case 2:
+		case 2: // the reads arrive
 			c.Logf("all 20 writes are committed; store 1 applies one per turn, and has applied up to index %d",
 				leader.Applied().Index)
 			reads = append(reads, leader.Read("key19"), leader.Read("key19"))
-		case 7:
+		case 7: // a few turns later, their round is over
 			for _, r := range reads {
 				c.MustWait(r, "key19 is not applied yet")
 			}
@@ -193,6 +203,8 @@ func TestStopFailsPendingReads(t *testing.T) {
 	}
 }
 
+// In each of the three stages, the client cancels the second of three reads. The other two must
+// succeed.
 func TestCancelledReadIsRemoved(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: oneAnswer, Config: applyOnePerTurn})
 	leader := c.Elect(1)
@@ -208,6 +220,7 @@ func TestCancelledReadIsRemoved(t *testing.T) {
 		healAndDeliver(c)
 		checkValue(c, reads[0], "1")
 		checkValue(c, reads[2], "1")
+		// Cancelling a read that has its answer must not cause a second answer.
 		leader.Cancel(reads[0])
 		leader.Cancel(reads[1])
 		c.Run()
@@ -230,7 +243,7 @@ func TestCancelledReadIsRemoved(t *testing.T) {
 			leader.Read("key19") // an earlier batch
 		case 2:
 			reads = append(reads, leader.Read("key19"), leader.Read("key19"), leader.Read("key19"))
-		case 7:
+		case 7: // a few turns later, their round is over
 			for _, r := range reads {
 				c.MustWait(r, "key19 is not applied yet")
 			}
@@ -274,6 +287,8 @@ func TestOldResponsesDoNotConfirmReadsOfNextTerm(t *testing.T) {
 	depose(c, leader)
 	c.Run()
 	checkNotLeader(c, old, 2)
+
+	// Store 1 leads again, but is cut off from both followers. Then the old responses arrive.
 	c.Network = nil
 	c.Isolate(c.Store(2))
 	c.Elect(1)

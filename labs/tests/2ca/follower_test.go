@@ -1,4 +1,12 @@
 // The follower's side: which snapshots it installs, and its responses.
+//
+// 9/3 is the entry with index 9 and term 3. logOf(conf, terms...) is a disk whose log has one entry
+// for each of these terms. The tests run one node, and make its leader's messages by hand:
+//
+//	snap(from, term, snapshotAt(lastIndex, lastTerm, conf))
+//	app(from, term, previousIndex, previousTerm, commit, entries...)
+//	entries(previousIndex, termOfEachEntry...)
+//	heartbeat(from, term, commit)
 
 package stage2ca_test
 
@@ -12,6 +20,7 @@ import (
 	"tinykv/raft/rafttest"
 )
 
+// snapshotAt returns a snapshot whose last entry has this index and term.
 func snapshotAt(index, term uint64, conf raft.ConfState) *raft.Snapshot {
 	meta := raft.SnapshotMetadata{Index: index, Term: term, ConfState: conf}
 	return &raft.Snapshot{Data: []byte("state"), Metadata: meta}
@@ -26,13 +35,14 @@ func snap(from, term uint64, s *raft.Snapshot) raft.Message {
 func ack(n *node, messages []raft.Message, index uint64) {
 	n.Cluster.T.Helper()
 	acks := find(messages, raft.MsgAppResp)
-	if len(acks) != 1 || acks[0].Reject || acks[0].Index != index || acks[0].Term != n.Term() {
+	oneAck := len(acks) == 1 && !acks[0].Reject
+	if !oneAck || acks[0].Index != index || acks[0].Term != n.Term() {
 		n.Cluster.Broken(fmt.Sprintf("one acknowledgement of %d in term %d", index, n.Term()), list(messages))
 	}
 }
 
-// keeps checks that the node has installed no snapshot, and has this commit index and a log of
-// these terms.
+// keeps(n, commit, terms...) checks that the node has installed no snapshot, and has this commit
+// index and a log of these terms. It doesn't check the terms of compacted entries.
 func keeps(n *node, commit uint64, terms ...uint64) {
 	n.Cluster.T.Helper()
 	if n.Installed != nil {
@@ -50,6 +60,8 @@ func keeps(n *node, commit uint64, terms ...uint64) {
 	}
 }
 
+// The test checks the node at three moments: after Step, while it holds the Ready, and after
+// Advance.
 func TestSnapshotIsInstalled(t *testing.T) {
 	c := newCluster(t, replaces)
 	n := c.Start(1, logOf(voters(1, 2, 3), 1, 1, 2, 2))
@@ -82,7 +94,8 @@ func TestSnapshotIsInstalled(t *testing.T) {
 	}
 
 	n.FinishReady(rd)
-	ack(n, append(rd.Messages, n.HandleReadies()...), 9)
+	sent := append(rd.Messages, n.HandleReadies()...)
+	ack(n, sent, 9)
 	if got := n.Status().Applied; got != 9 {
 		c.Brokenf("applied 9", "applied %d", got)
 	}
@@ -96,7 +109,9 @@ func TestSnapshotIsInstalled(t *testing.T) {
 	}
 }
 
-// Until the snapshot is durable, Storage still has the old log.
+// Until the snapshot is durable, Storage still has the old log. The node must not use it. Here two
+// appends arrive before the next Ready: a stale one that matches the old log, and one that follows
+// the snapshot.
 func TestLogEndsAtSnapshotBeforeItIsDurable(t *testing.T) {
 	c := newCluster(t, replaces)
 	n := c.Start(1, logOf(voters(1, 2, 3), 1, 1, 2, 2))
@@ -138,7 +153,9 @@ func TestLogContinuesAfterSnapshot(t *testing.T) {
 	}
 }
 
-// A pending write of entries from before the snapshot makes no entry after it durable.
+// The write of the entries 1 to 12 is pending when a snapshot at 5/2 replaces the log, and the new
+// entries 6 and 7 arrive. The end of the old write must not make these new entries count as
+// durable.
 func TestSnapshotSupersedesPendingWrite(t *testing.T) {
 	c := newCluster(t, replaces)
 	n := c.StartEmpty(1, voters(1, 2, 3))
@@ -161,6 +178,7 @@ func TestSnapshotSupersedesPendingWrite(t *testing.T) {
 	}
 }
 
+// A snapshot at or below the commit index is not installed. The node acknowledges its commit index.
 func TestStaleSnapshotIsAcknowledgedNotInstalled(t *testing.T) {
 	c := newCluster(t, onlyForward)
 	n := c.Start(1, logOf(voters(1, 2, 3), 1, 1, 1, 1))
@@ -177,6 +195,7 @@ func TestStaleSnapshotIsAcknowledgedNotInstalled(t *testing.T) {
 	if got := n.Status().ConfState.Voters; len(got) != 3 {
 		c.Brokenf("an unchanged configuration", "voters %v", got)
 	}
+
 	c.Logf("the same with a compacted log")
 	n = c.Start(1, logOf(voters(1, 2, 3), 1, 1, 1, 1))
 	n.MustStep(app(2, 1, 4, 1, 4))
@@ -300,7 +319,7 @@ func TestInvalidSnapshotIsRejected(t *testing.T) {
 	} {
 		c.Logf("node 1 receives %s from node 2", tt.name)
 		var err error
-		deliver := func() {
+		deliver := func() { // the leader is in term 7
 			err = n.Step(raft.Message{Type: raft.MsgSnap, From: 2, To: 1, Term: 7, Snapshot: tt.s})
 			if tt.s != nil && tt.s.Metadata.Term == 9 { // also from a leader whose term is only one too low
 				err = n.Step(raft.Message{Type: raft.MsgSnap, From: 2, To: 1, Term: 8, Snapshot: tt.s})

@@ -1,4 +1,8 @@
 // The leader's side: when it sends a snapshot, and how it processes responses and reports.
+//
+// Node 1 is the leader of term 1, and the tests make the responses of nodes 2 and 3 by hand. Most
+// tests start with behind: the leader's log ends at 10 and is compacted up to 8, and node 3 has
+// only entry 1. 8/1 is the entry with index 8 and term 1.
 
 package stage2ca_test
 
@@ -13,8 +17,8 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// behind returns a leader of three nodes whose log is compacted up to 8. Node 2 has the whole log,
-// node 3 has acknowledged only entry 1.
+// behind returns a leader of three nodes whose log ends at 10, and is compacted up to 8. Node 2 has
+// the whole log. Node 3 has acknowledged only entry 1.
 func behind(c *cluster, options ...raftharness.Option) *node {
 	c.T.Helper()
 	return behindBy(c, 8, options...)
@@ -52,8 +56,8 @@ func compacted(n *node, index uint64) {
 	}
 }
 
-// answersHeartbeats ticks until the next heartbeats, to which the given followers respond. It
-// returns the leader's other messages.
+// answersHeartbeats gives the leader one tick, on which it sends heartbeats. The followers with
+// these ids respond to them. It returns the leader's other messages.
 func answersHeartbeats(n *node, ids ...uint64) []raft.Message {
 	n.Cluster.T.Helper()
 	var out []raft.Message
@@ -82,6 +86,15 @@ func to(id uint64, messages []raft.Message) []raft.Message {
 	return list
 }
 
+// nextFor returns the appends and snapshots that the leader sends to a node: first at once, and
+// then after both followers have responded to a heartbeat.
+func nextFor(leader *node, id uint64) []raft.Message {
+	leader.Cluster.T.Helper()
+	sent := leader.HandleReadies()
+	sent = append(sent, answersHeartbeats(leader, 2, 3)...)
+	return to(id, sent)
+}
+
 // list formats messages, one on each line.
 func list(messages []raft.Message) string {
 	s := ""
@@ -100,8 +113,8 @@ func rejectionBy3(leader *node, index, hint uint64) raft.Message {
 	return raftharness.Reject(3, leader.Term(), index, hint, hintTerm)
 }
 
-// untilSnapshot returns the snapshot that the leader sends to node 3, after node 3 has rejected its
-// appends.
+// untilSnapshot plays node 3, which has only entry 1 and rejects every append, until the leader
+// sends it a snapshot. It returns that message.
 func untilSnapshot(n *node) raft.Message {
 	n.Cluster.T.Helper()
 	const rounds = 12 // the leader may step back by one entry each time
@@ -156,7 +169,7 @@ func TestUpToDateFollowerGetsEntries(t *testing.T) {
 	c := newCluster(t, sends)
 	n := behind(c)
 	n.MustPropose("y")
-	got := to(2, append(n.HandleReadies(), answersHeartbeats(n, 2, 3)...))
+	got := nextFor(n, 2)
 	for _, m := range got {
 		if m.Type == raft.MsgSnap {
 			c.Broken("appends for node 2, which lacks only the last entry", list(got))
@@ -174,9 +187,11 @@ func TestEntriesRightAfterSnapshotAreAppended(t *testing.T) {
 	n := behind(c)
 	c.Logf("node 3 has the entries up to 8, and the later ones got lost")
 	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Index: 8})
+	// rejected lets node 3 reject the append after index, and returns what the leader sends to it
+	// next.
 	rejected := func(index uint64) []raft.Message {
 		n.MustStep(rejectionBy3(n, index, 8))
-		return to(3, append(n.HandleReadies(), answersHeartbeats(n, 2, 3)...))
+		return nextFor(n, 3)
 	}
 	got := rejected(10)
 	if len(got) > 0 && got[0].Index == 9 {
@@ -251,8 +266,9 @@ func TestReplicationResumesAfterSnapshot(t *testing.T) {
 	n := behind(c)
 	untilSnapshot(n)
 	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Index: 8})
-	got := to(3, append(n.HandleReadies(), answersHeartbeats(n, 2, 3)...))
-	if len(got) == 0 || got[0].Type != raft.MsgApp || got[0].Index != 8 || got[0].LogTerm != 1 {
+	got := nextFor(n, 3)
+	isAppend := len(got) > 0 && got[0].Type == raft.MsgApp
+	if !isAppend || got[0].Index != 8 || got[0].LogTerm != 1 {
 		c.Broken("the append after 8/1 for node 3", list(got))
 	}
 	if p := n.ProgressOf(3); p.State != raft.ProgressReplicate || p.Match != 8 {
@@ -267,7 +283,7 @@ func TestStaleResponsesKeepSnapshotPending(t *testing.T) {
 	untilSnapshot(n)
 	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Index: 1})
 	n.MustStep(rejectionBy3(n, 5, 1))
-	got := to(3, append(n.HandleReadies(), answersHeartbeats(n, 2, 3)...))
+	got := nextFor(n, 3)
 	if len(got) != 0 {
 		c.Broken("no message to node 3: the snapshot is still in flight", list(got))
 	}
@@ -304,7 +320,8 @@ func TestDeliveredSnapshotIsNotResent(t *testing.T) {
 		c.Brokenf("progress of node 3: probe, next 9", "%v, next %d", p.State, p.Next)
 	}
 	got := to(3, answersHeartbeats(n, 2, 3))
-	if len(got) == 0 || got[0].Type != raft.MsgApp || got[0].Index != 8 {
+	isAppend := len(got) > 0 && got[0].Type == raft.MsgApp
+	if !isAppend || got[0].Index != 8 {
 		c.Broken("an append after 8/1, the snapshot's last entry", list(got))
 	}
 	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Index: 10})
@@ -318,7 +335,7 @@ func TestUnexpectedReportsAreIgnored(t *testing.T) {
 	c := newCluster(t, goesOn)
 	n := behind(c)
 	before := n.ProgressOf(2)
-	for _, id := range []uint64{2, 9} {
+	for _, id := range []uint64{2, 9} { // node 2 needs no snapshot, and node 9 is no member
 		n.ReportSnapshot(id, raft.SnapshotFailure)
 		c.Logf("node 1: ReportSnapshot(%d, failure), without a snapshot in flight to that node", id)
 		if got := n.ProgressOf(2); got != before {
@@ -342,11 +359,12 @@ func TestUnexpectedReportsAreIgnored(t *testing.T) {
 	}
 }
 
-// failingStorage is a Storage whose method Snapshot fails.
+// failingStorage is a Storage whose method Snapshot fails, or returns a wrong snapshot, as the test
+// says.
 type failingStorage struct {
 	*raft.MemoryStorage
-	err  error
-	snap *raft.Snapshot // if set, Snapshot returns it
+	err  error          // if set, Snapshot returns it
+	snap *raft.Snapshot // otherwise, if set, Snapshot returns this
 }
 
 func (s *failingStorage) Snapshot() (raft.Snapshot, error) {
@@ -372,8 +390,8 @@ func behindOn(c *cluster) (*node, *failingStorage) {
 
 func TestUnavailableSnapshotIsRetried(t *testing.T) {
 	c := newCluster(t, asksAgain)
-	n, f := behindOn(c)
-	f.err = raft.ErrSnapshotTemporarilyUnavailable
+	n, storage := behindOn(c)
+	storage.err = raft.ErrSnapshotTemporarilyUnavailable
 	c.Logf("Storage is still creating the snapshot")
 	for range 4 {
 		for _, m := range to(3, answersHeartbeats(n, 2, 3)) {
@@ -388,7 +406,7 @@ func TestUnavailableSnapshotIsRetried(t *testing.T) {
 		c.Broken("no Ready until node 3 responds again", "HasReady is true")
 	}
 	staysAboveMatch(n)
-	f.err = nil
+	storage.err = nil
 	c.Logf("the snapshot is ready")
 	untilSnapshot(n)
 }
@@ -439,20 +457,20 @@ func TestSnapshotErrorsAreReturned(t *testing.T) {
 			snap: snapshotAt(1, 1, voters(1, 2, 3)),
 		},
 	} {
-		n, f := behindOn(c)
+		n, storage := behindOn(c)
 		c.Logf("%s", tt.name)
-		f.err = tt.err
-		f.snap = tt.snap
+		storage.err = tt.err
+		storage.snap = tt.snap
 		got := tickUntilReadyFails(n)
 		otherError := tt.err != nil && !errors.Is(got, tt.err)
 		if got == nil || otherError {
 			c.Brokenf("Ready returns the error", "%v", got)
 		}
 
-		*f = failingStorage{MemoryStorage: f.MemoryStorage}
+		storage.err, storage.snap = nil, nil
 		c.Logf("Storage works again")
 		n.HandleReadies()
-		if p := n.ProgressOf(3); p.State != raft.ProgressSnapshot {
+		if p := n.ProgressOf(3); p.State != raft.ProgressSnapshot { // unless the snapshot has left already
 			untilSnapshot(n)
 		}
 	}

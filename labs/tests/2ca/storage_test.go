@@ -1,11 +1,16 @@
 // MemoryStorage: creating snapshots, compacting the log, and applying received snapshots. Also
 // tests of whole clusters under faults.
+//
+// logOf(conf, terms...) is a disk whose log has entries of these terms, from index 1 on.
+// entries(previousIndex, terms...) returns the entries that follow previousIndex. 3/2 is the entry
+// with index 3 and term 2.
 
 package stage2ca_test
 
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
@@ -13,29 +18,32 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// holds checks which entries a disk has.
+// holds checks that a disk has exactly the entries from first to last. For an empty log, last is
+// first-1.
 func holds(c *cluster, disk *raft.MemoryStorage, first, last uint64) {
 	c.T.Helper()
-	f, _ := disk.FirstIndex()
-	l, _ := disk.LastIndex()
-	if f != first || l != last {
-		c.Brokenf(fmt.Sprintf("entries %d to %d", first, last), "first %d, last %d", f, l)
+	gotFirst, _ := disk.FirstIndex()
+	gotLast, _ := disk.LastIndex()
+	if gotFirst != first || gotLast != last {
+		c.Brokenf(fmt.Sprintf("entries %d to %d", first, last), "first %d, last %d", gotFirst, gotLast)
 	}
 	if first <= last {
-		list, err := disk.Entries(first, last+1, ^uint64(0))
-		if err != nil || uint64(len(list)) != last+1-first || list[0].Index != first {
+		list, err := disk.Entries(first, last+1, math.MaxUint64)
+		complete := uint64(len(list)) == last+1-first && list[0].Index == first
+		if err != nil || !complete {
 			c.Brokenf(fmt.Sprintf("entries %d to %d can be read", first, last),
 				"%s, error %v", formatEntries(list), err)
 		}
 	}
 	if first > 1 {
-		if _, err := disk.Entries(first-1, first, 1); !errors.Is(err, raft.ErrCompacted) {
+		const maxBytes = 1
+		if _, err := disk.Entries(first-1, first, maxBytes); !errors.Is(err, raft.ErrCompacted) {
 			c.Brokenf(fmt.Sprintf("Entries(%d): ErrCompacted", first-1), "%v", err)
 		}
 	}
 }
 
-// term checks the term of an entry on a disk.
+// term checks that the entry at index on a disk has the term want.
 func term(c *cluster, disk *raft.MemoryStorage, index, want uint64) {
 	c.T.Helper()
 	if got, err := disk.Term(index); err != nil || got != want {
@@ -51,11 +59,13 @@ func TestCompactKeepsEntriesAfterIndex(t *testing.T) {
 		c.Brokenf("CreateSnapshot returns no error", "%v", err)
 	}
 	s, err := disk.Snapshot()
-	if err != nil || s.Metadata.Index != 3 || s.Metadata.Term != 2 || string(s.Data) != "state" {
+	rightPosition := s.Metadata.Index == 3 && s.Metadata.Term == 2
+	if err != nil || !rightPosition || string(s.Data) != "state" {
 		c.Brokenf("Snapshot returns the snapshot at 3/2",
 			"at %d/%d with %q, error %v", s.Metadata.Index, s.Metadata.Term, s.Data, err)
 	}
 	holds(c, disk, 1, 5)
+
 	c.Logf("Compact(2)")
 	if err := disk.Compact(2); err != nil {
 		c.Brokenf("Compact returns no error", "%v", err)
@@ -66,6 +76,7 @@ func TestCompactKeepsEntriesAfterIndex(t *testing.T) {
 	if _, err := disk.Term(1); !errors.Is(err, raft.ErrCompacted) {
 		c.Brokenf("Term(1): ErrCompacted", "%v", err)
 	}
+
 	c.Logf("Compact(3)")
 	if err := disk.Compact(3); err != nil {
 		c.Brokenf("Compact returns no error", "%v", err)
@@ -73,6 +84,7 @@ func TestCompactKeepsEntriesAfterIndex(t *testing.T) {
 	holds(c, disk, 4, 5)
 	term(c, disk, 3, 2)
 	term(c, disk, 5, 3)
+
 	c.Logf("Append(6/3)")
 	if err := disk.Append(entries(5, 3)); err != nil {
 		c.Brokenf("Append returns no error", "%v", err)
@@ -87,6 +99,9 @@ func TestInvalidCompactionIsRejected(t *testing.T) {
 		c.Brokenf("CreateSnapshot and Compact return no error", "%v", err)
 	}
 	c.Logf("a log with the terms 1 1 2 2 3, a snapshot at 3, compacted up to 2")
+
+	// refused checks that the call what has returned an error of this kind, and has changed
+	// nothing.
 	refused := func(what string, err, kind error) {
 		t.Helper()
 		otherError := kind != nil && !errors.Is(err, kind) // a nil kind allows any error
@@ -112,11 +127,11 @@ func TestInvalidCompactionIsRejected(t *testing.T) {
 	refused("ApplySnapshot at 2, which is older", disk.ApplySnapshot(*snapshotAt(2, 9, voters(1))), nil)
 }
 
-// Entries that were read before a compaction don't change.
+// Entries that were read before a compaction don't change, and neither does a clone of the disk.
 func TestCompactionKeepsReturnedEntries(t *testing.T) {
 	c := newCluster(t, own)
 	disk := logOf(voters(1, 2, 3), 1, 1, 2, 2, 3)
-	read, err := disk.Entries(1, 6, ^uint64(0))
+	read, err := disk.Entries(1, 6, math.MaxUint64)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +157,7 @@ func TestCompactionKeepsReturnedEntries(t *testing.T) {
 
 func TestApplySnapshotReplacesLog(t *testing.T) {
 	c := newCluster(t, replaces)
-	for _, at := range []uint64{3, 9} {
+	for _, at := range []uint64{3, 9} { // within the log, and beyond its end
 		disk := logOf(voters(1, 2, 3), 1, 1, 2, 2, 3)
 		c.Logf("a log with the terms 1 1 2 2 3; ApplySnapshot at %d/4", at)
 		if err := disk.ApplySnapshot(*snapshotAt(at, 4, voters(1, 2))); err != nil {
@@ -163,9 +178,11 @@ func TestApplySnapshotReplacesLog(t *testing.T) {
 	}
 }
 
-// rules maps each invariant of rafttest to the rule that is reported when it fails.
+// rules maps each invariant that the simulator in package rafttest checks to the rule of the
+// handout that a failure cites. The key "" stands for all other safety invariants.
 var rules = map[string]string{"disk": compacts.Headline(), "": together.Headline()}
 
+// snapshots are the events that must occur in the runs of a scenario.
 var snapshots = []string{"snapshot installed", "crash", "message lost"}
 
 func TestSnapshotsUnderFaults(t *testing.T) {

@@ -1,4 +1,13 @@
-// Truncation waits for durable data. These tests check the syncs that make the data durable.
+// Truncation waits for durable data. A store writes its data without a sync, and after a crash it
+// applies the lost entries again from the log. So it may truncate a log only after a sync of the
+// data. These tests check those syncs.
+//
+// newCluster compacts logs of more than 10 entries, and ends the test if a store truncates a log
+// too early. writePairs(c, s, from, n) writes n numbered pairs. After holdSyncs(s), a data sync
+// runs until the test finishes it. Every log starts after the entry 5/5 (index 5, term 5). Some
+// tests play the leader by hand:
+//
+//	receiveAppend(c, s, term, previousEntry, commit, entries...)
 
 package stage2cb_test
 
@@ -25,6 +34,8 @@ func TestTruncationWaitsForDurableData(t *testing.T) {
 		checkNotTruncated(c, s, "no data sync has finished")
 		runningSync(c, s)
 	}
+
+	// The followers lose their unsynced data, and restore it from their logs.
 	for _, s := range c.Stores[1:] {
 		s.LoseData()
 	}
@@ -41,7 +52,7 @@ func TestTruncationWaitsForDurableData(t *testing.T) {
 func TestDataSyncCoversEntriesAppliedBefore(t *testing.T) {
 	c, leader := newCluster(t, syncCoverage)
 	holdSyncs(leader)
-	for range 100 {
+	for range 100 { // write until the leader starts a data sync
 		if len(storetest.Jobs[store.SyncData](leader)) > 0 {
 			break
 		}
@@ -82,7 +93,8 @@ func TestOneSyncForAllRegions(t *testing.T) {
 	mark := c.Steps()
 	for i := range 30 {
 		for r := range regions {
-			leader.Put(fmt.Sprintf("%c%02d", 'a'+r, i), fmt.Sprint(i))
+			key := fmt.Sprintf("%c%02d", 'a'+r, i) // "a…" is in region 1, "b…" in region 2, and so on
+			leader.Put(key, fmt.Sprint(i))
 		}
 		c.Run()
 	}
@@ -94,14 +106,15 @@ func TestOneSyncForAllRegions(t *testing.T) {
 				fmt.Sprintf("the log of region %d on store %d has at most %d entries", r+1, s.ID, manyEntries+slack),
 				"it has %s", logRange(s, r+1))
 		}
-		rounds := uint64(len(compactions(c)))
+		rounds := uint64(len(compactions(c))) // the compactions of region 1; all regions grow alike
 		c.Check(dataSyncs(s) <= rounds+1,
 			fmt.Sprintf("store %d syncs its data at most %d times: one sync serves all regions", s.ID, rounds+1),
 			"%d data syncs", dataSyncs(s))
 	}
 }
 
-// Regions that need a sync while one is running share the next one.
+// Regions that need a sync while one is running share the next one. The logs of 20 regions grow too
+// long, one after the other. Region 1 starts a sync, which is held until all others need one too.
 func TestWaitingRegionsShareNextSync(t *testing.T) {
 	const regions = 20
 	c := storetest.New(t, storetest.Options{Rule: sharedSync, Regions: regions, Config: shortLogs()})
@@ -111,7 +124,8 @@ func TestWaitingRegionsShareNextSync(t *testing.T) {
 	for r := range uint64(regions) {
 		mark := c.Steps()
 		for i := range 30 {
-			leader.MustPut(fmt.Sprintf("%c%02d", 'a'+byte(r), i), fmt.Sprint(i))
+			key := fmt.Sprintf("%c%02d", 'a'+byte(r), i) // a key of region r+1
+			leader.MustPut(key, fmt.Sprint(i))
 		}
 		c.ForgetSteps(mark)
 		c.Logf("store 1 has acknowledged 30 writes to region %d", r+1)
@@ -151,13 +165,15 @@ func TestDataIsSyncedOnlyForTruncation(t *testing.T) {
 	}
 }
 
+// The effect SyncData has a token, and the event DataSynced reports the end of the sync with that
+// token. A DataSynced with any other token must truncate nothing.
 func TestDataSyncedNeedsMatchingToken(t *testing.T) {
 	c, leader := newCluster(t, syncCoverage)
 	holdSyncs(leader)
 	writePairs(c, leader, 0, 30)
 	c.Tick(3)
-	one := runningSync(c, leader)
-	token := one.Effect.(store.SyncData).Token
+	firstSync := runningSync(c, leader)
+	token := firstSync.Effect.(store.SyncData).Token
 	for _, wrong := range []uint64{0, token - 1, token + 1, token + 100} {
 		if wrong == token {
 			continue
@@ -167,30 +183,32 @@ func TestDataSyncedNeedsMatchingToken(t *testing.T) {
 		c.Tick(1)
 		checkNotTruncated(c, leader, "the token doesn't belong to the running sync")
 	}
-	one.Finish()
+	firstSync.Finish()
 	c.Run()
 	checkTruncated(c, leader, "the data sync has ended")
 
+	// The token of the first sync arrives again, while a second sync is running.
 	writePairs(c, leader, 30, 30)
 	c.Tick(3)
-	two := runningSync(c, leader)
-	mark := leader.LogState().Truncated
+	secondSync := runningSync(c, leader)
+	truncated := leader.LogState().Truncated
 	c.Logf("store 1 receives DataSynced with token %d again; the running sync has token %d", token,
-		two.Effect.(store.SyncData).Token)
+		secondSync.Effect.(store.SyncData).Token)
 	leader.Deliver(store.DataSynced{Token: token})
 	c.Tick(1)
-	c.Check(leader.LogState().Truncated == mark, "the log stays as it is, because the first sync covers no more",
+	c.Check(leader.LogState().Truncated == truncated, "the log stays as it is, because the first sync covers no more",
 		"it has %s", logRange(leader))
-	c.Check(runningSync(c, leader) == two, "the second data sync is still running", "another one is running")
-	two.Finish()
+	c.Check(runningSync(c, leader) == secondSync, "the second data sync is still running", "another one is running")
+	secondSync.Finish()
 	c.Tick(1)
-	c.Check(leader.LogState().Truncated.Index > mark.Index, "the log is truncated further after the second sync",
-		"it has %s", logRange(leader))
+	c.Check(leader.LogState().Truncated.Index > truncated.Index,
+		"the log is truncated further after the second sync", "it has %s", logRange(leader))
 
-	mark = leader.LogState().Truncated
-	leader.Deliver(store.DataSynced{Token: two.Effect.(store.SyncData).Token})
+	// The token of the second sync arrives again, after that sync has ended.
+	truncated = leader.LogState().Truncated
+	leader.Deliver(store.DataSynced{Token: secondSync.Effect.(store.SyncData).Token})
 	c.Tick(1)
-	c.Check(leader.LogState().Truncated == mark, "a repeated DataSynced changes nothing",
+	c.Check(leader.LogState().Truncated == truncated, "a repeated DataSynced changes nothing",
 		"the log has %s", logRange(leader))
 }
 
@@ -215,7 +233,8 @@ func TestTruncationNeedsNoLogSync(t *testing.T) {
 		"%d more writes of the log", leader.Core.Stats().LogWrites-writesBefore)
 }
 
-// The last entry whose data is durable may have an earlier term than the target of the compaction.
+// A CompactLog allows truncation up to 12/8, but the data is durable only up to entry 9. The log
+// must then record the term of entry 9, not the term that the CompactLog names.
 func TestTruncatedHasTermOfItsEntry(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: logStart, Config: shortLogs()})
 	checkTruncations(c)
@@ -277,29 +296,29 @@ func TestLogOfDestroyedPeerWaitsForNextSync(t *testing.T) {
 	holdSyncs(removed)
 	writePairs(c, leader, 0, 30)
 	c.Tick(3)
-	before := runningSync(c, removed)
+	earlySync := runningSync(c, removed)
 	c.Logf("store 3 destroys its peer while the data sync is running")
 	r := leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, removed.ID))
 	c.Tick(100)
 	c.MustSucceed(r)
 	c.Check(removed.Pairs() == "", "store 3 deletes the data of its destroyed peer", "it has %s", removed.Pairs())
-	before.Finish()
+	earlySync.Finish()
 	c.Tick(3)
-	_, there, err := removed.Log.State(1)
+	_, hasLog, err := removed.Log.State(1)
 	c.Must("reading the state of store 3's log", err)
-	c.Check(there, "store 3 keeps the log, because the finished sync began before the data was deleted",
+	c.Check(hasLog, "store 3 keeps the log, because the finished sync began before the data was deleted",
 		"the log is removed")
 	runningSync(c, removed).Finish()
 	c.Tick(3)
-	_, there, err = removed.Log.State(1)
+	_, hasLog, err = removed.Log.State(1)
 	c.Must("reading the state of store 3's log", err)
-	c.Check(!there, "store 3 removes the log after the next data sync", "the log has %s", logRange(removed))
+	c.Check(!hasLog, "store 3 removes the log after the next data sync", "the log has %s", logRange(removed))
 	c.Check(len(storetest.Jobs[store.SyncData](removed)) == 0, "store 3 runs no data sync, because no peer needs one",
 		"it runs %d", len(storetest.Jobs[store.SyncData](removed)))
 }
 
-// The term of the last truncated entry may have to be read from disk. A log without it could not
-// continue.
+// A log must keep the term of its last truncated entry. Without a cache, that term has to be read
+// from the disk. If the read fails, the store must stop and leave the log as it is.
 func TestUnreadableTermStopsTruncation(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: logStart, CacheBytes: none, Config: shortLogs()})
 	leader := c.Elect(1)

@@ -1,4 +1,5 @@
-// Generated scripts. Each effect of a store is compared with a model of the committed logs.
+// The generated test of this stage. It runs random scripts on a cluster of stores, and compares
+// each effect of a store with a model of the committed logs.
 
 package stage2cb_test
 
@@ -10,7 +11,8 @@ import (
 	m "tinykv/labs/tests/storemodel"
 )
 
-// Compactions among slow syncs, crashes, lagging stores and repeated commands.
+// Compactions among slow syncs, crashes, lagging stores and repeated commands. The limits are tiny,
+// so that short scripts cause compactions. An event that is listed more often is drawn more often.
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage:  "2cb",

@@ -1,4 +1,9 @@
 // Lagging followers: when compaction waits for them, and when they receive a snapshot.
+//
+// newCluster compacts logs of more than manyEntries (10) entries, and waits for a follower that
+// lacks at most lagEntries (40). writePairs(c, s, from, n) writes the n numbered pairs that start
+// at from, so each call starts where the previous one has ended. writeLarge(c, s, n, size) writes n
+// values of that size. c.Isolate() without a store ends the isolation.
 
 package stage2cb_test
 
@@ -14,15 +19,15 @@ import (
 	"tinykv/raft"
 )
 
-// rejoin reconnects a store, lets it catch up, and returns how many snapshots the leader sent for
-// that.
+// rejoin reconnects the store s, lets it catch up, and checks that it then has this number of
+// pairs. It returns how many snapshots the leader has sent meanwhile.
 func rejoin(c *storetest.Cluster, leader, s *storetest.Store, pairs int) uint64 {
 	c.T.Helper()
-	mark := snapshotsSent(leader)
+	before := snapshotsSent(leader)
 	c.Heal()
 	c.Tick(30)
 	checkPairs(c, s, pairs)
-	return snapshotsSent(leader) - mark
+	return snapshotsSent(leader) - before
 }
 
 func TestCompactionWaitsForFollower(t *testing.T) {
@@ -30,13 +35,13 @@ func TestCompactionWaitsForFollower(t *testing.T) {
 	late := c.Store(3)
 	writePairs(c, leader, 0, 3)
 	c.Isolate(late)
-	has := late.LogState().Last.Index
-	writePairs(c, leader, 3, lagEntries-6)
+	lateLast := late.LogState().Last.Index
+	writePairs(c, leader, 3, lagEntries-6) // store 3 lags, but within the limit
 	c.Tick(20)
 	for _, s := range []*storetest.Store{leader, c.Store(2)} {
-		c.Check(s.LogState().Truncated.Index <= has,
+		c.Check(s.LogState().Truncated.Index <= lateLast,
 			fmt.Sprintf("store %d keeps the entries after %d, because store 3 lacks them and lags by less than 40",
-				s.ID, has),
+				s.ID, lateLast),
 			"%s", logRange(s))
 	}
 	snapshots := rejoin(c, leader, late, lagEntries-3)
@@ -53,13 +58,13 @@ func TestLogIsCompactedUpToSlowestFollower(t *testing.T) {
 	late := c.Store(3)
 	writePairs(c, leader, 0, 30)
 	c.Isolate(late)
-	has := late.LogState().Last.Index
+	lateLast := late.LogState().Last.Index
 	writePairs(c, leader, 30, 3)
 	c.Tick(3)
 	for _, s := range []*storetest.Store{leader, c.Store(2)} {
 		checkTruncated(c, s, "all stores have the first 30 entries")
-		c.Check(s.LogState().Truncated.Index <= has,
-			fmt.Sprintf("store %d keeps the entries after %d, which store 3 lacks", s.ID, has),
+		c.Check(s.LogState().Truncated.Index <= lateLast,
+			fmt.Sprintf("store %d keeps the entries after %d, which store 3 lacks", s.ID, lateLast),
 			"%s", logRange(s))
 	}
 	snapshots := rejoin(c, leader, late, 33)
@@ -67,7 +72,9 @@ func TestLogIsCompactedUpToSlowestFollower(t *testing.T) {
 		"%d snapshots", snapshotsSent(leader))
 }
 
-// The last entry that all stores have can be of an earlier term than the leader's.
+// The last entry that all stores have can be of an earlier term than the leader's. Store 2 becomes
+// the leader while store 3 lags. Store 3 then catches up, one entry per append, but only as far as
+// border, which is an entry of the old term.
 func TestLogIsCompactedInEarlierTerm(t *testing.T) {
 	c, leader := newCluster(t, permitted, func(cfg *store.Config) { cfg.Raft.MaxMessageBytes = 1 })
 	late, next := c.Store(3), c.Store(2)
@@ -80,7 +87,8 @@ func TestLogIsCompactedInEarlierTerm(t *testing.T) {
 	c.Isolate()
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		isAppendToLate := m.To.StoreID == late.ID && m.Raft.Type == raft.MsgApp
-		if isAppendToLate && late.LogState().Last == border && m.Raft.Index == border.Index {
+		crossesBorder := isAppendToLate && m.Raft.Index == border.Index
+		if crossesBorder && late.LogState().Last == border {
 			return storetest.Drop
 		}
 		return storetest.Deliver
@@ -119,7 +127,8 @@ func TestLaggingFollowerDoesNotDelayCompaction(t *testing.T) {
 	}
 }
 
-// A follower lacks few entries, but large ones.
+// A follower lacks few entries, but large ones. With limitBytes, a log is too long above 8 KiB, and
+// a follower lags too far above 32 KiB.
 func TestLagInBytesDoesNotDelayCompaction(t *testing.T) {
 	c, leader := newCluster(t, laggingFollower, limitBytes)
 	late := c.Store(3)
@@ -161,9 +170,11 @@ func TestLagCountsMissingBytes(t *testing.T) {
 	c.Check(late.Pairs() == leader.Pairs(), "store 3 has the leader's data", "%s", late)
 }
 
-// A follower needs the entries after a snapshot as soon as it has installed it.
+// A follower needs the entries after a snapshot as soon as it has installed it. So while the
+// snapshot is on its way, the leader keeps these entries, as if the follower already had the
+// snapshot.
 func TestCompactionWaitsForSnapshot(t *testing.T) {
-	for _, newLeader := range []bool{false, true} { // a new leader has no Match for store 3
+	for _, newLeader := range []bool{false, true} { // a new leader has never heard from store 3
 		c, leader := newCluster(t, neededEntries)
 		late := c.Store(3)
 		writePairs(c, leader, 0, 3)
@@ -198,6 +209,8 @@ func TestCompactionWaitsForSnapshot(t *testing.T) {
 	}
 }
 
+// While a snapshot is on its way, the leader appends more than lagEntries entries after it. Then it
+// no longer keeps them for the follower.
 func TestSlowSnapshotDoesNotDelayCompaction(t *testing.T) {
 	c, leader := newCluster(t, laggingFollower)
 	late := c.Store(3)
@@ -230,24 +243,24 @@ func runningStream(c *storetest.Cluster, s *storetest.Store) *storetest.Job {
 	return jobs[0]
 }
 
-// A new leader doesn't know the log of a follower that hasn't answered yet. It must not treat it as
-// lagging.
+// A new leader doesn't know the log of a follower that hasn't answered yet, so its Match is 0. The
+// leader must not conclude that the follower lacks the whole log and lags too far.
 func TestNewLeaderWaitsForSilentFollower(t *testing.T) {
 	c, leader := newCluster(t, neededEntries)
 	late, next := c.Store(3), c.Store(2)
 	writePairs(c, leader, 0, 70)
 	c.Tick(5)
 	c.Isolate(late)
-	has := late.LogState().Last.Index
+	lateLast := late.LogState().Last.Index
 	writePairs(c, leader, 70, 20)
 	leader.TransferLeader(next)
 	c.Run()
 	c.Tick(10)
 	c.Check(next.Leads(), "store 2 leads", "%s", next)
 	for _, s := range []*storetest.Store{leader, next} {
-		c.Check(s.LogState().Truncated.Index <= has,
+		c.Check(s.LogState().Truncated.Index <= lateLast,
 			fmt.Sprintf("store %d keeps the entries after %d, because store 3 lacks them and lags by less than 40",
-				s.ID, has),
+				s.ID, lateLast),
 			"%s", logRange(s))
 	}
 	snapshots := rejoin(c, next, late, 90)
@@ -257,6 +270,7 @@ func TestNewLeaderWaitsForSilentFollower(t *testing.T) {
 	checkShort(c, next)
 }
 
+// A new leader doesn't wait forever for a follower that has never answered it.
 func TestSilentFollowerDoesNotDelayCompaction(t *testing.T) {
 	c, leader := newCluster(t, laggingFollower)
 	late, next := c.Store(3), c.Store(2)
@@ -288,11 +302,11 @@ func TestCompactionWaitsForLearner(t *testing.T) {
 	checkPairs(c, late, 3)
 	sent := snapshotsSent(leader)
 	c.Isolate(late)
-	has := late.LogState().Last.Index
+	lateLast := late.LogState().Last.Index
 	writePairs(c, leader, 3, 25)
 	c.Tick(10)
-	c.Check(leader.LogState().Truncated.Index <= has,
-		fmt.Sprintf("store 1 keeps the entries after %d, which the learner on store 4 lacks", has),
+	c.Check(leader.LogState().Truncated.Index <= lateLast,
+		fmt.Sprintf("store 1 keeps the entries after %d, which the learner on store 4 lacks", lateLast),
 		"%s", logRange(leader))
 	rejoin(c, leader, late, 28)
 	c.Check(snapshotsSent(leader) == sent, "the learner catches up from the log, without a snapshot",

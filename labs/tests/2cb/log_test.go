@@ -1,4 +1,13 @@
 // A raft log alone, after a compaction: in memory, on disk, and after a restart.
+//
+// A new log has the regions 1 and 2. Both are empty and start after logtest.Start, so their first
+// index is 6. 8/7 is the entry with index 8 and term 7, and logtest.At(8, 7) is its position. The
+// calls are:
+//
+//	l.Append(region, firstIndex, termOfEachEntry...)   returns the entries
+//	l.Compact(region, lastDeletedEntry)
+//	l.CheckLog(region, lastDeletedEntry, remainingEntries)
+//	l.Reopen(keep)                                     crashes and restarts
 
 package stage2cb_test
 
@@ -45,37 +54,40 @@ func pairsOnDisk(l *logtest.Log) (n int) {
 	return n
 }
 
-// checkPairsLeft writes a few hard states, and checks that the disk then holds no more than this
-// many entries and the states of two regions.
+// checkPairsLeft checks that compacted entries are gone from the disk. It writes a few hard states,
+// and then counts the pairs in the log's engine. The engine may hold this many entries, and the
+// states of two regions.
 func checkPairsLeft(l *logtest.Log, entries int) {
 	l.T.Helper()
 	for i := range 4 {
 		writeUnrelated(l, 1, 100+uint64(i))
 	}
 	l.Logf("four writes of a hard state")
-	const states = 4
+	const states = 4 // room for the records of both regions that are no entries
 	l.Check(pairsOnDisk(l) <= entries+states,
 		fmt.Sprintf("the disk holds at most %d pairs: %d entries and the states of two regions",
 			entries+states, entries),
 		"%d pairs", pairsOnDisk(l))
 }
 
+// terms returns the terms for n entries of one term.
 func terms(n int, term uint64) []uint64 { return slices.Repeat([]uint64{term}, n) }
 
+// caches are the cache sizes with which most tests run: for all entries, for three, and for none.
 var caches = []uint64{large, 3 * logtest.EntryBytes, none}
 
 func TestTruncatedLogKeepsItsEntries(t *testing.T) {
 	for _, cache := range caches {
-		for cut := range 6 {
+		for cut := range 6 { // compact up to each of the six entries in turn
 			l := logtest.New(t, logStart, cache)
 			list := l.Append(1, 6, 6, 6, 7, 7, 9, 9)
-			last := list[cut]
-			l.Compact(1, logtest.At(last.Index, last.Term))
-			l.CheckLog(1, logtest.At(last.Index, last.Term), list[cut+1:])
+			at := logtest.At(list[cut].Index, list[cut].Term)
+			l.Compact(1, at)
+			l.CheckLog(1, at, list[cut+1:])
 			l.Reopen(storetest.LoseUnsynced)
-			l.CheckLog(1, logtest.At(last.Index, last.Term), list[cut+1:])
+			l.CheckLog(1, at, list[cut+1:])
 			more := l.Append(1, 12, 9, 10)
-			l.CheckLog(1, logtest.At(last.Index, last.Term), slices.Concat(list[cut+1:], more))
+			l.CheckLog(1, at, slices.Concat(list[cut+1:], more))
 		}
 	}
 }
@@ -91,7 +103,7 @@ func TestCompactAndAppendInOneBatch(t *testing.T) {
 		l.Write(engine.Synced, func(b *raftlog.Batch) {
 			b.Append(1, more)
 			b.Compact(1, logtest.At(11, 7))
-			b.Compact(1, logtest.At(old[2].Index, 6))
+			b.Compact(1, logtest.At(old[2].Index, 6)) // 8/6, which is already compacted
 			b.Append(1, tail)
 		})
 		l.CheckLog(1, logtest.At(11, 7), tail)
@@ -106,16 +118,17 @@ func TestTruncatedNeverDecreases(t *testing.T) {
 		l := logtest.New(t, monotonic, cache)
 		list := l.Append(1, 6, 6, 6, 7, 7, 9, 9)
 		l.Compact(1, logtest.At(9, 7))
+		remaining := list[4:] // entries 10 and 11
 		for _, back := range []raftlog.Position{
 			logtest.At(7, 6), logtest.At(9, 9), logtest.At(9, 6), logtest.At(5, 5), logtest.At(0, 0),
 		} {
 			l.Compact(1, back)
-			l.CheckLog(1, logtest.At(9, 7), list[4:])
+			l.CheckLog(1, logtest.At(9, 7), remaining)
 		}
 		l.Reopen(storetest.LoseUnsynced)
-		l.CheckLog(1, logtest.At(9, 7), list[4:])
+		l.CheckLog(1, logtest.At(9, 7), remaining)
 		l.Compact(1, logtest.At(8, 7))
-		l.CheckLog(1, logtest.At(9, 7), list[4:])
+		l.CheckLog(1, logtest.At(9, 7), remaining)
 		l.Compact(1, logtest.At(11, 9))
 		l.CheckLog(1, logtest.At(11, 9), nil)
 	}
@@ -138,7 +151,7 @@ func TestCompactAfterLastEntryPanics(t *testing.T) {
 		l.Check(panicked != nil && !strings.Contains(text, "runtime error"),
 			"Compact panics with a message, because the last entry is 11",
 			"%v", panicked)
-		numbers := regexp.MustCompile(`\d+`).FindAllString(text, -1)
+		numbers := regexp.MustCompile(`\d+`).FindAllString(text, -1) // all numbers in the text
 		for _, number := range []string{"1", fmt.Sprint(beyond), "11"} {
 			l.Check(slices.Contains(numbers, number),
 				fmt.Sprintf("the panic's message has the region's id 1 and the indexes %d and 11", beyond),
@@ -158,7 +171,7 @@ func TestCompactChangesOneRegion(t *testing.T) {
 		l.CheckLog(1, logtest.At(8, 6), one[3:])
 		l.CheckLog(2, logtest.Start, two)
 		l.Compact(2, logtest.At(9, 8))
-		checkPairsLeft(l, 2+1)
+		checkPairsLeft(l, 2+1) // entries 9 and 10 of region 1, and entry 10 of region 2
 		l.Reopen(storetest.LoseUnsynced)
 		l.CheckLog(1, logtest.At(8, 6), one[3:])
 		l.CheckLog(2, logtest.At(9, 8), two[4:])
@@ -168,7 +181,7 @@ func TestCompactChangesOneRegion(t *testing.T) {
 func TestTruncatedEntriesAreDeletedOnDisk(t *testing.T) {
 	for _, cache := range caches {
 		l := logtest.New(t, deletion, cache)
-		l.Append(1, 6, terms(30, 6)...)
+		l.Append(1, 6, terms(30, 6)...) // entries 6 to 35
 		l.Compact(1, logtest.At(10, 6))
 		checkPairsLeft(l, 25)
 		l.Logf("in one batch: Compact(region 1, 15/6), Compact(region 1, 20/6)")
@@ -193,13 +206,13 @@ func TestTruncatedEntriesAreDeletedOnDisk(t *testing.T) {
 // All regions share the limit of the cache. Truncated entries must not take space in it.
 func TestTruncatedEntriesLeaveCache(t *testing.T) {
 	l := logtest.New(t, deletion, 20*logtest.EntryBytes)
-	one := l.Append(1, 6, terms(10, 6)...)
+	one := l.Append(1, 6, terms(10, 6)...) // entries 6 to 15, of which only the last remains
 	for index := uint64(6); index <= 14; index++ {
 		l.Compact(1, logtest.At(index, 6))
 	}
 	checkPairsLeft(l, 1)
 	two := l.Append(2, 6, terms(19, 7)...)
-	taken := l.Engine.Snapshots
+	taken := l.Engine.Snapshots // each read from the disk takes a snapshot of the engine
 	l.CheckEntries(2, 6, 25, math.MaxUint64, two)
 	l.CheckEntries(1, 15, 16, math.MaxUint64, one[9:])
 	l.Check(l.Engine.Snapshots == taken, "all 20 remaining entries fit into the cache and are read from memory",
@@ -218,9 +231,9 @@ func TestRandomCompactionsMatchTheModel(t *testing.T) {
 		for range c.Steps(50) {
 			n := c.IntN(len(list) + 1) // how many entries a compaction deletes, or a conflict keeps
 			switch c.IntN(5) {
-			case 0:
+			case 0: // a crash and a restart
 				l.Reopen(keeps[c.IntN(len(keeps))])
-			case 1:
+			case 1: // a compaction
 				if n > 0 {
 					truncated = logtest.At(list[n-1].Index, list[n-1].Term)
 					list = list[n:]
@@ -230,13 +243,14 @@ func TestRandomCompactionsMatchTheModel(t *testing.T) {
 				oldIndex := truncated.Index - uint64(c.IntN(5))
 				anyTerm := truncated.Term + uint64(c.IntN(2))
 				l.Compact(1, logtest.At(oldIndex, anyTerm))
-			default:
+			default: // an append; sometimes it has a new term and replaces entries
 				kept := len(list)
 				if c.IntN(3) == 0 {
 					kept = n
 					term++
 				}
-				most := 2200 / (1 + kept/100) // a long log grows more slowly
+				// In a large case, Scale adds up to most entries. A long log grows more slowly.
+				most := 2200 / (1 + kept/100)
 				count := c.Scale(1+c.IntN(6), most)
 				more := l.Append(1, truncated.Index+uint64(kept)+1, terms(count, term)...)
 				list = slices.Concat(list[:kept], more)

@@ -1,4 +1,8 @@
 // Crashes: a store restarts with its truncated log and loses no acknowledged write.
+//
+// newCluster compacts logs of more than manyEntries (10) entries. writePairs(c, s, from, n) writes
+// the n numbered pairs that start at from, and checkPairs(c, s, n) checks the first n pairs. Every
+// log starts after the entry 5/5 (index 5, term 5).
 
 package stage2cb_test
 
@@ -18,6 +22,7 @@ import (
 	"tinykv/raft"
 )
 
+// keeps lists what a crash can leave of unsynced writes: nothing, everything, or a part.
 var keeps = []storetest.Keep{storetest.LoseUnsynced, storetest.KeepAll, storetest.KeepSome}
 
 func TestTruncatedLogSurvivesRestart(t *testing.T) {
@@ -25,7 +30,7 @@ func TestTruncatedLogSurvivesRestart(t *testing.T) {
 		c, leader := newCluster(t, restarts)
 		writePairs(c, leader, 0, 40)
 		c.Tick(5)
-		writePairs(c, leader, 40, 1) // its sync also covers the truncation before it
+		writePairs(c, leader, 40, 1) // this write syncs the log, which makes the truncation durable
 		var truncated []raftlog.Position
 		for _, s := range c.Stores {
 			checkTruncated(c, s, "it had more than 40 entries")
@@ -56,7 +61,8 @@ func TestTruncatedLogSurvivesRestart(t *testing.T) {
 	}
 }
 
-// A restarted store counts the bytes of the entries that it finds in its log.
+// A restarted store counts the bytes of the entries that it finds in its log. With limitBytes, a
+// log is too long above 8 KiB.
 func TestRestartKnowsSizeOfLog(t *testing.T) {
 	c, leader := newCluster(t, restarts, limitBytes)
 	writeLarge(c, leader, 7, 1<<10)
@@ -73,7 +79,7 @@ func TestRestartKnowsSizeOfLog(t *testing.T) {
 
 // The data falls back to its last sync. The log must still have every entry after it.
 func TestLogRestoresLostData(t *testing.T) {
-	for n := 5; n < 60; n += 7 {
+	for n := 5; n < 60; n += 7 { // the crash comes at different distances from the last compaction
 		c, leader := newCluster(t, durable)
 		for i := range n {
 			writePairs(c, leader, i, 1)
@@ -111,13 +117,19 @@ func TestAppendAfterTruncatedEntry(t *testing.T) {
 	s.Restart(storetest.KeepAll)
 	receiveAppend(c, s, 7, logtest.At(10, 7), 11, storetest.PutEntry(11, 7, "k003", "3"))
 	sent := c.SentBy(s, raft.MsgAppResp)
-	c.Check(len(sent) > 0 && !sent[len(sent)-1].Raft.Reject && sent[len(sent)-1].Raft.Index == 11,
+	acknowledged := false
+	if len(sent) > 0 {
+		last := sent[len(sent)-1].Raft
+		acknowledged = !last.Reject && last.Index == 11
+	}
+	c.Check(acknowledged,
 		"store 2 acknowledges the append after 10/7, because it still knows the term of that entry",
 		"%v", sent)
 	checkPairs(c, s, 4)
 }
 
-// A store crashes before each effect of a compaction in turn.
+// The leader (store 1) or a follower (store 2) crashes during a compaction: before its first
+// effect, then in a new cluster before its second effect, and so on.
 func TestCrashesDuringCompaction(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
 		for _, keep := range keeps {
@@ -129,15 +141,16 @@ func TestCrashesDuringCompaction(t *testing.T) {
 	}
 }
 
-// crashAt makes the log of a store too long, lets the store carry out n effects, and crashes it
-// before the next one. It reports false if the store has no further effect, and so doesn't crash.
+// crashAt makes the logs too long, lets the store with this id carry out n effects, and crashes it
+// before the next one. Then it restarts the store, and checks that no acknowledged write is lost.
+// It reports false if the store has no further effect, and so doesn't crash.
 func crashAt(t *testing.T, id uint64, keep storetest.Keep, n int) bool {
 	t.Helper()
 	c, leader := newCluster(t, restarts)
 	writePairs(c, leader, 0, manyEntries+4)
 	s := c.Store(id)
-	check := c.Before
-	effects := 0 // counts the effects of s
+	check := c.Before // the hook of checkTruncations
+	effects := 0      // counts the effects of s
 	c.Before = func(o *storetest.Store, e store.Effect) {
 		check(o, e)
 		if o != s {
@@ -149,8 +162,10 @@ func crashAt(t *testing.T, id uint64, keep storetest.Keep, n int) bool {
 			s.Crash(keep)
 		}
 	}
+
+	// The tick starts the compaction. Two more writes follow, unless the crash prevents them.
 	c.Tick(1)
-	acked := manyEntries + 4
+	acked := manyEntries + 4 // the number of acknowledged pairs
 	for range 2 {
 		if !leader.Running() {
 			break
@@ -174,7 +189,7 @@ func crashAt(t *testing.T, id uint64, keep storetest.Keep, n int) bool {
 	for _, o := range c.Stores {
 		checkPairs(c, o, acked)
 	}
-	writePairs(c, leader, acked+1, manyEntries)
+	writePairs(c, leader, acked+1, manyEntries) // skips the pair whose write may be undecided
 	c.Tick(5)
 	for _, o := range c.Stores {
 		c.Check(o.Pairs() == leader.Pairs(), fmt.Sprintf("store %d has the leader's data: %s", o.ID, leader.Pairs()),
@@ -202,6 +217,7 @@ var rules = map[string]string{
 	"stop":                 broken(logStart),
 }
 
+// broken returns the first line of the report for a broken rule.
 func broken(r explain.Rule) string { return r.ID + " is broken: " + r.Says + "." }
 
 // tinyLimits make every store compact its logs all the time.

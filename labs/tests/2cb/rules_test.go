@@ -89,8 +89,8 @@ func newCluster(
 	return c, c.Elect(1)
 }
 
-// writePairs writes n pairs, one after the other, and ends the test unless all writes succeed. Pair
-// i is k00i=i.
+// writePairs writes n pairs, one after the other, and ends the test unless all writes succeed. The
+// pairs are numbered, starting at from. Pair 7 is k007=7.
 func writePairs(c *storetest.Cluster, s *storetest.Store, from, n int) {
 	c.T.Helper()
 	c.Logf("store %d receives the writes of k%03d to k%03d, one after the other", s.ID, from, from+n-1)
@@ -98,7 +98,7 @@ func writePairs(c *storetest.Cluster, s *storetest.Store, from, n int) {
 	for i := from; i < from+n; i++ {
 		s.MustPut(fmt.Sprintf("k%03d", i), fmt.Sprint(i))
 	}
-	c.ForgetSteps(mark)
+	c.ForgetSteps(mark) // the report shows two lines instead of all the steps of the writes
 	c.Logf("store %d has acknowledged k%03d to k%03d; its log has %s", s.ID, from, from+n-1, logRange(s))
 }
 
@@ -151,7 +151,8 @@ func checkTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 		"it has %s", logRange(s))
 }
 
-// compactions returns all CompactLog commands that any append has carried, by position.
+// compactions returns all CompactLog commands that any append of a region has carried, by the
+// position of their own entry. Without an id, the region is 1.
 func compactions(c *storetest.Cluster, regionID ...uint64) map[raftlog.Position]command.CompactLog {
 	found := map[raftlog.Position]command.CompactLog{}
 	id := uint64(1)
@@ -166,6 +167,7 @@ func compactions(c *storetest.Cluster, regionID ...uint64) map[raftlog.Position]
 	return found
 }
 
+// addCompactions adds the CompactLog commands among entries to found.
 func addCompactions(found map[raftlog.Position]command.CompactLog, entries []raft.Entry) {
 	for _, e := range entries {
 		if e.Type != raft.EntryNormal || len(e.Data) == 0 {
@@ -226,13 +228,14 @@ func snapshotsSent(s *storetest.Store) uint64 { return s.Core.Stats().SnapshotsS
 
 // durableData is what checkTruncations knows about a store's data since its start.
 type durableData struct {
-	core    *store.Store
+	core    *store.Store                         // a restart replaces it
 	durable map[uint64]uint64                    // region -> applied index that is durable
 	running map[*storetest.Job]map[uint64]uint64 // data sync -> region -> applied index when the sync began
 }
 
-// checkTruncations ends the test if a store truncates a log beyond its durable data: what it had
-// when it started, and what was applied when the last finished sync began.
+// checkTruncations installs the hooks c.Before and c.After. They end the test if a store truncates
+// a log beyond its durable data. The durable data is what the store had applied when its last
+// finished sync began, or else when it started.
 func checkTruncations(c *storetest.Cluster) {
 	stores := map[*storetest.Store]*durableData{}
 
@@ -301,7 +304,8 @@ func appliedOf(c *storetest.Cluster, s *storetest.Store) map[uint64]uint64 {
 	return m
 }
 
-// receiveAppend delivers an append of store 1 to a store: entries after prev, with a commit index.
+// receiveAppend delivers an append to a store, as if store 1 led in term and had sent it, and calls
+// Run. The entries follow the entry prev.
 func receiveAppend(c *storetest.Cluster, s *storetest.Store, term uint64, prev raftlog.Position, commit uint64,
 	entries ...raft.Entry) {
 	c.T.Helper()

@@ -1,4 +1,16 @@
 // When a log is compacted, and how far: the leader's proposal, and how each replica applies it.
+//
+// On a tick, the leader of a log that is too long proposes the command CompactLog. It names the
+// last entry that may be deleted. Each replica applies the command, syncs its data, and then
+// truncates its own log.
+//
+// newCluster compacts logs of more than manyEntries (10) entries. writePairs(c, s, from, n) writes
+// the n numbered pairs that start at from. compactions(c) returns the CompactLog commands that were
+// sent so far. c.Isolate() without a store ends the isolation. Every log starts after the entry 5/5
+// (index 5, term 5). The tests of a replica play the leader by hand:
+//
+//	receiveAppend(c, s, term, previousEntry, commit, entries...)
+//	compactEntry(c, index, term, command)
 
 package stage2cb_test
 
@@ -74,7 +86,8 @@ func TestNewLeaderCompactsLongLog(t *testing.T) {
 	}
 }
 
-// limitBytes limits logs to 8 KiB. The number of entries has its default limit.
+// limitBytes limits logs to 8 KiB, and a follower's lag to 32 KiB. The numbers of entries have
+// their default limits.
 func limitBytes(cfg *store.Config) {
 	cfg.Limits = replica.Limits{CompactBytes: 8 << 10, MaxLagBytes: 32 << 10}
 }
@@ -152,8 +165,9 @@ func TestNewLeaderKnowsSizeOfItsLog(t *testing.T) {
 	}
 }
 
-// Raft drops proposals during a leadership transfer. No write follows that could trigger the
-// compaction.
+// Raft drops proposals during a leadership transfer, also the proposal of a compaction. Here the
+// transfer fails, because its target is isolated. The leader must then propose the compaction
+// again, although no further write arrives.
 func TestDroppedCompactionIsProposedAgain(t *testing.T) {
 	c, leader := newCluster(t, length)
 	writePairs(c, leader, 0, 30)
@@ -185,9 +199,11 @@ func TestUnreadableTermDelaysCompaction(t *testing.T) {
 	checkTruncated(c, leader, "it can read the term again, and all stores have the older entries")
 }
 
-// Entries that are appended between the proposal of a compaction and its application count in full.
+// Entries that are appended between the proposal of a compaction and its application count in full
+// toward the size of the log. Here they alone exceed the limit, so a second compaction must follow.
 func TestEntriesAfterCompactionCount(t *testing.T) {
-	for _, scale := range []int{1, 160} { // at 160, the bytes times the entries need more than 32 bits
+	// At scale 160, the product of the log's bytes and its number of entries overflows 32 bits.
+	for _, scale := range []int{1, 160} {
 		c, leader := newCluster(t, length, func(cfg *store.Config) {
 			cfg.Limits = replica.Limits{CompactBytes: uint64(8*scale) << 10}
 		})
@@ -219,11 +235,13 @@ func TestEntriesAfterCompactionCount(t *testing.T) {
 	}
 }
 
+// The leader's CompactLog can't be committed for 30 ticks, so the log stays too long. The leader
+// must not propose another one meanwhile.
 func TestOneCompactionAtATime(t *testing.T) {
 	c, leader := newCluster(t, oneProposal)
 	c.Isolate(c.Store(3))
 	writePairs(c, leader, 0, 30)
-	mark := leader.LogState().Last.Index
+	lastWrite := leader.LogState().Last.Index
 	c.Isolate()
 	c.Logf("store 3 catches up; the network drops acknowledgements of the CompactLog and of later entries")
 	c.Network = func(m *replica.Message) storetest.Delivery {
@@ -235,15 +253,14 @@ func TestOneCompactionAtATime(t *testing.T) {
 	c.Tick(30)
 	c.Check(len(compactions(c)) == 1, "store 1 proposes one compaction and waits until it is applied",
 		"%s", formatCompactions(compactions(c)))
-	c.Check(leader.LogState().Last.Index == mark+1, "the log grows by one entry, the CompactLog, in 30 ticks",
-		"%d entries", leader.LogState().Last.Index-mark)
+	c.Check(leader.LogState().Last.Index == lastWrite+1, "the log grows by one entry, the CompactLog, in 30 ticks",
+		"%d entries", leader.LogState().Last.Index-lastWrite)
 	c.Heal()
 	c.Tick(5)
 	checkShort(c, leader)
 }
 
-// holdsCompaction reports whether the log up to index holds a CompactLog, as far as the appends
-// show that have been sent.
+// holdsCompaction reports whether any append so far has carried a CompactLog at or before index.
 func holdsCompaction(c *storetest.Cluster, index uint64) bool {
 	for p := range compactions(c) {
 		if p.Index <= index {
@@ -254,7 +271,7 @@ func holdsCompaction(c *storetest.Cluster, index uint64) bool {
 }
 
 func TestIdleLeaderProposesNoCompaction(t *testing.T) {
-	for _, hold := range []bool{false, true} {
+	for _, hold := range []bool{false, true} { // with held syncs, the log is never truncated
 		c, leader := newCluster(t, oneProposal)
 		if hold {
 			for _, s := range c.Stores {
@@ -286,8 +303,11 @@ func TestSmallCompactionIsNotProposed(t *testing.T) {
 	c.Isolate(c.Store(3))
 	writePairs(c, leader, 0, lacks)
 	c.Isolate()
+
+	// The network delivers the acknowledgements of store 3 up to a limit, which grows by one with
+	// each tick. It holds the others until the end of the tick.
 	delivered, limit := 0, 0
-	c.Network = func(m *replica.Message) storetest.Delivery { // delivers one acknowledgement of store 3 per tick
+	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.From.StoreID == 3 && m.Raft.Type == raft.MsgAppResp {
 			if delivered >= limit {
 				return storetest.Hold
@@ -316,7 +336,8 @@ func TestSmallCompactionIsNotProposed(t *testing.T) {
 	checkShort(c, leader)
 }
 
-// A proposal of an earlier term may be lost. A leader that is elected again must not wait for it.
+// Store 1 proposes a compaction that reaches no follower, and is deposed. The next leader replaces
+// that entry. When store 1 leads again, it must not wait for its lost proposal.
 func TestLostCompactionIsReplaced(t *testing.T) {
 	c, leader := newCluster(t, oneProposal, func(cfg *store.Config) { cfg.Raft.MaxMessageBytes = 1 })
 	next, late := c.Store(2), c.Store(3)
@@ -333,7 +354,7 @@ func TestLostCompactionIsReplaced(t *testing.T) {
 		}
 		return storetest.Deliver
 	}
-	for i := range 60 {
+	for i := range 60 { // these entries give the proposal a high index
 		leader.Put(fmt.Sprint("lost", i), "x")
 	}
 	c.Run()
@@ -362,7 +383,20 @@ func TestLostCompactionIsReplaced(t *testing.T) {
 	}
 }
 
-// Commands that no correct leader proposes, or that are applied too late.
+// entriesUpTo returns the entries of term 6 from index 6 to last. The first is the leader's empty
+// entry. The others put the pairs 0, 1, 2 and so on, as writePairs does.
+func entriesUpTo(last uint64) []raft.Entry {
+	list := []raft.Entry{{Index: 6, Term: 6}}
+	const firstPut = 7
+	for index := uint64(firstPut); index <= last; index++ {
+		pair := index - firstPut
+		list = append(list, storetest.PutEntry(index, 6, fmt.Sprintf("k%03d", pair), fmt.Sprint(pair)))
+	}
+	return list
+}
+
+// Store 2 applies a CompactLog that no correct leader proposes, or that is applied too late. Its
+// log has the entries 6/6 to 13/6, and that command is the entry 11.
 func TestImpossibleCompactionIsIgnored(t *testing.T) {
 	for _, tt := range []struct {
 		what string
@@ -382,10 +416,7 @@ func TestImpossibleCompactionIsIgnored(t *testing.T) {
 		c.Network = storetest.DropAll
 		s := c.Store(2)
 		c.Logf("store 2 applies a CompactLog that names %s", tt.what)
-		list := []raft.Entry{{Index: 6, Term: 6}}
-		for index := uint64(7); index < 11; index++ {
-			list = append(list, storetest.PutEntry(index, 6, fmt.Sprintf("k%03d", index-7), fmt.Sprint(index-7)))
-		}
+		list := entriesUpTo(10)
 		list = append(list, compactEntry(c, 11, 6, tt.odd), storetest.PutEntry(12, 6, "k004", "4"),
 			storetest.PutEntry(13, 6, "k005", "5"))
 		receiveAppend(c, s, 6, logtest.Start, 13, list...)
@@ -405,12 +436,8 @@ func TestOldCompactionIsIgnored(t *testing.T) {
 	checkTruncations(c)
 	c.Network = storetest.DropAll
 	s := c.Store(2)
-	list := []raft.Entry{{Index: 6, Term: 6}}
-	for index := uint64(7); index < 15; index++ {
-		list = append(list, storetest.PutEntry(index, 6, fmt.Sprintf("k%03d", index-7), fmt.Sprint(index-7)))
-	}
-	receiveAppend(c, s, 6, logtest.Start, 14, list...)
-	want := raftlog.Position{}
+	receiveAppend(c, s, 6, logtest.Start, 14, entriesUpTo(14)...)
+	want := raftlog.Position{} // the highest entry that a command has named so far
 	for i, cmd := range []command.CompactLog{
 		{Index: 10, Term: 6}, {Index: 8, Term: 6}, {Index: 10, Term: 6}, {Index: 12, Term: 6}, {Index: 6, Term: 6},
 		{Index: 11, Term: 6},
@@ -439,11 +466,7 @@ func TestOldCompactionDoesNotLowerTarget(t *testing.T) {
 	c.Network = storetest.DropAll
 	s := c.Store(2)
 	holdSyncs(s)
-	list := []raft.Entry{{Index: 6, Term: 6}}
-	for index := uint64(7); index < 15; index++ {
-		list = append(list, storetest.PutEntry(index, 6, fmt.Sprintf("k%03d", index-7), fmt.Sprint(index-7)))
-	}
-	receiveAppend(c, s, 6, logtest.Start, 14, list...)
+	receiveAppend(c, s, 6, logtest.Start, 14, entriesUpTo(14)...)
 	receiveAppend(c, s, 6, logtest.At(14, 6), 17, compactEntry(c, 15, 6, command.CompactLog{Index: 12, Term: 6}),
 		compactEntry(c, 16, 6, command.CompactLog{Index: 8, Term: 6}),
 		compactEntry(c, 17, 6, command.CompactLog{Index: 10, Term: 6}))
@@ -476,7 +499,7 @@ func TestRegionsAreCompactedIndependently(t *testing.T) {
 	checkTruncations(c)
 	leader := c.Elect(1)
 	for i := range 25 {
-		leader.MustPut(fmt.Sprint("b", i), fmt.Sprint(i))
+		leader.MustPut(fmt.Sprint("b", i), fmt.Sprint(i)) // these keys are in region 2
 	}
 	c.Tick(3)
 	for _, s := range c.Stores {
@@ -495,8 +518,9 @@ func TestRegionsAreCompactedIndependently(t *testing.T) {
 	}
 }
 
-// Raft would forward the proposal. But only the leader knows which entries the other peers still
-// need.
+// A follower's log is too long, and only the follower gets ticks. If it proposed a compaction, Raft
+// would forward the proposal to the leader. It must not propose one, because only the leader knows
+// which entries the other peers still need.
 func TestFollowerForwardsNoCompaction(t *testing.T) {
 	c, leader := newCluster(t, oneProposal)
 	for i := range 30 {

@@ -1,4 +1,12 @@
 // Crashes at any point while a store accepts and installs a snapshot, and the restarts after them.
+//
+// A store accepts a snapshot by writing an install record to its raft log. The record names the
+// snapshot's file. A background job then copies the file into the data store, in several batches,
+// and at the end the store clears the record. After a crash, the record tells the store that its
+// data may be incomplete.
+//
+// In laggingCluster, store 1 leads and store 3 needs a snapshot. In installingCluster, store 3 has
+// accepted that snapshot, and the test advances the installation with install.Step.
 
 package stage2cc_test
 
@@ -19,20 +27,22 @@ import (
 	"tinykv/raft"
 )
 
+// keeps lists what a crash can leave of unsynced writes: nothing, everything, or a part.
 var keeps = []storetest.Keep{storetest.LoseUnsynced, storetest.KeepAll, storetest.KeepSome}
 
 // checkRestart ends the test unless a restarted store has the state before the snapshot, the state
-// after it, or an incomplete one with an install record. The argument after is the leader's data at
-// the time of the snapshot.
-func checkRestart(c *storetest.Cluster, s *storetest.Store, after string) {
+// after it, or an incomplete one with an install record. snapshotPairs is the leader's data at the
+// time of the snapshot.
+func checkRestart(c *storetest.Cluster, s *storetest.Store, snapshotPairs string) {
 	c.T.Helper()
-	in := s.LogState().Install
-	at := s.LogState().Truncated
+	record := s.LogState().Install
+	logStart := s.LogState().Truncated                    // the snapshot's last entry, if the store has accepted it
 	hasSnapshotData := strings.Contains(s.Pairs(), "k0=") // k0 was written while the store was away
 	switch {
-	case s.Applied().Index >= at.Index && hasSnapshotData:
-		c.Check(s.Pairs() == after, "a store with the snapshot's applied index has its data: "+after, "%s", s.Pairs())
-	case in == nil:
+	case s.Applied().Index >= logStart.Index && hasSnapshotData:
+		c.Check(s.Pairs() == snapshotPairs, "a store with the snapshot's applied index has its data: "+snapshotPairs,
+			"%s", s.Pairs())
+	case record == nil:
 		c.Check(!hasSnapshotData,
 			"a store without an install record and with an older applied index has no data of the snapshot",
 			"%s", s.Pairs())
@@ -50,8 +60,8 @@ func TestCrashBeforeEachEffect(t *testing.T) {
 		for n := 0; ; n++ {
 			c, leader, s := laggingCluster(t, crashIsSafe, storetest.Options{})
 			c.Check(n < 1000, "store 3 catches up with a few effects", "%d effects, and another one", n)
-			next := c.Before
-			after := leader.Pairs()
+			otherChecks := c.Before // the hook that the cluster already has
+			snapshotPairs := leader.Pairs()
 			effects := 0 // counts the effects of store 3
 			c.Before = func(o *storetest.Store, e store.Effect) {
 				if o == s {
@@ -62,7 +72,7 @@ func TestCrashBeforeEachEffect(t *testing.T) {
 					effects++
 				}
 				if s.Running() {
-					next(o, e)
+					otherChecks(o, e)
 				}
 			}
 			for range 12 {
@@ -71,14 +81,14 @@ func TestCrashBeforeEachEffect(t *testing.T) {
 					break
 				}
 			}
-			c.Before = next
+			c.Before = otherChecks
 			if s.Running() { // the store has no more than n effects, so it has not crashed
-				c.Check(n >= 8 && s.Pairs() == after, "store 3 installs the snapshot, in at least 8 effects",
+				c.Check(n >= 8 && s.Pairs() == snapshotPairs, "store 3 installs the snapshot, in at least 8 effects",
 					"%d effects, data %s", n, s.Pairs())
 				break
 			}
 			s.Start()
-			checkRestart(c, s, after)
+			checkRestart(c, s, snapshotPairs)
 			waitUntilEqual(c, leader, s)
 			checkNothingLeft(c)
 		}
@@ -92,7 +102,7 @@ func TestCrashAtEachStepOfInstallation(t *testing.T) {
 		last := false // the installation has reached its last step
 		for n := 0; !last; n++ {
 			c, leader, s, install := installingCluster(t, crashIsSafe, storetest.Options{})
-			in := install.Effect.(store.Install)
+			effect := install.Effect.(store.Install)
 			for range n {
 				last = install.Step()
 			}
@@ -102,15 +112,17 @@ func TestCrashAtEachStepOfInstallation(t *testing.T) {
 			s.HoldJobs = isEffect[store.Install]
 			s.Start()
 			checkRestart(c, s, leader.Pairs())
-			if s.Applied() != in.Header.Position {
+			if s.Applied() != effect.Header.Position { // the crash has left the installation incomplete
 				c.Run()
 				c.Check(len(jobs[store.Install](s)) == 1 && s.View().Installing,
 					"store 3 starts the installation again",
 					"%s", s)
 				again := jobs[store.Install](s)[0].Effect.(store.Install)
-				c.Check(again.File == in.File && again.Header.Position == in.Header.Position,
-					"store 3 installs the same file, "+in.File,
+				c.Check(again.File == effect.File && again.Header.Position == effect.Header.Position,
+					"store 3 installs the same file, "+effect.File,
 					"%s", again.File)
+
+				// Crash again, after one step of the second installation.
 				jobs[store.Install](s)[0].Step()
 				s.Crash(keep)
 				s.Start()
@@ -127,17 +139,18 @@ func TestCrashAtEachStepOfInstallation(t *testing.T) {
 	}
 }
 
-// A crash restores the install record in the log, but the data store has the snapshot and later
-// entries. A second installation would undo these entries.
+// The store has installed a snapshot, cleared the install record, and applied a later entry. Then a
+// crash loses the unsynced writes to the log, so the record may be back, but the data is complete.
+// The store must not install the snapshot again, because that would undo the later entry.
 func TestInstalledSnapshotIsNotInstalledAgain(t *testing.T) {
 	c, leader, s, install := installingCluster(t, crashIsSafe, storetest.Options{})
-	in := install.Effect.(store.Install)
+	effect := install.Effect.(store.Install)
 	leader.MustPut("meanwhile", "1")
 	c.Tick(1)
 	c.Isolate(s)
 	install.Finish()
 	c.Run()
-	c.Check(s.Get("meanwhile") == "1" && s.Applied().Index > in.Header.Position.Index,
+	c.Check(s.Get("meanwhile") == "1" && s.Applied().Index > effect.Header.Position.Index,
 		"store 3 applies meanwhile=1 after the snapshot",
 		"%s", s)
 	s.CrashDisks(storetest.LoseUnsynced, storetest.KeepAll)
@@ -158,18 +171,19 @@ func TestInstalledSnapshotIsNotInstalledAgain(t *testing.T) {
 // The store crashes when the last batch is durable, before the end of the installation is reported.
 func TestInstallationCompleteBeforeCrashIsKept(t *testing.T) {
 	c, leader, s, install := installingCluster(t, crashIsSafe, storetest.Options{})
-	in := install.Effect.(store.Install)
-	for s.Applied() != in.Header.Position {
+	effect := install.Effect.(store.Install)
+	for s.Applied() != effect.Header.Position {
 		install.Step()
 	}
 	s.Crash(storetest.KeepAll)
 	s.Start()
 	c.Run()
-	c.Check(len(jobs[store.Install](s)) == 0 && s.LogState().Install == nil && !s.View().Installing,
+	installsAgain := len(jobs[store.Install](s)) > 0 || s.View().Installing
+	c.Check(!installsAgain && s.LogState().Install == nil,
 		"store 3 finds the snapshot installed, and only clears the install record",
 		"%s, install record %+v", s, s.LogState().Install)
-	c.Check(s.View().Applied.Index >= in.Header.Position.Index,
-		"the applied index is at least the snapshot's, "+storetest.FormatPosition(in.Header.Position),
+	c.Check(s.View().Applied.Index >= effect.Header.Position.Index,
+		"the applied index is at least the snapshot's, "+storetest.FormatPosition(effect.Header.Position),
 		"%s", storetest.FormatPosition(s.View().Applied))
 	s.HoldJobs = nil
 	waitUntilEqual(c, leader, s)
