@@ -202,8 +202,9 @@ func TestReadyBatchesProposals(t *testing.T) {
 	if len(rd.Entries) != 64 {
 		c.Brokenf("one Ready with the 64 entries proposed since the last one", "%d entries", len(rd.Entries))
 	}
-	if more := n.HandleReadies(); len(find(more, raft.MsgApp)) > 64*2 {
-		c.Brokenf("at most one append for each entry and follower", "%d appends", len(more))
+	appends := len(find(rd.Messages, raft.MsgApp)) + len(find(n.HandleReadies(), raft.MsgApp))
+	if appends > 64*2 {
+		c.Brokenf("at most one append for each entry and follower", "%d appends", appends)
 	}
 }
 

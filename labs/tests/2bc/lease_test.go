@@ -42,7 +42,7 @@ func TestNoLeaseWithReadIndexMode(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: leaseEnds})
 	leader := c.Elect(1)
 	c.Tick(5)
-	c.Check(leader.View().LeaseUntil == 0, "store 1 has no lease, because ReadMode is ReadIndex",
+	c.Check(leader.View().LeaseUntil == 0, "store 1 has no lease, because ReadMode is ReadQuorum",
 		"%s", formatLease(leader.View().LeaseUntil))
 }
 

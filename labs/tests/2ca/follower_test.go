@@ -314,6 +314,7 @@ func TestInvalidSnapshotIsRejected(t *testing.T) {
 		{"a snapshot with index 0", snapshotAt(0, 1, voters(1, 2))},
 		{"a snapshot with term 0", snapshotAt(3, 0, voters(1, 2))},
 		{"a snapshot with a higher term than its leader's", snapshotAt(3, 9, voters(1, 2))},
+		{"a snapshot whose term is one above its leader's", snapshotAt(3, 8, voters(1, 2))},
 		{"a snapshot without voters", snapshotAt(3, 1, raft.ConfState{})},
 		{"a snapshot with a duplicate voter", snapshotAt(3, 1, voters(1, 1))},
 	} {
@@ -321,9 +322,6 @@ func TestInvalidSnapshotIsRejected(t *testing.T) {
 		var err error
 		deliver := func() { // the leader is in term 7
 			err = n.Step(raft.Message{Type: raft.MsgSnap, From: 2, To: 1, Term: 7, Snapshot: tt.s})
-			if tt.s != nil && tt.s.Metadata.Term == 9 { // also from a leader whose term is only one too low
-				err = n.Step(raft.Message{Type: raft.MsgSnap, From: 2, To: 1, Term: 8, Snapshot: tt.s})
-			}
 		}
 		if got := panics(deliver); got != nil {
 			c.Brokenf("Step returns ErrBadMessage", "a panic: %v", got)

@@ -46,7 +46,7 @@ func TestCompactionWaitsForFollower(t *testing.T) {
 	}
 	snapshots := rejoin(c, leader, late, lagEntries-3)
 	c.Check(snapshots == 0, "store 3 catches up from the log, without a snapshot",
-		"%d snapshots", snapshotsSent(leader))
+		"%d snapshots", snapshots)
 	c.Tick(3)
 	for _, s := range c.Stores {
 		checkShort(c, s)
@@ -69,7 +69,7 @@ func TestLogIsCompactedUpToSlowestFollower(t *testing.T) {
 	}
 	snapshots := rejoin(c, leader, late, 33)
 	c.Check(snapshots == 0, "store 3 catches up from the log, without a snapshot",
-		"%d snapshots", snapshotsSent(leader))
+		"%d snapshots", snapshots)
 }
 
 // The last entry that all stores have can be of an earlier term than the leader's. Store 2 becomes
@@ -121,7 +121,7 @@ func TestLaggingFollowerDoesNotDelayCompaction(t *testing.T) {
 	checkShort(c, leader)
 	snapshots := rejoin(c, leader, late, lagEntries+53)
 	c.Check(snapshots == 1, "store 3 catches up with one snapshot and the log",
-		"%d snapshots", snapshotsSent(leader))
+		"%d snapshots", snapshots)
 	for _, s := range c.Stores {
 		checkShort(c, s)
 	}
@@ -204,7 +204,7 @@ func TestCompactionWaitsForSnapshot(t *testing.T) {
 		c.Run()
 		snapshots := rejoin(c, leader, late, lagEntries+63)
 		c.Check(snapshots == 0, "store 3 catches up from the log after the first snapshot",
-			"%d more snapshots", snapshotsSent(leader)-1)
+			"%d more snapshots", snapshots)
 		checkShort(c, leader)
 	}
 }
@@ -265,7 +265,7 @@ func TestNewLeaderWaitsForSilentFollower(t *testing.T) {
 	}
 	snapshots := rejoin(c, next, late, 90)
 	c.Check(snapshots == 0, "store 3 catches up from the log, without a snapshot",
-		"%d snapshots", snapshotsSent(next))
+		"%d snapshots", snapshots)
 	c.Tick(3)
 	checkShort(c, next)
 }

@@ -179,7 +179,7 @@ func TestSuccessorHasWholeLog(t *testing.T) {
 	leader.MustChange(removal(1))
 	removalIndex := leader.LastIndex()
 	leader.MustPropose("tail")
-	checkTimeoutNow(leader, c, 2)
+	checkTimeoutNow(leader, c)
 	messages := leader.Drain()
 
 	c.Logf("nodes 2 and 3 receive the change, but not the last entry")

@@ -86,7 +86,7 @@ func TestLaggingTargetCatchesUpFirst(t *testing.T) {
 	}
 	transfer(leader, 3)
 	c.Run()
-	checkTimeoutNow(leader, c, 3)
+	checkTimeoutNow(leader, c)
 	c.Heal()
 	c.Tick(3)
 	leads(c, 3, term+1)
@@ -95,13 +95,13 @@ func TestLaggingTargetCatchesUpFirst(t *testing.T) {
 }
 
 // checkTimeoutNow watches the network from now on. It fails the test if a TimeoutNow goes to a node
-// whose log is shorter than the leader's log is now. target only appears in the failure message.
-func checkTimeoutNow(leader *node, c *cluster, target uint64) {
+// whose log is shorter than the leader's log is now.
+func checkTimeoutNow(leader *node, c *cluster) {
 	previousDrop := c.Drop
 	last := leader.LastIndex()
 	c.Drop = func(m raft.Message) bool {
 		if m.Type == raft.MsgTimeoutNow && c.Node(m.To).LastIndex() < last {
-			c.Broken(fmt.Sprintf("no TimeoutNow before node %d has the log up to %d", target, last),
+			c.Broken(fmt.Sprintf("no TimeoutNow before node %d has the log up to %d", m.To, last),
 				fmt.Sprintf("TimeoutNow to node %d, whose log ends at %d", m.To, c.Node(m.To).LastIndex()))
 		}
 		return previousDrop != nil && previousDrop(m)
