@@ -12,7 +12,7 @@ import (
 type Budget struct {
 	What      string  // the cost with its unit, in at most 36 characters: "messages of one put"
 	Max       float64 // the highest cost that earns the points
-	Reference float64 // the cost of the reference; make proof checks it
+	Reference float64 // the cost of the reference solution; make proof checks this number
 	Limit     float64 // no implementation can do better; the handout says why
 	Advice    string  // how to lower the cost
 }
@@ -34,4 +34,5 @@ func (b Budget) Count(t testing.TB, cost int) {
 	b.Check(t, float64(cost))
 }
 
+// round rounds to two decimal places.
 func round(x float64) float64 { return math.Round(100*x) / 100 }

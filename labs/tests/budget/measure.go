@@ -10,14 +10,18 @@ import (
 	"tinykv/raft"
 )
 
-// Workload returns operations in one region, without leases. A sync takes 1 ms, and other work
-// takes no time. Before each operation a client waits for up to a round trip, so that the clients
-// don't all call at the same instant.
+// Workload returns a workload of ten operations for each client, in one region and without leases.
+// A sync takes 1 ms, and other work takes no time. Before each operation a client waits for up to a
+// round trip, so that the clients don't all call at the same instant.
 func Workload(op sim.Operation, clients int, roundTrip time.Duration) sim.Workload {
 	return sim.Workload{
-		Costs:     sim.Costs{RoundTrip: roundTrip, Sync: time.Millisecond},
-		Operation: op, Regions: 1, Clients: clients, Operations: 10 * clients, Think: roundTrip,
-		Raft: raft.Config{HeartbeatTicks: 2},
+		Costs:      sim.Costs{RoundTrip: roundTrip, Sync: time.Millisecond},
+		Operation:  op,
+		Regions:    1,
+		Clients:    clients,
+		Operations: 10 * clients,
+		Think:      roundTrip,
+		Raft:       raft.Config{HeartbeatTicks: 2},
 	}
 }
 
@@ -37,6 +41,6 @@ func Measure(t testing.TB, w sim.Workload) Result {
 
 // Millis returns a percentile of the latencies in milliseconds: 50 is the median.
 func (r Result) Millis(percentile int) float64 {
-	rank := (len(r.Latencies) - 1) * percentile / 100
+	rank := (len(r.Latencies) - 1) * percentile / 100 // the latencies are sorted
 	return float64(r.Latencies[rank]) / float64(time.Millisecond)
 }

@@ -5,6 +5,6 @@
 // stages, and runs that program instead. Package explain imports it for the graded tests. For the
 // learner's own tests, a workspace has a file editor_test.go in each package with exercises.
 //
-// The grader marks its processes, and the overlay of make unit leaves rebuild.go out. So the
-// package has no effect on them.
+// The package has no effect under the grader, which sets LABS_GRADE_PROCESS in its processes. It
+// has no effect under make unit either, whose build leaves rebuild.go out.
 package editor

@@ -1,4 +1,6 @@
-// The second build of a test program.
+// The second build of a test program. That build uses an overlay: a file for the flag -overlay of
+// the go command, which fills in the reference's code for the stages that the learner has not
+// written.
 
 package editor
 
@@ -13,10 +15,13 @@ import (
 	"strings"
 )
 
-// editorEnv is set by the workspace's settings for VS Code and GoLand. A build flag with an overlay
-// would be out of date as soon as the learner begins another stage.
+// editorEnv is the environment variable that says that an editor runs the test. The workspace's
+// settings for VS Code and GoLand set it. The settings can't name an overlay instead, because that
+// overlay would be out of date as soon as the learner begins another stage.
 const editorEnv = "TINYKV_EDITOR"
 
+// init runs before the tests. If they need the reference's code, init doesn't return: in an editor
+// it runs the second build and exits, and elsewhere it fails and names the right command.
 func init() {
 	root, pkg, found := findWorkspace()
 	if !found || os.Getenv("LABS_GRADE_PROCESS") != "" {
@@ -31,7 +36,7 @@ func init() {
 		return
 	}
 	if !graded {
-		stage = "--current"
+		stage = "--current" // not a stage: see overlayFor
 	}
 
 	overlay, needed, err := overlayFor(root, stage)
@@ -49,7 +54,7 @@ func init() {
 }
 
 // exit ends the process, with status 1 if there is an error. It prints the error, unless the error
-// is the status of a program that has printed its own.
+// is the exit status of a child process, which has already printed its own messages.
 func exit(err error) {
 	if err == nil {
 		os.Exit(0)
@@ -73,8 +78,9 @@ func findWorkspace() (root, pkg string, found bool) {
 	return "", "", false
 }
 
-// overlayFor returns the path of the overlay for a stage, or for "--current" the overlay of make
-// unit. It reports whether the overlay replaces any of the learner's files.
+// overlayFor returns the path of the overlay for a stage. If stage is "--current", it returns the
+// overlay that make unit uses. needed reports whether the overlay replaces any of the learner's
+// files.
 func overlayFor(root, stage string) (file string, needed bool, err error) {
 	var messages strings.Builder
 	cmd := goCommand("run", "-trimpath", filepath.Join(root, "labs"), "overlay", stage)

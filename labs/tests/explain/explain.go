@@ -26,8 +26,9 @@ func (r Rule) Broken(t testing.TB, did, want, got string, notes ...string) {
 	t.Fatal(r.Message(did, want, got, notes...))
 }
 
-// Interrupted fails a test of the rule because it can't continue. The code may keep the rule, so
-// the failure doesn't name it. what says what has happened in one sentence, without a full stop.
+// Interrupted fails a test of the rule because the test can't continue. The cause may have nothing
+// to do with the rule, so the failure doesn't name the rule. The argument what says what has
+// happened in one sentence, without a full stop.
 func (Rule) Interrupted(t testing.TB, what, did, want, got string) {
 	t.Helper()
 	t.Fatal(message(what+".", did, want, got))
@@ -41,6 +42,7 @@ func (r Rule) Message(did, want, got string, notes ...string) string {
 // Headline returns the first line of a failure.
 func (r Rule) Headline() string { return fmt.Sprintf("%s is broken: %s.", r.ID, r.Says) }
 
+// message returns the text of a failure: the headline, the three labelled parts, and the notes.
 func message(head, did, want, got string, notes ...string) string {
 	var b strings.Builder
 	b.WriteString(head + "\n")
@@ -51,9 +53,11 @@ func message(head, did, want, got string, notes ...string) string {
 		if n == "" {
 			continue
 		}
-		// A note that begins with one short word and a colon has its own label.
+		// A note that begins with one short word and a colon, such as "replay: ", has its own
+		// label. The word and its colon must fit into the nine columns that part gives a label.
 		label, rest, hasColon := strings.Cut(n, ": ")
-		if hasColon && len(label) < 9 && !strings.Contains(label, " ") {
+		isShortWord := len(label) < 9 && !strings.Contains(label, " ")
+		if hasColon && isShortWord {
 			part(&b, label+":", rest)
 		} else {
 			part(&b, "note:", n)
@@ -87,7 +91,8 @@ func Bytes(p []byte) string {
 // Text formats bytes whose encoding the learner has chosen: as they are if they are a line of text,
 // and otherwise quoted.
 func Text(p string) string {
-	if line := strings.TrimSpace(p); utf8.ValidString(line) && !strings.ContainsFunc(line, unicode.IsControl) {
+	line := strings.TrimSpace(p)
+	if utf8.ValidString(line) && !strings.ContainsFunc(line, unicode.IsControl) {
 		return line
 	}
 	return fmt.Sprintf("%q", p)

@@ -6,8 +6,9 @@ import (
 )
 
 func TestMessageHasFourPartsAndItsNotes(t *testing.T) {
-	got := Rule{"INV-0.1", "water is wet"}.Message("pour", "wet\nand cold", "dry", "",
-		"replay: go test", "check the tap")
+	rule := Rule{ID: "INV-0.1", Says: "water is wet"}
+	notes := []string{"", "replay: go test", "check the tap"} // empty, with a label, without a label
+	got := rule.Message("pour", "wet\nand cold", "dry", notes...)
 	want := strings.Join([]string{
 		"INV-0.1 is broken: water is wet.",
 		"    done:     pour",
@@ -27,7 +28,9 @@ func TestBytesTellsNilFromEmptyAndShortens(t *testing.T) {
 		in   []byte
 		want string
 	}{
-		{nil, "nil"}, {[]byte{}, `""`}, {[]byte{0xff, 'a'}, `"\xffa"`},
+		{nil, "nil"},
+		{[]byte{}, `""`},
+		{[]byte{0xff, 'a'}, `"\xffa"`},
 		{[]byte(strings.Repeat("x", 50)), `"xxxxxxxxxxxxxxxx"… (50 bytes)`},
 	} {
 		if got := Bytes(c.in); got != c.want {

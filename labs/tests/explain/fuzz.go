@@ -32,7 +32,10 @@ func Fuzz(f *testing.F, test func(*Case)) {
 		if c.failure != "" {
 			t.Fatal(c.failure)
 		}
-		c.replay(c.made).run(test) // this time the panic has its stack trace
+
+		// The code has panicked. Run the case again without recovering, so that the panic has its
+		// stack trace. The last line is reached only if the second run doesn't panic.
+		c.replay(c.made).run(test)
 		panic(c.panicked)
 	})
 }

@@ -42,14 +42,15 @@ func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 		// A case that has reached a stub needs no shrinking: the panic names the missing function.
 		reachedStub := strings.Contains(fmt.Sprint(c.panicked), "is not implemented")
 		if !reachedStub {
-			c = c.shrink(test, 300+3*n) // a few times the cost of a test that passes
+			maxRuns := 300 + 3*n // a few times the cost of a test that passes
+			c = c.shrink(test, maxRuns)
 		}
 		if c.Reported != nil {
 			c.Reported()
 		}
 		if c.failure == "" {
-			// The panic is not recovered this time, so that it has the stack trace of the smallest
-			// case.
+			// The code has panicked. Print the report, and run the smallest case again without
+			// recovering, so that the panic has its stack trace.
 			text := message("The code panics.", strings.Join(c.logged, "\n"), "no panic", fmt.Sprint(c.panicked))
 			t.Log(report(text, t, stage, seed))
 			c.replay(c.made).run(test)
@@ -59,8 +60,9 @@ func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 	}
 }
 
-// cases yields the small case of each seed, and then the large cases. The caller runs each case
-// before it takes the next one.
+// cases yields the small case of each seed, and then the large cases. The caller must run each case
+// before it takes the next one: a seed gets its large case only if the test has asked for large
+// cases while the small case ran (Case.asked).
 func cases(t *testing.T, n int) iter.Seq2[uint64, *Case] {
 	return func(yield func(uint64, *Case) bool) {
 		var large []uint64
@@ -75,7 +77,8 @@ func cases(t *testing.T, n int) iter.Seq2[uint64, *Case] {
 			}
 		}
 		for _, seed := range large {
-			if !yield(seed, &Case{TB: t, rng: rand.New(rand.NewPCG(seed, 1)), large: largeNumber(seed)}) {
+			c := &Case{TB: t, rng: rand.New(rand.NewPCG(seed, 1)), large: largeNumber(seed)}
+			if !yield(seed, c) {
 				return
 			}
 		}
@@ -90,9 +93,10 @@ func Cases(n int) int {
 	return n
 }
 
-// Cite fails a check that several stages share. ids lists the rules that demand it, such as
-// "2aa.2 2ac.5". The failure names the first one that is among the stage's rules. If there is none,
-// it names no rule of the stage, since the code may keep them all.
+// Cite fails a check that several stages share. rules are the rules of the stage under test. ids
+// lists the rules of all stages that demand the check, such as "2aa.2 2ac.5". The failure names the
+// first of these ids that is among rules. If there is none, the failure calls no rule broken,
+// because the code may keep all rules of its stage.
 func Cite(t testing.TB, rules []Rule, ids, did, want, got string) {
 	t.Helper()
 	for id := range strings.FieldsSeq(ids) {
@@ -111,8 +115,10 @@ func Cite(t testing.TB, rules []Rule, ids, did, want, got string) {
 func report(failure string, t testing.TB, stage string, seed uint64) string {
 	lines := strings.Split(strings.TrimSpace(failure), "\n")
 	if cut := len(lines) - maxReportLines; cut > 0 {
-		const head = 8
-		lines = slices.Replace(lines, head, head+cut+1, fmt.Sprintf("%14s(%d more lines)", "", cut+1))
+		const head = 8                                            // the lines that stay before the gap
+		omitted := cut + 1                                        // one more, to make room for the marker
+		marker := fmt.Sprintf("%14s(%d more lines)", "", omitted) // indented like the text of a part
+		lines = slices.Replace(lines, head, head+omitted, marker)
 	}
 	command := simkit.GradedCommand(stage, t.Name(), seed)
 	if stage == "" { // no stage grades this test
@@ -128,22 +134,24 @@ type Case struct {
 	// write a file with details.
 	Reported func()
 
-	rng   *rand.Rand // nil in a replay
-	given []choices  // what a replay has left; given[0] belongs to the last element of made
-	made  []choices
+	// A case draws its choices from rng. A replay has no rng, and reads its choices from given.
+	rng   *rand.Rand
+	given []choices // the groups that a replay has left; given[0] is the current group
+	made  []choices // the groups drawn so far; the last one is the current group
 
 	large int  // the number of a large case, or 0: see large.go
 	asked bool // the test has asked whether the case is large
 
 	logged   []string // for the report of a panic
 	cleanups []func()
-	failure  string
-	panicked any
+	failure  string // the text of the first failure, or ""
+	panicked any    // the value of the recovered panic, or nil; Fatal panics too
 }
 
-// choices are the numbers drawn in one step, or between two loops of steps.
+// choices is a group of drawn numbers: the numbers of one step, or the numbers that are drawn
+// before, between or after the loops of steps.
 type choices struct {
-	step   bool
+	step   bool // the group belongs to a step, so shrinking may remove it
 	values []int
 }
 
@@ -192,7 +200,8 @@ func (c *Case) Steps(n int) iter.Seq[int] {
 	}
 }
 
-// begin starts the next group of choices.
+// begin starts the next group of choices, which is a step if step is true. A replay moves on to its
+// next given group.
 func (c *Case) begin(step bool) {
 	c.made = append(c.made, choices{step: step})
 	c.given = c.given[min(1, len(c.given)):]
@@ -201,8 +210,9 @@ func (c *Case) begin(step bool) {
 // replay returns a case that makes the given choices, and chooses 0 where they end.
 func (c *Case) replay(given []choices) *Case { return &Case{TB: c.TB, given: given, large: c.large} }
 
+// run runs the test and then its cleanups. It doesn't recover a panic.
 func (c *Case) run(test func(*Case)) {
-	c.made = []choices{{}}
+	c.made = []choices{{}} // the group of choices before the first step
 	defer func() {
 		for _, f := range slices.Backward(c.cleanups) {
 			f()
@@ -264,6 +274,6 @@ func (c *Case) Cleanup(f func()) { c.cleanups = append(c.cleanups, f) }
 // TempDir returns a directory that is removed when the case ends.
 func (c *Case) TempDir() string {
 	dir := c.TB.TempDir()
-	c.Cleanup(func() { _ = os.RemoveAll(dir) }) // the test tries again when it ends
+	c.Cleanup(func() { _ = os.RemoveAll(dir) }) // package testing removes what is left at the end
 	return dir
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// smallest returns the shrunk case of the first seed that fails.
+// smallest returns the shrunk case of the first seed that fails. Shrinking may run the test budget
+// times.
 func smallest(t *testing.T, budget int, test func(*Case)) *Case {
 	t.Helper()
 	for seed := range uint64(100) {
@@ -39,6 +40,9 @@ func TestFailureIsShrunkToItsStepsAndPlainestChoices(t *testing.T) {
 	require.Equal(t, []string{"put b 0", "delete b 0"}, smallest(t, 500, putThenDelete).logged)
 }
 
+// The generated test has two loops, each followed by one more choice. It fails if the last step
+// draws 4 and the last choice is 1. Shrinking must remove steps without moving a choice into a loop
+// or out of a loop.
 func TestChoicesAroundLoopsKeepTheirPlace(t *testing.T) {
 	c := smallest(t, 500, func(c *Case) {
 		h := History{T: c}
@@ -48,7 +52,8 @@ func TestChoicesAroundLoopsKeepTheirPlace(t *testing.T) {
 			}
 			h.Logf("end %d", c.IntN(2))
 		}
-		h.Check(!strings.HasSuffix(strings.Join(h.list, ","), "step 4,end 1"), "ok", "lost")
+		hitsBug := strings.HasSuffix(strings.Join(h.list, ","), "step 4,end 1")
+		h.Check(!hitsBug, "ok", "lost")
 	})
 	require.Equal(t, []string{"end 0", "step 4", "end 1"}, c.logged)
 }
@@ -58,7 +63,7 @@ func TestPanicIsShrunk(t *testing.T) {
 		for range c.Steps(50) {
 			i := c.IntN(4)
 			(&History{T: c}).Logf("index %d", i)
-			_ = make([]int, 3)[i]
+			_ = make([]int, 3)[i] // panics for 3
 		}
 	})
 	require.Equal(t, []string{"index 3"}, c.logged)
@@ -66,17 +71,20 @@ func TestPanicIsShrunk(t *testing.T) {
 }
 
 func TestShrinkingStopsAtItsBudgetAndCleansUp(t *testing.T) {
+	const budget = 3
 	cleaned := 0
-	smallest(t, 3, func(c *Case) {
+	smallest(t, budget, func(c *Case) {
 		c.Cleanup(func() { cleaned++ })
 		putThenDelete(c)
 	})
-	require.Equal(t, 1+3, cleaned)
+	require.Equal(t, 1+budget, cleaned) // the first run, and the runs of the shrinker
 }
 
 func TestLongReportKeepsItsEnds(t *testing.T) {
-	lines := strings.Split(report("rule\n"+strings.Repeat("step\n", 500)+"got", t, "1a", 7), "\n")
-	require.Len(t, lines, maxReportLines+1)
+	const seed = 7
+	failure := "rule\n" + strings.Repeat("step\n", 500) + "got"
+	lines := strings.Split(report(failure, t, "1a", seed), "\n")
+	require.Len(t, lines, maxReportLines+1) // the replay command is one more line
 	require.Equal(t, "rule", lines[0])
 	require.Equal(t, "got", lines[maxReportLines-1])
 	require.Contains(t, lines[maxReportLines], "SEED=7")
@@ -107,8 +115,13 @@ func TestFailureNamesOnlyARuleThatIsBroken(t *testing.T) {
 		require.True(t, c.fails(test))
 		return c.failure
 	}
-	require.Contains(t, failure(func(c *Case) { Cite(c, rules, "2aa.7 2ab.1", "", "", "") }), "INV-2ab.1 is broken")
-	require.NotContains(t, failure(func(c *Case) { Cite(c, rules, "2aa.7", "", "", "") }), "INV-2ab")
-	require.NotContains(t, failure(func(c *Case) { rules[0].Interrupted(c, "It hangs", "", "", "") }), "INV-2ab")
-	require.NotContains(t, failure(func(c *Case) { (&History{T: c, Rule: rules[0]}).Must("Open", io.EOF) }), "INV-2ab")
+	citesOwnRule := func(c *Case) { Cite(c, rules, "2aa.7 2ab.1", "", "", "") }
+	citesOtherStage := func(c *Case) { Cite(c, rules, "2aa.7", "", "", "") }
+	isInterrupted := func(c *Case) { rules[0].Interrupted(c, "It hangs", "", "", "") }
+	callFails := func(c *Case) { (&History{T: c, Rule: rules[0]}).Must("Open", io.EOF) }
+
+	require.Contains(t, failure(citesOwnRule), "INV-2ab.1 is broken")
+	require.NotContains(t, failure(citesOtherStage), "INV-2ab")
+	require.NotContains(t, failure(isInterrupted), "INV-2ab")
+	require.NotContains(t, failure(callFails), "INV-2ab")
 }

@@ -10,14 +10,14 @@ import (
 )
 
 var (
-	ruleInTests   = regexp.MustCompile(`ID: +"(INV-[0-9a-z.]+)"`)
-	ruleInHandout = regexp.MustCompile(`(?m)^- \*\*(INV-[0-9a-z.]+)\*\*`)
+	ruleInTests   = regexp.MustCompile(`ID: +"(INV-[0-9a-z.]+)"`)         // ID: "INV-1a.3"
+	ruleInHandout = regexp.MustCompile(`(?m)^- \*\*(INV-[0-9a-z.]+)\*\*`) // - **INV-1a.3**
 )
 
-// TestRulesOfTestsAndHandoutsAreTheSame: a learner who sees the number of a rule in a failure finds
-// it in the handout, and each rule that a handout states is one that a test can break.
+// The tests of a stage and its handout have the same rules. So a learner who sees the id of a rule
+// in a failure finds that rule in the handout, and each rule of a handout appears in a test.
 func TestRulesOfTestsAndHandoutsAreTheSame(t *testing.T) {
-	stages, err := filepath.Glob("../[0-9]*")
+	stages, err := filepath.Glob("../[0-9]*") // the directories of the graded tests, such as ../1a
 	if err != nil || len(stages) == 0 {
 		t.Fatalf("no tests of stages found: %v", err)
 	}
@@ -42,7 +42,8 @@ func TestRulesOfTestsAndHandoutsAreTheSame(t *testing.T) {
 	}
 }
 
-// rules returns the ids of rules in the files that a glob pattern names.
+// rules returns the ids of rules in the files that a glob pattern names. The first group of the
+// regular expression id matches an id.
 func rules(t *testing.T, files string, id *regexp.Regexp) map[string]bool {
 	t.Helper()
 	paths, err := filepath.Glob(files)

@@ -9,14 +9,14 @@ import (
 	"testing"
 )
 
-const lastSteps = 30 // printed when a rule is broken
+const lastSteps = 30 // the number of steps that a failure prints
 
 // History records what a test does. Its checks report a broken rule together with the last steps.
 type History struct {
 	T     testing.TB
-	Rule  Rule     // a test may change it
+	Rule  Rule     // the rule that Check reports; a test may change it between checks
 	Notes []string // further lines of a failure, such as a replay command
-	list  []string
+	list  []string // the recorded steps, oldest first
 }
 
 // Logf records a step.
@@ -33,8 +33,8 @@ func (h *History) Steps() int { return len(h.list) }
 // ForgetSteps removes all steps but the first n.
 func (h *History) ForgetSteps(n int) { h.list = h.list[:n] }
 
-// Check ends the test unless ok: the rule is broken. want says what should hold, format and args
-// what holds instead.
+// Check does nothing if ok is true. Otherwise it ends the test, and reports that h.Rule is broken.
+// want says what should hold. format and args say what holds instead.
 func (h *History) Check(ok bool, want, format string, args ...any) {
 	h.T.Helper()
 	if ok {
@@ -47,7 +47,9 @@ func (h *History) Check(ok bool, want, format string, args ...any) {
 func (h *History) done() string {
 	steps := h.list
 	if n := len(steps); n > lastSteps {
-		steps = slices.Concat([]string{fmt.Sprintf("(%d earlier steps)", n-lastSteps)}, steps[n-lastSteps:])
+		omitted := n - lastSteps
+		heading := fmt.Sprintf("(%d earlier steps)", omitted)
+		steps = slices.Concat([]string{heading}, steps[omitted:])
 	}
 	return strings.Join(steps, "\n")
 }

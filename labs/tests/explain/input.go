@@ -1,4 +1,4 @@
-// The check that code doesn't modify its arguments.
+// A check that the code under test doesn't modify its arguments.
 
 package explain
 
@@ -33,7 +33,7 @@ func (h *History) Unchanged(what string, v any) (check func()) {
 // Dump returns all that Unchanged looks at, as text.
 func Dump(v any) string { return string(dump(nil, reflect.ValueOf(v))) }
 
-// dump appends the text of v to b. A bar separates a byte slice from its spare capacity.
+// dump appends the text of v to b. The character | separates a byte slice from its spare capacity.
 func dump(b []byte, v reflect.Value) []byte {
 	switch v.Kind() {
 	case reflect.Invalid:

@@ -1,5 +1,5 @@
-// Large cases. A program with a constant in it, such as "at most 16 entries", passes all small
-// ones.
+// Large cases. They catch code with a built-in limit, such as "at most 16 entries", which passes
+// all small cases.
 
 package explain
 
@@ -29,7 +29,8 @@ func (c *Case) Large() bool {
 }
 
 // Scale returns n in a small case, and draws nothing. In a large case it adds 0, extra/16, extra/4
-// or extra. So an extra of 1100 just exceeds 64, 256 and 1024. It shrinks towards n.
+// or extra to n. For example, an extra of 1100 adds 68, 275 or 1100, which just exceed the likely
+// limits 64, 256 and 1024. The result shrinks towards n.
 func (c *Case) Scale(n, extra int) int {
 	if !c.Large() {
 		return n
@@ -37,9 +38,9 @@ func (c *Case) Scale(n, extra int) int {
 	return n + Pick(c, 0, extra/16, extra/4, extra)
 }
 
-// Grows returns what is large in this case, or the zero value in a small case. The alternatives
-// take turns, so that a few large cases have each of them. A case in which everything is large
-// would take too long.
+// Grows chooses which aspect of a large case is large, and returns that alternative. In a small
+// case it returns the zero value. Successive large cases get the alternatives in turn, so that a
+// few cases cover all of them. A case in which everything is large would take too long.
 func Grows[T any](c *Case, alternatives ...T) (what T) {
 	if c.Large() {
 		what = alternatives[(c.large-1)%len(alternatives)]

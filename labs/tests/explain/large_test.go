@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// grown returns what has grown in each case of n seeds.
+// grown runs the cases of n seeds, and returns the result of Grows in each case.
 func grown(t *testing.T, n int) (all []string) {
 	t.Helper()
 	if testing.Short() {
@@ -16,6 +16,8 @@ func grown(t *testing.T, n int) (all []string) {
 	return all
 }
 
+// Among the seeds 1 to 57, the seeds 1, 20 and 39 have a large case too. So 3 of 60 cases are
+// large.
 func TestOneCaseInTwentyIsLargeAndComesLast(t *testing.T) {
 	small := make([]string, 57) // nothing grows in a small case
 	want := append(small, "keys", "log", "keys")
@@ -37,7 +39,8 @@ func TestLargeCaseShrinksToTheSmallestSizeThatFails(t *testing.T) {
 			h.Check(n <= 64, "ok", "lost")
 		}
 	}
-	// The first step appends 1, and the second one 1101.
+	// Scale(1, 1100) returns 1, 69, 276 or 1101 for the choices 0 to 3. So the first step appends
+	// 1, and the second one 1101. The smallest size above 64 is 69.
 	given := []choices{{}, {step: true, values: []int{0}}, {step: true, values: []int{3}}}
 	c := &Case{TB: t, large: 1, given: given}
 	require.True(t, c.fails(atMost64))

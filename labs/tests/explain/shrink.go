@@ -26,7 +26,7 @@ func (c *Case) shrink(test func(*Case), budget int) *Case {
 		before := s.smallest
 		s.removeSteps()
 		s.lowerChoices()
-		if s.smallest == before {
+		if s.smallest == before { // this pass has found no smaller case
 			return s.smallest
 		}
 	}
@@ -53,6 +53,8 @@ func (s *shrinker) try(given []choices) bool {
 	return true
 }
 
+// removeSteps tries to remove steps: first all of them, then ever smaller groups, down to single
+// steps. The choices outside of loops stay.
 func (s *shrinker) removeSteps() {
 	fails := func(given []choices) ([]choices, bool) {
 		ok := s.try(given)
@@ -63,7 +65,8 @@ func (s *shrinker) removeSteps() {
 	steps.Pass(s.smallest.made)
 }
 
-// lowerChoices tries to lower each choice. A success may shorten the case at any point.
+// lowerChoices tries to lower each choice. A success replaces s.smallest by a case that may have
+// fewer groups or choices, so the loops check their bounds again in each iteration.
 func (s *shrinker) lowerChoices() {
 	for i := 0; i < len(s.smallest.made); i++ {
 		for j := 0; i < len(s.smallest.made) && j < len(s.smallest.made[i].values); j++ {
@@ -72,7 +75,7 @@ func (s *shrinker) lowerChoices() {
 	}
 }
 
-// lowerChoice tries a few smaller values for choice j of step i.
+// lowerChoice tries a few smaller values for choice j of group i.
 func (s *shrinker) lowerChoice(i, j int) {
 	value := s.smallest.made[i].values[j]
 	if value == 0 {

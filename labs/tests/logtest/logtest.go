@@ -1,7 +1,7 @@
 // Package logtest drives a raft log on a disk in memory, without a store. The graded tests of
-// stages 2ba and 2cb share it.
+// stages 2ba and 2cb share it. A position is written index/term: 8/7 is entry 8 of term 7.
 //
-//	l := logtest.New(t, replaced, 1<<20)      // regions 1 and 2, with empty logs after 5/5
+//	l := logtest.New(t, rule, 1<<20)          // regions 1 and 2, with empty logs after 5/5
 //	l.Append(1, 6, 6, 6, 7)                   // region 1: entries 6/6, 7/6, 8/7
 //	l.Reopen(storetest.LoseUnsynced)
 //	l.CheckLog(1, logtest.Start, logtest.Entries(6, 6, 6, 7))
@@ -64,7 +64,8 @@ func (l *Log) open() {
 	l.Must("opening the log", err)
 }
 
-// Reopen crashes the process and opens the log again.
+// Reopen simulates a crash of the process, and opens the log again. keep says which unsynced writes
+// survive.
 func (l *Log) Reopen(keep storetest.Keep) {
 	l.T.Helper()
 	l.Logf("the process crashes and %v; the log is opened again", keep)
@@ -72,7 +73,7 @@ func (l *Log) Reopen(keep storetest.Keep) {
 	l.open()
 }
 
-// Write writes a batch.
+// Write lets fill build a batch, and writes that batch.
 func (l *Log) Write(d engine.Durability, fill func(b *raftlog.Batch)) {
 	l.T.Helper()
 	var b raftlog.Batch
@@ -105,6 +106,8 @@ func (l *Log) CheckLog(region uint64, truncated raftlog.Position, want []raft.En
 	if n := len(want); n > 0 {
 		last = raftlog.Position{Index: want[n-1].Index, Term: want[n-1].Term}
 	}
+
+	// The state has the right bounds.
 	state, _, err := l.Log.State(region)
 	l.Must(fmt.Sprintf("State(region %d)", region), err)
 	l.Check(state.Truncated == truncated && state.Last == last,
@@ -113,7 +116,7 @@ func (l *Log) CheckLog(region uint64, truncated raftlog.Position, want []raft.En
 		"after %s up to %s", storetest.FormatPosition(state.Truncated), storetest.FormatPosition(state.Last))
 	l.CheckTerm(region, truncated.Index, truncated.Term)
 
-	// Try the last eight compacted entries, or all of them if there are fewer.
+	// Compacted entries are refused. Try the last eight, or all of them if there are fewer.
 	lowest := truncated.Index - min(truncated.Index, 8)
 	for index := truncated.Index; index > lowest; index-- {
 		l.checkRefused(region, index, index+1, raft.ErrCompacted)
@@ -123,7 +126,11 @@ func (l *Log) CheckLog(region uint64, truncated raftlog.Position, want []raft.En
 				"%s", explain.Error(err))
 		}
 	}
+
+	// The entry after the last one is refused.
 	l.checkRefused(region, last.Index+1, last.Index+2, raft.ErrUnavailable)
+
+	// The log returns its entries together, and one by one even with a limit of 0 bytes.
 	if len(want) == 0 {
 		return
 	}

@@ -31,9 +31,9 @@ type Cluster struct {
 	AtApply     func(n *Node, e raft.Entry)
 
 	options     []Option
-	isolated    []uint64
-	showNodes   bool // a report includes Describe
-	loggedTicks int  // number of ticks in the last step, if that consists of ticks
+	isolated    []uint64 // the ids of the nodes that Isolate has cut off
+	showNodes   bool     // a failure also shows the state of all nodes (Describe)
+	loggedTicks int      // the number of ticks in the last step that logTick has written
 }
 
 // New returns an empty cluster. The options apply to every node that it starts.
@@ -46,25 +46,30 @@ func (c *Cluster) Logf(format string, args ...any) {
 	c.Steps = append(c.Steps, fmt.Sprintf(format, args...))
 }
 
-// request matches the steps that the test itself causes: a call of a node's method, a crash, or an
-// isolation. All other steps follow from these.
+// request matches the steps that the test itself causes. All other steps follow from these.
+// Examples:
+//
+//	node 1: TransferLeader(3)
+//	node 2 crashes
+//	nodes [1 3] are isolated
 var request = regexp.MustCompile(`^node \d+: \w+\(|^node \d+ crashes|^nodes .* isolated`)
 
 // LastSteps returns the last steps, one for each line. If it leaves out earlier steps, it begins
 // with the test's last three requests.
 func (c *Cluster) LastSteps() string {
-	const last, requests = 20, 3
+	const shownSteps, shownRequests = 20, 3
 	n := len(c.Steps)
-	if n <= last {
+	if n <= shownSteps {
 		return strings.Join(c.Steps, "\n")
 	}
-	begun := slices.DeleteFunc(slices.Clone(c.Steps), func(step string) bool { return !request.MatchString(step) })
-	begun = begun[max(0, len(begun)-requests):]
-	heading := fmt.Sprintf("(the last %d of %d steps:)", last, n)
-	return strings.Join(slices.Concat(begun, []string{heading}, c.Steps[n-last:]), "\n")
+	requests := slices.DeleteFunc(slices.Clone(c.Steps), func(step string) bool { return !request.MatchString(step) })
+	requests = requests[max(0, len(requests)-shownRequests):]
+	heading := fmt.Sprintf("(the last %d of %d steps:)", shownSteps, n)
+	return strings.Join(slices.Concat(requests, []string{heading}, c.Steps[n-shownSteps:]), "\n")
 }
 
-// logTick adds a tick to the report, in one line with the ticks right before it.
+// logTick adds a tick to the report. Consecutive ticks share one line, such as "node 1: 3 ticks".
+// The argument who is the prefix of that line, and may be empty.
 func (c *Cluster) logTick(who string) {
 	line := func() string {
 		if c.loggedTicks == 1 {
@@ -72,7 +77,9 @@ func (c *Cluster) logTick(who string) {
 		}
 		return fmt.Sprintf("%s%d ticks", who, c.loggedTicks)
 	}
-	if n := len(c.Steps); c.loggedTicks > 0 && n > 0 && c.Steps[n-1] == line() {
+	n := len(c.Steps)
+	extendsLastStep := c.loggedTicks > 0 && n > 0 && c.Steps[n-1] == line()
+	if extendsLastStep {
 		c.loggedTicks++
 		c.Steps[n-1] = line()
 		return

@@ -21,8 +21,13 @@ func TestReportShowsLastRequestsAndSteps(t *testing.T) {
 		c.Logf("step %d", i)
 	}
 	lines := strings.Split(c.LastSteps(), "\n")
-	if len(lines) != 22 || lines[0] != "node 1: TransferLeader(3)" || lines[1] != "(the last 20 of 30 steps:)" ||
-		lines[21] != "step 28" {
+
+	// The report has the request, a heading, and the last 20 steps.
+	correct := len(lines) == 1+1+20 &&
+		lines[0] == "node 1: TransferLeader(3)" &&
+		lines[1] == "(the last 20 of 30 steps:)" &&
+		lines[len(lines)-1] == "step 28"
+	if !correct {
 		t.Errorf("the report of 30 steps has %d lines:\n%s", len(lines), c.LastSteps())
 	}
 }
@@ -41,6 +46,7 @@ func TestTicksAreCombined(t *testing.T) {
 func TestIsolatedNodesReceiveNothing(t *testing.T) {
 	c := Bootstrap(t, rule, VotersUpTo(3))
 	c.Elect(1)
+	// receives lets one tick pass, and reports whether the node gets a heartbeat.
 	receives := func(id uint64) bool {
 		c.Sent = nil
 		c.Tick(1)

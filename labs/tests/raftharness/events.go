@@ -1,4 +1,6 @@
-// The events of generated scripts.
+// The events of generated scripts. An event is one step: it draws its arguments, describes itself
+// with sayf, and acts on the world (script.go). A value that is repeated in a call of explain.Pick
+// is more likely. A stage chooses among the exported events in Script.Events.
 
 package raftharness
 
@@ -11,6 +13,7 @@ import (
 	"tinykv/raft/rafttest"
 )
 
+// anyNode draws a node. While the event lag runs, that is usually the lagging node.
 func (w *world) anyNode() *member {
 	if w.lagging != nil && !w.OneIn(3) {
 		return w.lagging
@@ -18,16 +21,17 @@ func (w *world) anyNode() *member {
 	return explain.Pick(w.Case, w.members...)
 }
 
-// mostlyLeader draws the node that gets a request.
+// mostlyLeader draws the node that gets a request: usually the leader, and otherwise any node.
 func (w *world) mostlyLeader() *member {
 	m := w.anyNode()
-	other := w.OneIn(4)
-	if leader := w.leader(); leader != nil && !other {
+	keepDrawn := w.OneIn(4)
+	if leader := w.leader(); leader != nil && !keepDrawn {
 		return leader
 	}
 	return m
 }
 
+// propose proposes a few entries.
 func propose(w *world) {
 	m := w.mostlyLeader()
 	n := explain.Pick(w.Case, 1, 1, 2, 4)
@@ -35,6 +39,8 @@ func propose(w *world) {
 	m.proposeMany(n, size)
 }
 
+// proposeMany proposes n entries, or many more in a large case. The data of each entry is a unique
+// number, padded with zeros to size bytes.
 func (m *member) proposeMany(n, size int) {
 	m.burst(fmt.Sprintf("node %d: Propose", m.id), n, func() {
 		m.serial++
@@ -42,7 +48,8 @@ func (m *member) proposeMany(n, size int) {
 	})
 }
 
-// tick ticks one node or all. Leases rely on clocks that run alike.
+// tick ticks one node or all nodes. With ReadLease it always ticks all nodes, because a lease is
+// safe only if the clocks run at the same speed.
 func tick(w *world) {
 	nodes := w.members
 	who := "all nodes"
@@ -63,15 +70,18 @@ func tick(w *world) {
 	}
 }
 
+// campaign tells a node to start an election.
 func campaign(w *world) {
 	m := w.anyNode()
 	w.sayf("node %d: Campaign()", m.id)
 	m.campaign()
-	if w.grows == longTimeouts { // its term runs away from the others
+	if w.grows == longTimeouts { // so the node's term can get far ahead of the other nodes' terms
 		w.burst("and again", w.Scale(0, 270), m.campaign)
 	}
 }
 
+// cut breaks the network. It isolates one node, one more node, or usually the leader, or it loses
+// all messages of one type.
 func cut(w *world) {
 	m := w.anyNode()
 	switch w.IntN(4) {
@@ -90,6 +100,7 @@ func cut(w *world) {
 	w.sayf("nodes %v are isolated", w.isolated)
 }
 
+// heal repairs the network. The last 12 lost messages may then arrive, in order or in reverse.
 func heal(w *world) {
 	w.healLinks()
 	lost := w.lost[max(0, len(w.lost)-12):]
@@ -107,8 +118,8 @@ func heal(w *world) {
 	}
 }
 
-// late delivers an earlier message, whether or not it has arrived before. It draws the type first,
-// so that rare types count.
+// late delivers an earlier message, whether or not it has arrived before. It draws the type first
+// and then a message of that type, so that a rare type is as likely as a frequent one.
 func late(w *world) {
 	var newest [raft.MsgReadIndexResp + 1][]*raft.Message // by type, the newest message first
 	for i := len(w.sent) - 1; i >= 0; i-- {
@@ -126,6 +137,7 @@ func late(w *world) {
 	w.members[msg.To-1].receive(msg)
 }
 
+// restart restarts a node, which may lose all that it has not synced.
 func restart(w *world) {
 	m := w.anyNode()
 	if w.OneIn(2) {
@@ -143,11 +155,11 @@ func restart(w *world) {
 func SlowDisk(w *world) {
 	m := w.mostlyLeader()
 	switch w.IntN(7) {
-	case 0, 1:
+	case 0, 1: // the writes begin or cease to wait
 		m = explain.Pick(w.Case, m, w.anyNode())
 		m.slowDisk = !m.slowDisk
 		w.sayf("node %d: writes wait: %v", m.id, m.slowDisk)
-	case 2:
+	case 2: // the committed entries begin or cease to wait
 		m = explain.Pick(w.Case, m, w.anyNode())
 		m.slowApply = !m.slowApply
 		w.sayf("node %d: committed entries wait: %v", m.id, m.slowApply)
@@ -176,7 +188,9 @@ func Unreachable(w *world) {
 	m := w.mostlyLeader()
 	to := w.anyNode().id
 	w.sayf("node %d: ReportUnreachable(%d)", m.id, to)
-	m.do(nil, func() { m.node.ReportUnreachable(to) }, func() { m.probing &^= setOf(to) })
+	call := func() { m.node.ReportUnreachable(to) }
+	follow := func() { m.probing &^= setOf(to) } // the model now allows another probe
+	m.do(nil, call, follow)
 }
 
 // Compact compacts the logs, or makes a node's snapshot unavailable for a while.
@@ -187,7 +201,9 @@ func Compact(w *world) {
 		w.sayf("node %d: its snapshot is unavailable: %v", m.id, m.busy)
 		return
 	}
-	keep := uint64(w.Scale(explain.Pick(w.Case, 0, 0, 1, 2), 1100))
+
+	few := explain.Pick(w.Case, 0, 0, 1, 2)
+	keep := uint64(w.Scale(few, 1100))
 	w.sayf("all nodes compact their logs, and keep %d applied entries", keep)
 	for _, m := range w.members {
 		old, _ := m.MemoryStorage.Snapshot()
@@ -195,18 +211,21 @@ func Compact(w *world) {
 		err := m.createSnapshot()
 		m.check((err == nil) == (m.applied > old.Metadata.Index), "2ca.8",
 			"CreateSnapshot(%d) succeeds only if it is newer", m.applied)
+
 		upTo := m.applied - min(keep, m.applied)
 		err = m.Compact(upTo)
 		m.check((err == nil) == (upTo >= first), "2ca.8", "Compact(%d) succeeds only if it deletes an entry", upTo)
-		now, _ := m.FirstIndex()
-		term, err := m.Term(now - 1)
-		m.check(now == max(first, upTo+1) && err == nil && term == w.committed[now-1].Term, "2ca.8",
+
+		newFirst, _ := m.FirstIndex()
+		term, err := m.Term(newFirst - 1)
+		m.check(newFirst == max(first, upTo+1) && err == nil && term == w.committed[newFirst-1].Term, "2ca.8",
 			"after Compact(%d) the log begins there, and knows that term", upTo)
 	}
 }
 
-// createSnapshot stores the application's state. The configuration belongs to the caller, so all
-// its lists are overwritten afterwards.
+// createSnapshot stores the application's state as a snapshot. It also checks that CreateSnapshot
+// copies the configuration: it passes lists of its own, clears them after the call, and reads the
+// snapshot back.
 func (m *member) createSnapshot() error {
 	conf := m.appliedConf
 	for _, ids := range []*[]uint64{&conf.Voters, &conf.VotersOutgoing, &conf.Learners, &conf.LearnersNext} {
@@ -226,8 +245,8 @@ func (m *member) createSnapshot() error {
 	return nil
 }
 
-// Snapshot gives a node a snapshot of its leader's state, whether or not it needs one. The node may
-// have the entries, and not know that they are committed.
+// Snapshot gives a node a snapshot of its leader's state, whether or not the node needs one. So a
+// snapshot can also reach a node that has its entries, but doesn't know that they are committed.
 func Snapshot(w *world) {
 	from := w.leader()
 	to := w.anyNode()
@@ -265,7 +284,7 @@ func Transfer(w *world) {
 func Reconfigure(w *world) {
 	m := w.mostlyLeader()
 	var cc raft.ConfChange
-	n := explain.Pick(w.Case, 1, 1, 1, 2, 3, 0)
+	n := explain.Pick(w.Case, 1, 1, 1, 2, 3, 0) // the number of single changes
 	if w.grows == manyNodes {
 		n = w.Scale(n, 20)
 	}
@@ -293,6 +312,7 @@ func Read(w *world) {
 	m.readMany(n)
 }
 
+// readMany requests n read indexes, or many more in a large case.
 func (m *member) readMany(n int) {
 	m.burst(fmt.Sprintf("node %d, from read %d on: ReadIndex", m.id, m.serial+1), n, m.read)
 }

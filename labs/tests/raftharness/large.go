@@ -1,4 +1,5 @@
-// Large cases, and the events that only they have.
+// Large cases, and the events that only they have. Sizes such as 70, 130, 270 and 1100 just exceed
+// the powers of two that code might have as a built-in limit.
 
 package raftharness
 
@@ -13,23 +14,25 @@ import (
 type growth int
 
 const (
-	longLog     growth = iota + 1 // hundreds of requests between two Readies
-	manyReadies                   // hundreds of Readies, each with one request
-	manyNodes
-	longTimeouts
+	longLog      growth = iota + 1 // hundreds of requests between two Readies
+	manyReadies                    // hundreds of Readies, each with one request
+	manyNodes                      // ten members
+	longTimeouts                   // an election timeout of 70 to 130 ticks
 )
 
 // largeSteps is the length of a large script, whose steps do much more than the steps of a small
 // one.
 const largeSteps = 14
 
-// withLargeEvents returns the events of a large case. Half of them bring a burst together with a
-// fault, which chance would seldom do in so few cases.
+// withLargeEvents returns the events of a large case. It adds diverge and lag so often that they
+// are about half of the result. Both combine a burst of requests with a fault. There are few large
+// cases, so independent events would seldom produce that combination.
 func withLargeEvents(events []Event) []Event {
 	return slices.Concat(events, slices.Repeat([]Event{diverge, lag, lag}, len(events)/3))
 }
 
-// burst makes n requests, or many more in a large case. what names them in the story.
+// burst calls request n times, or many more times in a large case. The argument what describes the
+// request in the report.
 func (w *world) burst(what string, n int, request func()) {
 	// The longest burst gets shorter as the requests add up, so that the case stays fast.
 	switch w.grows {
@@ -48,7 +51,9 @@ func (w *world) burst(what string, n int, request func()) {
 	}
 }
 
-// diverge replaces a leader that has entries of its own. Its writes may end only afterwards.
+// diverge makes the logs diverge. It isolates the leader, which appends entries that no other node
+// gets. The other nodes elect a new leader, which appends different entries. Then the old leader is
+// connected again. With AsyncStorage, the old leader's writes usually wait until then.
 func diverge(w *world) {
 	old := w.mostlyLeader()
 	slow := w.cfg.AsyncStorage && !w.OneIn(3)
@@ -67,6 +72,8 @@ func diverge(w *world) {
 	w.reconnect(old)
 }
 
+// electOtherThan ticks all nodes until a node other than old leads. It gives up after four election
+// timeouts.
 func (w *world) electOtherThan(old *member) {
 	w.sayf("ticks until a new leader is elected")
 	for range 4 * w.cfg.ElectionTicks {
@@ -85,7 +92,8 @@ func (w *world) restartLeader(leader, old *member) {
 	w.electOtherThan(old)
 }
 
-// lag lets requests pile up behind a node that is cut off or slow, or behind lost responses.
+// lag lets requests pile up because a node is cut off or slow, or because responses are lost. It
+// runs some of the stage's own events meanwhile, and then ends the fault.
 func lag(w *world) {
 	m := w.anyNode()
 	w.healLinks()
@@ -101,7 +109,9 @@ func lag(w *world) {
 		w.sayf("the network loses each %v, and nothing else", w.muted)
 	}
 	w.lagging = m
-	ownEvent := func() { // the stage's own events meet the backlog
+
+	// Let the requests pile up, between some of the stage's own events.
+	ownEvent := func() {
 		event := explain.Pick(w.Case, w.script.Events...)
 		event(w)
 		w.run(untilIdle)
@@ -118,6 +128,8 @@ func lag(w *world) {
 	}
 	ownEvent()
 	ownEvent()
+
+	// End the fault. With long timeouts, let one timeout pass first.
 	w.lagging = nil
 	if w.grows == longTimeouts {
 		w.sayf("all nodes: %d ticks", w.cfg.ElectionTicks)

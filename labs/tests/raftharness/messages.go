@@ -37,8 +37,8 @@ func LogOf(conf raft.ConfState, terms ...uint64) *raft.MemoryStorage {
 	return disk
 }
 
-// Entries returns entries of the given terms that follow the index after. Their data is their own
-// index and term.
+// Entries returns one entry for each of the terms. The first entry has the index after+1. The
+// data of an entry is its index and term as text, such as "7/2".
 func Entries(after uint64, terms ...uint64) []raft.Entry {
 	var list []raft.Entry
 	for i, term := range terms {
@@ -48,7 +48,7 @@ func Entries(after uint64, terms ...uint64) []raft.Entry {
 	return list
 }
 
-// App returns an append of a leader.
+// App returns an append of a leader. index and logTerm name the entry before ents.
 func App(from, term, index, logTerm, commit uint64, ents ...raft.Entry) raft.Message {
 	return raft.Message{Type: raft.MsgApp, From: from, Term: term, Index: index, LogTerm: logTerm, Commit: commit,
 		Entries: ents}
@@ -59,8 +59,9 @@ func Ack(from, term, index uint64) raft.Message {
 	return raft.Message{Type: raft.MsgAppResp, From: from, Term: term, Index: index}
 }
 
-// Reject returns the rejection of an append whose previous entry, at index, is missing. The logs
-// may match up to hint.
+// Reject returns the rejection of an append. index is the index of the entry before the append,
+// which the follower lacks. The logs may match up to the entry with the index hint, whose term in
+// the follower's log is hintTerm.
 func Reject(from, term, index, hint, hintTerm uint64) raft.Message {
 	return raft.Message{Type: raft.MsgAppResp, From: from, Term: term, Reject: true, Index: index, Hint: hint,
 		LogTerm: hintTerm}

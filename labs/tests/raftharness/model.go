@@ -1,8 +1,11 @@
 // The model of a node's inputs: what each call must do to its state, and which messages it must or
 // may cause.
 //
-// A check names the rules that demand it. Where a contract leaves a choice, the model follows the
-// node.
+// Each call of a node goes through member.do. A function that "follows" a call updates the model as
+// the contracts demand for that call. Where a contract leaves a choice, the model adopts the node's
+// choice.
+//
+// A check names the rules of the handouts that demand it: "2aa.6" stands for INV-2aa.6.
 
 package raftharness
 
@@ -17,8 +20,8 @@ import (
 
 // model is what the contracts say about a node since its start.
 type model struct {
-	before, now raft.Status // around the last call
-	startID     uint64
+	before, now raft.Status // the node's real status before and after the last call
+	startID     uint64      // identifies this start of the node: world.serial at that time
 
 	term, vote, commit uint64
 	log                []raft.Entry // by index, with the entries that snapshots cover
@@ -28,45 +31,51 @@ type model struct {
 	cause        cause // why the node may campaign in this call
 	ticks        int   // since the start
 	noVoteBefore int   // up to this tick the node assumes that a leader is alive
-	waited       int   // ticks since the election timer was certainly restarted
-	overdue      int   // ticks since it may have been restarted
-	wasVoter     bool
-	calledIn     uint64 // the term of the last TimeoutNow
-	yes, no      set    // responses to its campaigns in this term and role
-	counted      set    // the grants that the present campaign has certainly counted
 
-	reading
+	// The model can't see the election timer, so it keeps two bounds. waited says when the node may
+	// campaign, and overdue says when the node must have campaigned.
+	waited  int // ticks since the election timer was certainly restarted
+	overdue int // ticks since the election timer may have been restarted
+
+	wasVoter bool   // the node has been a voter since its start, or was no member at its start
+	calledIn uint64 // the term of the last TimeoutNow
+	yes, no  set    // the nodes that have granted or rejected its campaigns in this term and role
+	counted  set    // the grants that the present campaign has certainly counted
+
+	reading // see model_reads.go
 	leadership
-	output
+	output // see model_ready.go
 }
 
 // leadership is the model of a leader's term.
 type leadership struct {
-	termStart     uint64
-	match         [maxNodes]uint64
-	probing       set // members that haven't responded to a probe
+	termStart     uint64           // the index of the term's first entry
+	match         [maxNodes]uint64 // by node id
+	probing       set              // members that haven't responded to a probe
 	transferee    uint64
-	transferTicks int
-	timeoutNow    uint64 // the transferee, while it has the whole log
-	revoked       bool
-	roundAt       map[uint64]int // the tick at which each round was sent
-	leaseUntil    [maxNodes]int  // by the responses of each member
+	transferTicks int            // ticks since the transfer began
+	timeoutNow    uint64         // the transferee, while it has the whole log
+	revoked       bool           // a TimeoutNow was due in this term, so the leader has no lease
+	roundAt       map[uint64]int // the tick at which each round of heartbeats was sent
+	leaseUntil    [maxNodes]int  // by node id: the tick up to which that member has granted a lease
 	rounds
 }
 
-// expected is a message that the next Ready must have, or may have if rules is optional.
+// expected is a message that the next Ready must have. If the field rules equals the constant
+// optional, the Ready may have the message, but need not.
 type expected struct {
 	raft.Message
 	rules string
 	upTo  uint64 // an acknowledgement may have any index from Index up to this one
 }
 
+// cause is the reason that a node has to campaign.
 type cause uint8
 
 const (
 	noCause cause = iota
-	timeout       // or Campaign
-	called        // by TimeoutNow
+	timeout       // the election timeout may have passed, or the test has called Campaign
+	called        // the leader has sent TimeoutNow
 )
 
 func (m *member) leads() bool  { return m.now.SoftState.State == raft.StateLeader }
@@ -89,8 +98,10 @@ func (m *member) expect(rules string, msg raft.Message) {
 	m.expected = append(m.expected, expected{Message: msg, rules: rules, upTo: msg.Index})
 }
 
-// do makes one call, lets the model follow it, and compares the two. line describes the call,
-// unless the script does.
+// do makes one call of the node, and checks its effect. The argument call calls the node. The
+// argument follow updates the model. Then do compares the node's status with the model. The
+// argument line describes the call in the report of a failure. It is nil if the call needs no
+// line of its own.
 func (m *member) do(line func() string, call, follow func()) {
 	if line != nil {
 		m.details = append(m.details, line)
@@ -113,7 +124,8 @@ func (m *member) started() {
 	hard, conf, _ := m.InitialState()
 	first, _ := m.FirstIndex()
 	last, _ := m.LastIndex()
-	entries, _ := m.Entries(first, last+1, 1<<30)
+	const noLimit = 1 << 30 // bytes
+	entries, _ := m.Entries(first, last+1, noLimit)
 	m.model = model{
 		startID: m.serial,
 		term:    hard.Term,
@@ -131,32 +143,34 @@ func (m *member) started() {
 			reported:    m.applied,
 		},
 	}
-	m.wasVoter = !m.conf.members().has(m.id)
+	m.wasVoter = !m.conf.members().has(m.id) // the node may have been removed before its restart
 	if m.cfg.ReadMode == raft.ReadLease && hard.Term > 0 {
 		m.noVoteBefore = m.cfg.ElectionTicks
 	}
 	m.do(nil, nothing, func() {
-		ok := m.now.SoftState == raft.SoftState{} && m.now.HardState.Commit == m.commit && m.now.Applied == m.applied
+		isLeaderlessFollower := m.now.SoftState == raft.SoftState{}
+		ok := isLeaderlessFollower && m.now.HardState.Commit == m.commit && m.now.Applied == m.applied
 		m.check(ok, "2ac.9", "a follower without a leader, commit %d, applied %d", m.commit, m.applied)
 	})
 }
 
-// nothing is an argument of do.
+// nothing is an argument of do, if there is no call to make or nothing to update.
 func nothing() {}
 
 // mayCampaign reports what the contracts say about a campaign now. If may is true, the node is
 // allowed to campaign. If can is true as well, the node must not refuse to campaign.
 func (m *member) mayCampaign() (may, can bool) {
 	unapplied := m.log[min(m.reported, m.commit)+1 : m.commit+1]
-	change := slices.ContainsFunc(unapplied, isChange)
-	mayBeNeeded := m.wasVoter && m.last() > m.commit // others may lack its last entries
-	may = !change && m.snapshot == nil && (m.conf.isVoter(m.id) || mayBeNeeded)
+	mustApplyFirst := slices.ContainsFunc(unapplied, isChange) || m.snapshot != nil
+	mayBeNeeded := m.wasVoter && m.last() > m.commit // other nodes may lack a removed voter's last entries
+	may = !mustApplyFirst && (m.conf.isVoter(m.id) || mayBeNeeded)
 	can = may && m.conf.isVoter(m.id) && m.reported == m.commit
 	return may, can
 }
 
 func isChange(e raft.Entry) bool { return e.Type == raft.EntryConfChange }
 
+// tick ticks the node. A node without a leader must campaign within the longest election timeout.
 func (m *member) tick() {
 	m.do(nil, m.node.Tick, m.ticked)
 	inTime := m.overdue < 2*m.cfg.ElectionTicks-1
@@ -172,16 +186,21 @@ func (m *member) ticked() {
 		m.transferee = raft.None
 	}
 	if m.before.SoftState.State == raft.StatePreCandidate {
-		m.counted = 0 // it may have begun anew
+		m.counted = 0 // the node may have begun a new pre-vote, which its status doesn't show
 	}
 	if m.waited >= m.cfg.ElectionTicks {
 		m.cause = timeout
 	}
-	if _, can := m.mayCampaign(); can && m.now.SoftState.State != raft.StatePreCandidate && !m.leads() {
+
+	_, can := m.mayCampaign()
+	awaitsTimeout := m.now.SoftState.State != raft.StatePreCandidate && !m.leads()
+	if can && awaitsTimeout {
 		m.overdue++
 	} else {
 		m.overdue = 0
 	}
+
+	// Only a node that led before the tick has a progress for each member.
 	for _, p := range m.before.Progress {
 		if m.leads() && p.ID != m.id {
 			m.expect("2ab.12", raft.Message{Type: raft.MsgHeartbeat, To: p.ID})
@@ -192,6 +211,8 @@ func (m *member) ticked() {
 	}
 }
 
+// campaign calls Campaign. The node must obey if it can campaign and knows of no leader that is
+// alive.
 func (m *member) campaign() {
 	m.do(nil, func() { _ = m.node.Campaign() }, func() {
 		m.cause = timeout
@@ -204,20 +225,27 @@ func (m *member) campaign() {
 	})
 }
 
+// receive passes a message to the node's Step.
 func (m *member) receive(msg raft.Message) {
-	if msg.Type == raft.MsgProp && len(msg.Entries) > 1 { // one by one, so that the error tells which were appended
+	// Deliver forwarded proposals one by one, so that the error of Step tells for each entry
+	// whether the leader has appended it.
+	if msg.Type == raft.MsgProp && len(msg.Entries) > 1 {
 		for i := range msg.Entries {
 			m.receive(raft.Message{Type: msg.Type, From: msg.From, To: msg.To, Entries: msg.Entries[i : i+1]})
 		}
 		return
 	}
-	if msg.Type == raft.MsgSnap && slices.ContainsFunc(m.toApply, isChange) { // see RawNode.ApplyConfChange
+
+	// RawNode.ApplyConfChange demands that the caller applies the configuration changes of earlier
+	// Readies before it steps a snapshot.
+	if msg.Type == raft.MsgSnap && slices.ContainsFunc(m.toApply, isChange) {
 		m.write(len(m.writes))
 		m.apply()
 		if m.cfg.AsyncStorage {
 			m.reportApplied(m.applied)
 		}
 	}
+
 	if msg.Type == raft.MsgReadIndex {
 		m.batchArrives(&msg)
 	}
@@ -236,9 +264,10 @@ func (m *member) received(msg *raft.Message, err error) {
 	case msg.Type == raft.MsgTransferLeader:
 		m.transferRequested(msg.Context, err)
 	case msg.Type == raft.MsgAppResp && msg.Index > m.last() && errors.Is(err, raft.ErrBadMessage):
-		// A crash has lost these entries.
+		// The response is about entries that this node has sent, and then lost in a crash.
 	case msg.Type == raft.MsgPreVoteResp && msg.Term == 0:
-		// A rejection before the first term counts as lost.
+		// A node that is still in term 0 has rejected a pre-vote. Step refuses a response without a
+		// term, so the message counts as lost.
 	default:
 		m.check(err == nil, "", "Step accepts the message, but it returns %v", err)
 		m.learnCommit(msg)
@@ -246,8 +275,10 @@ func (m *member) received(msg *raft.Message, err error) {
 	}
 }
 
-// learnCommit follows given code: a message of an election names a committed entry, and the node
-// may commit that entry too. The other checks see the step without that effect.
+// learnCommit follows raft/election_commit.go, which the learner doesn't write. A message of an
+// election names a committed entry by its index (Commit) and its term (Hint), and the node may
+// commit that entry too. If the node has done so, learnCommit also raises the commit index in
+// m.before, so that the other checks don't count this as an effect of the message.
 func (m *member) learnCommit(msg *raft.Message) {
 	ofElection := slices.Contains([]raft.MessageType{
 		raft.MsgVote, raft.MsgVoteResp, raft.MsgPreVote, raft.MsgPreVoteResp,
@@ -269,7 +300,8 @@ func (m *member) stepped(msg *raft.Message) {
 	leaderAlive := role == raft.StateLeader || m.ticks < m.noVoteBefore
 	sameRole := m.now.SoftState == m.before.SoftState
 	noEffect := sameRole && m.now.HardState == m.before.HardState
-	grantsPreVote := msg.Type == raft.MsgPreVoteResp && !msg.Reject // its term doesn't exist yet
+	// A granted pre-vote has the term that this node would like to begin, so it raises no term.
+	grantsPreVote := msg.Type == raft.MsgPreVoteResp && !msg.Reject
 	switch {
 	case msg.Term < m.term:
 		m.check(sameRole, "2aa.1", "no effect")
@@ -336,6 +368,8 @@ func (m *member) isUpToDate(request *raft.Message) bool {
 	return request.LogTerm > lastTerm || (request.LogTerm == lastTerm && request.Index >= m.last())
 }
 
+// voteRequested follows a MsgVote of the node's term. lead is the leader that the node knows in
+// that term.
 func (m *member) voteRequested(msg *raft.Message, lead uint64) {
 	upToDate := m.isUpToDate(msg)
 	rules := "2aa.3"
@@ -344,7 +378,9 @@ func (m *member) voteRequested(msg *raft.Message, lead uint64) {
 	}
 	// In a term that has a leader, a vote decides nothing. So the node may give it or not.
 	willing := lead == raft.None || m.now.HardState.Vote == msg.From
-	grant := upToDate && (m.vote == msg.From || (m.vote == raft.None && willing))
+	votesAgain := m.vote == msg.From
+	votesFirstTime := m.vote == raft.None && willing
+	grant := upToDate && (votesAgain || votesFirstTime)
 	if grant {
 		m.vote = msg.From
 		m.waited = 0
@@ -354,6 +390,8 @@ func (m *member) voteRequested(msg *raft.Message, lead uint64) {
 	m.expect(rules, raft.Message{Type: raft.MsgVoteResp, To: msg.From, Reject: !grant})
 }
 
+// voteReceived follows the response to a request for a vote or a pre-vote. role is the node's role
+// when the response arrives.
 func (m *member) voteReceived(msg *raft.Message, role raft.StateType) {
 	asked := role == raft.StateCandidate
 	if msg.Type == raft.MsgPreVoteResp {
@@ -368,7 +406,7 @@ func (m *member) voteReceived(msg *raft.Message, role raft.StateType) {
 		return
 	}
 	m.yes |= from
-	m.counted |= from &^ m.no
+	m.counted |= from &^ m.no // after a rejection, the node may ignore a grant of the same voter
 }
 
 // holds reports whether the node's log has an entry.
@@ -395,6 +433,8 @@ func (m *member) followLeader(msg *raft.Message) {
 	}
 }
 
+// followSnapshot follows a snapshot. It replaces the log only if it ends after the commit index,
+// and the log lacks its last entry.
 func (m *member) followSnapshot(snapshot *raft.Snapshot) {
 	meta := snapshot.Metadata
 	if meta.Index > m.commit && !m.holds(meta.Index, meta.Term) {
@@ -414,7 +454,9 @@ func (m *member) followAppend(msg *raft.Message, response raft.Message) {
 	sameLog := m.now.LastIndex == m.last() && m.now.LastTerm == m.log[m.last()].Term
 	switch {
 	case msg.Index < m.commit && sameLog && m.now.HardState.Commit == m.commit:
-		// The node has taken the shortcut, or the append has nothing new. Both answers are true.
+		// The append begins before the commit index, and the node has changed nothing. It has taken
+		// the shortcut that the contract of handleAppend allows, or the append has nothing new. So
+		// the node may acknowledge its commit index, or the end of the append if it has that entry.
 		upTo := m.commit
 		if end > m.commit && m.holds(end, msg.Entries[len(msg.Entries)-1].Term) {
 			upTo = end
@@ -423,6 +465,7 @@ func (m *member) followAppend(msg *raft.Message, response raft.Message) {
 		m.expect(ackRules, response)
 		m.expected[len(m.expected)-1].upTo = upTo
 	case !m.holds(msg.Index, msg.LogTerm):
+		// The node rejects the append. The hint is the last index at which the logs may match.
 		hint := min(msg.Index, m.last())
 		for m.log[hint].Term > msg.LogTerm {
 			hint--
@@ -433,6 +476,7 @@ func (m *member) followAppend(msg *raft.Message, response raft.Message) {
 		response.LogTerm = m.log[hint].Term
 		m.expect("2ab.1", response)
 	default:
+		// The node accepts the append, and replaces its log from the first conflict on.
 		for _, e := range msg.Entries {
 			if !m.holds(e.Index, e.Term) {
 				m.log = append(m.log[:e.Index], e)
@@ -459,6 +503,7 @@ func (m *member) obeyCall(role raft.StateType) {
 		"a campaign in term %d: its leader has sent TimeoutNow", m.term+1)
 }
 
+// progressIn returns the progress of a member in a status, or the zero value if there is none.
 func progressIn(s *raft.Status, id uint64) raft.ProgressStatus {
 	if i := slices.IndexFunc(s.Progress, func(p raft.ProgressStatus) bool { return p.ID == id }); i >= 0 {
 		return s.Progress[i]
@@ -468,11 +513,15 @@ func progressIn(s *raft.Status, id uint64) raft.ProgressStatus {
 
 // responded follows a member's response to its leader.
 func (m *member) responded(msg *raft.Message) {
-	if at, ok := m.roundAt[msg.Context]; ok {
-		m.leaseUntil[msg.From] = max(m.leaseUntil[msg.From], at+m.cfg.ElectionTicks*8/10)
+	// The Context of a response is the round of heartbeats that it answers.
+	if sentAt, ok := m.roundAt[msg.Context]; ok {
+		leaseTicks := m.cfg.ElectionTicks * 8 / 10 // the default of Config.LeaseTicks
+		m.leaseUntil[msg.From] = max(m.leaseUntil[msg.From], sentAt+leaseTicks)
 	}
 	m.acked[msg.From] = max(m.acked[msg.From], msg.Context)
 	m.probing &^= setOf(msg.From)
+
+	// Compute the member's new progress from its old one, and compare.
 	want := progressIn(&m.before, msg.From)
 	got := progressIn(&m.now, msg.From)
 	switch {
@@ -486,7 +535,7 @@ func (m *member) responded(msg *raft.Message) {
 			"an append to node %d is in flight until its last entry is acknowledged; %d are", msg.From, got.Inflight)
 	case !isStaleRejection(msg, want):
 		want = m.rejected(msg, want)
-		if want.Match < got.Next && got.Next < want.Next { // it may step back further
+		if want.Match < got.Next && got.Next < want.Next { // the leader may step back further
 			want.Next = got.Next
 		}
 	}
@@ -507,6 +556,8 @@ func (m *member) acknowledged(msg *raft.Message, p raft.ProgressStatus) raft.Pro
 	return p
 }
 
+// isStaleRejection reports whether the leader must ignore a rejection from a member with the
+// progress p.
 func isStaleRejection(msg *raft.Message, p raft.ProgressStatus) bool {
 	if msg.Index <= p.Match {
 		return true
@@ -515,7 +566,8 @@ func isStaleRejection(msg *raft.Message, p raft.ProgressStatus) bool {
 	return p.State != raft.ProgressReplicate && !answersProbe
 }
 
-// rejected returns a member's state and highest next index after its rejection.
+// rejected returns a member's progress after its rejection. Next is the highest value that the
+// contract allows. Only a stage with the rule 2ab.7 must use the hint.
 func (m *member) rejected(msg *raft.Message, p raft.ProgressStatus) raft.ProgressStatus {
 	p.State = raft.ProgressProbe
 	p.Next = msg.Index
@@ -530,6 +582,7 @@ func (m *member) rejected(msg *raft.Message, p raft.ProgressStatus) raft.Progres
 	return p
 }
 
+// reportSnapshot calls ReportSnapshot, and checks the progress of the snapshot's receiver.
 func (m *member) reportSnapshot(to uint64, status raft.SnapshotStatus) {
 	line := func() string {
 		return fmt.Sprintf("node %d: ReportSnapshot(%d), arrived: %v", m.id, to, status == raft.SnapshotFinish)
@@ -549,6 +602,7 @@ func (m *member) reportSnapshot(to uint64, status raft.SnapshotStatus) {
 	})
 }
 
+// propose proposes a command or a configuration change, depending on the type of e.
 func (m *member) propose(e raft.Entry) {
 	var err error
 	call := func() { err = m.node.Propose(e.Data) }
@@ -563,8 +617,10 @@ func (m *member) proposed(e raft.Entry, err error) {
 	returns := func(want error, rules string) {
 		m.check(errors.Is(err, want), rules, "the proposal returns %v, not %v", want, err)
 	}
+	// The entries of the leader's term count towards MaxUncommittedBytes until a Ready returns them
+	// as committed.
 	firstHeld := max(m.termStart, m.applying+1)
-	held := size(m.log[min(firstHeld, m.last()+1):]) // counts towards MaxUncommittedBytes
+	held := size(m.log[min(firstHeld, m.last()+1):])
 	// A new leader may assume that a change is pending until it has applied the earlier terms.
 	assumesPending := m.reported+1 < m.termStart && errors.Is(err, raft.ErrConfChangePending)
 	cc, _ := raft.DecodeConfChange(e.Data)
@@ -589,6 +645,7 @@ func (m *member) proposed(e raft.Entry, err error) {
 	}
 }
 
+// changePending reports whether the log has a configuration change that isn't reported as applied.
 func (m *member) changePending() bool { return slices.ContainsFunc(m.log[m.reported+1:], isChange) }
 
 // push appends an entry to a leader's log.
@@ -599,6 +656,7 @@ func (m *member) push(e raft.Entry) {
 	m.appended = true
 }
 
+// transferRequested follows a request to transfer leadership, which has returned err.
 func (m *member) transferRequested(to uint64, err error) {
 	var want error
 	switch lead := m.before.SoftState.Lead; {
@@ -617,6 +675,8 @@ func (m *member) transferRequested(to uint64, err error) {
 	m.check(errors.Is(err, want), "3aa.6", "the transfer returns %v, not %v", want, err)
 }
 
+// applyChange calls ApplyConfChange for a committed entry, and switches the model to the new
+// configuration.
 func (m *member) applyChange(e raft.Entry) {
 	cc, _ := raft.DecodeConfChange(e.Data)
 	var err error
@@ -633,7 +693,7 @@ func (m *member) applyChange(e raft.Entry) {
 		m.probing &^= removed
 		m.conf = next
 		m.changed = true
-		m.leaseUntil = [maxNodes]int{}
+		m.leaseUntil = [maxNodes]int{} // a quorum of the old configuration has granted the lease
 		if !next.isVoter(m.transferee) {
 			m.transferee = raft.None
 		}

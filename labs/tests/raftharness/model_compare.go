@@ -1,4 +1,5 @@
-// The comparison of a node's status with the model, after each call.
+// The comparison of a node's status with the model, after each call. m.before and m.now are the
+// real status around the call. Fields such as m.term and m.commit belong to the model (model.go).
 
 package raftharness
 
@@ -6,14 +7,15 @@ import (
 	"tinykv/raft"
 )
 
-// compareRole checks term, vote and role. It follows the campaigns and elections for which the node
-// had a reason.
+// compareRole checks term, vote and role. If the node has begun a campaign or won an election,
+// compareRole checks that the node had a reason, and then updates the model.
 func (m *member) compareRole() {
 	was := m.before.SoftState.State
 	role := m.now.SoftState.State
 	m.wasVoter = m.wasVoter || m.conf.isVoter(m.id)
 	votesForItself := m.now.HardState.Term == m.term+1 && m.now.HardState.Vote == m.id
-	if votesForItself || (role == raft.StatePreCandidate && was != role) {
+	beginsPreVote := role == raft.StatePreCandidate && was != role
+	if votesForItself || beginsPreVote {
 		m.checkCampaign(votesForItself)
 		m.followCampaign(votesForItself)
 	}
@@ -26,8 +28,9 @@ func (m *member) compareRole() {
 		m.no = 0
 		m.counted = 0
 	}
-	if was != role || newTerm || m.before.SoftState.Lead != m.now.SoftState.Lead {
-		m.overdue = 0
+	newLeader := m.before.SoftState.Lead != m.now.SoftState.Lead
+	if was != role || newTerm || newLeader {
+		m.overdue = 0 // the node may have restarted its election timer
 	}
 	switch {
 	case role == raft.StateLeader && was != role:
@@ -40,12 +43,13 @@ func (m *member) compareRole() {
 	}
 }
 
-// checkCampaign checks that the node had a reason to ask for votes, or for pre-votes.
+// checkCampaign checks that the node had a reason to ask for votes or, if forVotes is false, for
+// pre-votes.
 func (m *member) checkCampaign(forVotes bool) {
 	was := m.before.SoftState.State
 	self := setOf(m.id)
 	if was == raft.StatePreCandidate && m.conf.quorum(m.yes|self) {
-		return
+		return // it has won the pre-vote
 	}
 	m.check(m.cause != noCause, "2aa.6 3aa.8",
 		"no campaign: it has no timeout, no TimeoutNow and no quorum of pre-votes")
@@ -90,7 +94,7 @@ func (m *member) followElection() {
 		roundAt:   map[uint64]int{},
 		rounds:    rounds{arrived: map[batch]uint64{}},
 	}
-	m.push(raft.Entry{})
+	m.push(raft.Entry{}) // the empty entry with which a term begins
 }
 
 // checkUndecided checks that a node which still campaigns has neither won nor lost.
@@ -98,7 +102,7 @@ func (m *member) checkUndecided(role raft.StateType) {
 	votes := m.counted | setOf(m.id)
 	m.check(!m.conf.quorum(votes), "2aa.13 3ab.8", "it has won: it has the votes of %v", votes)
 	opponents := m.no &^ m.yes
-	mayWin := m.conf.quorum(^opponents)
+	mayWin := m.conf.quorum(^opponents) // suppose that all other nodes grant their votes
 	m.check(role != raft.StateCandidate || mayWin, "2aa.10", "it has lost: %v have rejected it", m.no)
 	m.check(m.now.SoftState.Lead == raft.None, "2aa.7", "a candidate knows no leader")
 }
@@ -106,22 +110,30 @@ func (m *member) checkUndecided(role raft.StateType) {
 // compareLeader checks a leader's progress, its transfer and its lease, and finds the commit index
 // that it must have.
 func (m *member) compareLeader() {
+	// A leader serves all its waiting reads itself, so no batch of forwarded reads is in flight.
 	m.ledUpTo = m.serial
 	m.inFlight = 0
 	m.compareProgress()
+
+	// The commit index rises to the highest index of this term that a quorum has (§5.4.2).
 	for _, index := range m.match {
 		hasIndex := func(id uint64) bool { return m.match[id] >= index }
-		if index > m.commit && index >= m.termStart && m.conf.quorum(setWhere(hasIndex)) {
+		isNewInTerm := index > m.commit && index >= m.termStart
+		if isNewInTerm && m.conf.quorum(setWhere(hasIndex)) {
 			m.commit = index
 		}
 	}
+
 	m.compareTransfer()
 	m.compareLease()
 }
 
+// compareProgress checks that the leader has the right progress for each member, itself included.
 func (m *member) compareProgress() {
 	if own := progressIn(&m.now, m.id); own.ID != raft.None {
 		m.match[m.id] = own.Match
+		// Unless the stage has the rule 2ac.7, the leader may count its own entries late while
+		// some of its log isn't durable.
 		mayLag := m.durable != m.last() && !m.has("2ac.7")
 		m.check(own.Match == m.durable || (mayLag && own.Match < m.durable), "2ab.5 2ac.7 5b.3",
 			"it counts its own entries up to %d, not %d", m.durable, own.Match)
@@ -137,9 +149,13 @@ func (m *member) compareProgress() {
 	m.check(listed == m.conf.members(), "3ab.10", "progress for the members, not for %v", listed)
 }
 
+// compareTransfer checks the leader's transferee, and expects a TimeoutNow as soon as the
+// transferee has the whole log.
 func (m *member) compareTransfer() {
 	// A leader without a vote chooses a successor by itself.
-	if to := m.now.Transferee; !m.conf.isVoter(m.id) && m.transferee == raft.None && to != raft.None {
+	to := m.now.Transferee
+	beganUnasked := m.transferee == raft.None && to != raft.None
+	if !m.conf.isVoter(m.id) && beganUnasked {
 		m.check(m.conf.isVoter(to) && m.match[to] == m.last(), "3aa.11", "a successor with a vote and the whole log")
 		m.transferee = to
 		m.transferTicks = 0
@@ -159,6 +175,8 @@ func (m *member) compareTransfer() {
 	m.revoked = true
 }
 
+// compareLease checks that a leader claims a lease only while a quorum grants it. A leader that is
+// a quorum by itself needs no grant.
 func (m *member) compareLease() {
 	if !m.node.InLease() || m.conf.quorum(setOf(m.id)) {
 		return
@@ -181,8 +199,10 @@ func (m *member) compareLog() {
 	m.check(m.now.HardState.Commit == m.commit, commitRules, "commit %d", m.commit)
 	m.check(m.now.Applied == m.reported, "2ac.7", "applied %d", m.reported)
 	m.check(configOf(m.now.ConfState) == m.conf, "2ca.5 3ab.3", "the configuration %v", m.conf)
-	for _, e := range m.log[m.before.HardState.Commit+1 : m.commit+1] {
-		if e.Index == uint64(len(m.committed)) {
+
+	newlyCommitted := m.log[m.before.HardState.Commit+1 : m.commit+1]
+	for _, e := range newlyCommitted {
+		if e.Index == uint64(len(m.committed)) { // this node is the first to commit the entry
 			m.committed = append(m.committed, e)
 		}
 		m.check(sameEntry(e, m.committed[e.Index]), "2ab.11",

@@ -12,7 +12,7 @@ import (
 // maxNodes is above all node ids of generated cases.
 const maxNodes = 12
 
-// set has a bit for each node.
+// set is a set of node ids. Bit i says whether node i is in the set.
 type set uint16
 
 func setOf(ids ...uint64) (s set) {
@@ -22,6 +22,7 @@ func setOf(ids ...uint64) (s set) {
 	return s
 }
 
+// setWhere returns the ids for which a condition holds.
 func setWhere(holds func(id uint64) bool) (s set) {
 	for id := range uint64(maxNodes) {
 		if holds(id) {
@@ -46,7 +47,8 @@ func (s set) ids() (ids []uint64) {
 // String lists the ids.
 func (s set) String() string { return rafttest.FormatConf(raft.ConfState{Voters: s.ids()}) }
 
-// config is a raft.ConfState.
+// config is a raft.ConfState with sets in place of lists, so that == can compare two
+// configurations.
 type config struct {
 	voters, outgoing, learners, learnersNext set
 	autoLeave                                bool
@@ -103,9 +105,10 @@ func (c config) after(cc raft.ConfChange) (config, bool) {
 			next.learners |= node
 		}
 	}
-	changedVoters := c.voters ^ next.voters
+	changedVoters := c.voters ^ next.voters // added or removed
 	joint := cc.Transition != raft.ConfChangeAuto || changedVoters.count() > 1
 	if joint {
+		// An old voter that is demoted keeps its vote until the joint configuration ends.
 		next = config{
 			voters:       next.voters,
 			outgoing:     c.voters,
@@ -114,5 +117,6 @@ func (c config) after(cc raft.ConfChange) (config, bool) {
 			autoLeave:    cc.Transition != raft.ConfChangeJointExplicit,
 		}
 	}
-	return next, c.outgoing == 0 && next.voters != 0
+	possible := c.outgoing == 0 && next.voters != 0 // c is not joint, and a voter remains
+	return next, possible
 }

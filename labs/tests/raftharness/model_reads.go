@@ -1,4 +1,8 @@
 // The model of reads: which request a response answers, and when an answer is due.
+//
+// A leader confirms reads with a numbered round of heartbeats. A follower forwards its reads to the
+// leader in numbered batches. Message.Context carries the number of the round or of the batch. The
+// id of a read comes from world.serial, so a later read has a higher id.
 
 package raftharness
 
@@ -24,14 +28,14 @@ type pendingRead struct {
 // reading is what a node has asked and learned about reads since its start.
 type reading struct {
 	reads     []pendingRead     // oldest first
-	ledUpTo   uint64            // the node has led since the reads up to this id began
+	ledUpTo   uint64            // the node has been leader after the reads up to this id began
 	sentAfter map[uint64]uint64 // for each batch, the newest read that began before the batch left
-	inFlight  uint64            // the last batch, until its response arrives; 0 is none
-	responses []readResponse    // since the last Ready
-	answerDue bool              // one of them is for the batch in flight
+	inFlight  uint64            // the number of the last batch, until its response arrives; or 0
+	responses []readResponse    // the responses that have arrived since the last Ready
+	answerDue bool              // one of these responses is for the batch in flight
 }
 
-// readResponse is an index for the reads up to an id.
+// readResponse is the leader's response to a batch: the reads with an id <= upTo may use index.
 type readResponse struct{ upTo, index uint64 }
 
 // rounds is what a leader has sent and heard in its term.
@@ -42,9 +46,10 @@ type rounds struct {
 	arrived    map[batch]uint64 // lastRound when each batch first arrived
 }
 
-// batch names forwarded reads.
+// batch identifies a batch of forwarded reads by its sender and its number.
 type batch struct{ from, number uint64 }
 
+// read calls ReadIndex with a new id, and records the read unless the node refuses it.
 func (m *member) read() {
 	m.serial++
 	var err error
@@ -77,7 +82,8 @@ func (m *member) batchAnswered(msg *raft.Message) {
 	}
 	m.responses = append(m.responses, readResponse{upTo, msg.Index})
 	if msg.Context == m.inFlight {
-		m.answerDue = m.answerDue || m.before.SoftState == raft.SoftState{Lead: msg.From}
+		fromOwnLeader := m.before.SoftState == raft.SoftState{Lead: msg.From}
+		m.answerDue = m.answerDue || fromOwnLeader
 		m.inFlight = 0
 	}
 }
@@ -94,7 +100,8 @@ func (m *member) confirmed(after uint64) bool {
 // compareReadMessage checks a MsgReadIndex or a MsgReadIndexResp in a Ready.
 func (m *member) compareReadMessage(msg *raft.Message) {
 	if msg.Type == raft.MsgReadIndex {
-		m.check(m.batches[msg.Context] == 0 || m.batches[msg.Context] == m.startID, "5c.3",
+		usedInStart := m.batches[msg.Context] // 0 if the number is new
+		m.check(usedInStart == 0 || usedInStart == m.startID, "5c.3",
 			"a batch number that it didn't use before its restart")
 		m.batches[msg.Context] = m.startID
 		if _, again := m.sentAfter[msg.Context]; !again {
@@ -116,6 +123,7 @@ func (m *member) compareReads(answers []raft.ReadState) {
 		m.check(i >= 0, "2ac.2 5c.1", "one answer for read %d", a.RequestID)
 		r := m.reads[i]
 		m.reads = slices.Delete(m.reads, i, i+1)
+
 		m.check(r.committed <= a.Index && a.Index < uint64(len(m.committed)), "3aa.10 5c.3",
 			"a committed read index for read %d, at least %d: that was committed when the read began",
 			r.id, r.committed)
@@ -129,6 +137,10 @@ func (m *member) compareReads(answers []raft.ReadState) {
 	m.check(!m.answerDue || len(answers) > 0, "2ac.2 5c.1", "the response to its batch answers the reads of that batch")
 	m.responses = nil
 	m.answerDue = false
+
+	// A leader serves reads once it has committed an entry of its term. At the first Ready after
+	// that, the model notes the newest round for each waiting read. When a quorum has responded to
+	// that round, the read must not wait any longer.
 	if !m.leads() || m.commit < m.termStart {
 		return
 	}

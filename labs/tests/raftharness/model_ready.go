@@ -1,4 +1,6 @@
 // The model of a node's output: what each Ready must hold, and what the caller's reports change.
+// The reports are the calls of Advance, Persisted and Applied. model.go explains member.do and the
+// ids of rules.
 
 package raftharness
 
@@ -16,23 +18,25 @@ import (
 
 // output is what the Readies of a node have returned, and what its caller has reported.
 type output struct {
-	number uint64
-	hard   raft.HardState
-	soft   raft.SoftState
+	number uint64         // the number of the last Ready
+	hard   raft.HardState // the hard state at the last Ready
+	soft   raft.SoftState // the soft state at the last Ready
 
-	returned, durable  uint64 // indexes of the log
-	applying, reported uint64 // returned to be applied; reported as applied
-	durableTerm        uint64
-	snapshot           *raft.Snapshot // received, and not durable
-	snapshotReturned   bool
+	returned         uint64 // Readies have returned the entries up to this index to be written
+	durable          uint64 // the caller has reported the entries up to this index as durable
+	applying         uint64 // Readies have returned the entries up to this index to be applied
+	reported         uint64 // the caller has reported the entries up to this index as applied
+	durableTerm      uint64
+	snapshot         *raft.Snapshot // received, and not durable
+	snapshotReturned bool           // a Ready has returned that snapshot
 
-	writes    []write
-	toApply   []raft.Entry
-	forwarded []raft.Message // proposals since the last Ready, one in each
+	writes    []write        // oldest first
+	toApply   []raft.Entry   // committed entries that the application has yet to apply
+	forwarded []raft.Message // the proposals to forward in the next Ready, one in each message
 	appended  bool           // the leader's log has grown since the last Ready, so it may have built appends already
 	changed   bool           // the configuration has changed since the last Ready
 	unchecked bool           // the node has got input since the last Ready
-	paused    bool
+	paused    bool           // the caller has called PauseApply(true)
 }
 
 // write is a Ready that isn't durable, and what it makes durable.
@@ -53,7 +57,7 @@ func (o *output) replaced(index uint64) {
 
 // restored records that a snapshot has replaced the log.
 func (o *output) restored(s *raft.Snapshot) {
-	o.replaced(1)
+	o.replaced(1) // all entries are replaced
 	index := s.Metadata.Index
 	o.snapshot = s
 	o.snapshotReturned = false
@@ -66,8 +70,9 @@ func (m *member) pause(paused bool) {
 	m.do(nil, func() { m.node.PauseApply(paused) }, func() { m.paused = paused })
 }
 
-// ready calls Ready. On a flaky disk each attempt fails one read later than the last, so that a
-// failure hits each part of the work.
+// ready calls Ready. On a flaky disk, the first read of entries fails in the first attempt, the
+// second read in the second attempt, and so on until Ready succeeds. So each of Ready's reads fails
+// once.
 func (m *member) ready() (raft.Ready, error) {
 	if !m.flaky {
 		return m.node.Ready()
@@ -83,8 +88,9 @@ func (m *member) ready() (raft.Ready, error) {
 	}
 }
 
-// takeReady takes the next Ready and sends its immediate messages. It reports whether it did. After
-// an input it takes a Ready in any case, which must be empty if HasReady was false.
+// takeReady takes the next Ready and sends its immediate messages. It reports whether it has taken
+// a Ready. After an input it takes a Ready even if HasReady is false, in order to check that this
+// Ready is empty.
 func (m *member) takeReady() bool {
 	has := m.node.HasReady()
 	if !m.cfg.AsyncStorage && len(m.writes) > 0 {
@@ -105,10 +111,14 @@ func (m *member) takeReady() bool {
 	if !has {
 		m.details = m.details[:len(m.details)-1] // the report leaves out an empty Ready
 	}
+
+	// checkReadies will notice if the Ready changes later.
 	m.readies = append(m.readies, handedOut{by: m, rd: rd, sum: fingerprint(&rd)})
 	// The contracts let a caller append to these slices, which must overwrite nothing.
 	_ = append(rd.Entries, raft.Entry{})
 	_ = append(rd.Immediate(), raft.Message{})
+
+	// Do what a caller does first. The write and the committed entries wait for member.work.
 	m.send(rd.Immediate())
 	m.toApply = append(m.toApply, rd.CommittedEntries...)
 	m.writes = append(m.writes, write{Ready: rd, last: m.returned, term: m.term, snapshot: m.snapshot})
@@ -117,23 +127,27 @@ func (m *member) takeReady() bool {
 	}
 	if !has && len(m.writes) == 1 {
 		shown := len(m.details)
-		m.write(1) // there is nothing to wait for
+		m.write(1) // an empty Ready writes nothing, so it ends at once even on a slow disk
 		m.details = m.details[:shown]
 	}
 	m.unchecked = has
 	return true
 }
 
-// compareReady checks all of a Ready but its messages.
+// compareReady checks all of a Ready but its messages. The argument has is what HasReady returned
+// before the Ready.
 func (m *member) compareReady(rd *raft.Ready, has bool) {
 	m.number++
 	m.check(rd.Number == m.number, "2ac.2", "the Ready has the number %d", m.number)
-	empty := rd.SoftState == nil && rd.HardState.IsEmpty() && rd.Snapshot == nil &&
-		len(rd.Entries)+len(rd.CommittedEntries)+len(rd.ReadStates)+len(rd.Messages) == 0
+	hasState := rd.SoftState != nil || !rd.HardState.IsEmpty() || rd.Snapshot != nil
+	listed := len(rd.Entries) + len(rd.CommittedEntries) + len(rd.ReadStates) + len(rd.Messages)
+	hasContent := hasState || listed > 0
+
+	// HasReady must predict whether the Ready has content. But if a member needs a snapshot, only
+	// Ready finds out whether that snapshot is available.
 	first, _ := m.FirstIndex()
 	needsSnapshot := func(p raft.ProgressStatus) bool { return p.Next < first }
-	mayBeEmpty := slices.ContainsFunc(m.before.Progress, needsSnapshot) // the snapshot may be unavailable
-	hasContent := !empty
+	mayBeEmpty := slices.ContainsFunc(m.before.Progress, needsSnapshot)
 	m.check(has == hasContent || (has && mayBeEmpty), "2ac.1", "HasReady is %v before this Ready", hasContent)
 	m.compareWrite(rd)
 	m.compareCommitted(rd.CommittedEntries)
@@ -183,7 +197,7 @@ func (m *member) compareCommitted(got []raft.Entry) {
 	}
 	due := m.log[m.applying+1 : limit+1]
 	n := len(got)
-	// A node may wait until its whole log is durable.
+	// Unless the stage has the rule 2ac.6, a node may wait until its whole log is durable.
 	mayWait := m.cfg.AsyncStorage && m.durable < m.last() && !m.has("2ac.6")
 	isPrefix := n <= len(due) && slices.EqualFunc(got, due[:n], sameEntry)
 	progresses := n > 0 || len(due) == 0 || mayWait
@@ -199,11 +213,15 @@ func (m *member) compareMessages(rd *raft.Ready) {
 	m.check(immediate == 0 || m.durableTerm == m.term, "2ac.5 5b.2",
 		"no immediate message: only term %d is durable", m.durableTerm)
 	for i := range rd.Messages {
-		m.compareMessage(&rd.Messages[i], i >= immediate)
+		deferred := i >= immediate
+		m.compareMessage(&rd.Messages[i], deferred)
 	}
+
+	// No message that is due may be missing.
 	m.check(len(m.forwarded) == 0, "2ac.2 5a.2", "it forwards each proposal")
 	for _, e := range m.expected {
-		isSent := func(msg raft.Message) bool { return e.covers(&msg, false) }
+		const exact = false // a later acknowledgement is as good as the expected one
+		isSent := func(msg raft.Message) bool { return e.covers(&msg, exact) }
 		ok := e.rules == optional || slices.ContainsFunc(rd.Messages, isSent)
 		m.check(ok, e.rules, "it sends %v", (*message)(&e.Message))
 	}
@@ -213,6 +231,8 @@ func (m *member) compareMessages(rd *raft.Ready) {
 		}
 	}
 	m.compareReads(rd.ReadStates)
+
+	// Begin to collect for the next Ready.
 	m.expected = m.expected[:0]
 	m.appended = false
 	m.changed = false
@@ -260,7 +280,8 @@ func promiseRules(msg *raft.Message) string {
 
 // expects reports whether the model expects exactly this message.
 func (m *member) expects(msg *raft.Message) bool {
-	return slices.ContainsFunc(m.expected, func(e expected) bool { return e.covers(msg, true) })
+	const exact = true
+	return slices.ContainsFunc(m.expected, func(e expected) bool { return e.covers(msg, exact) })
 }
 
 // checkExpected fails unless the model expects msg. The failure shows the message that was due in
@@ -292,8 +313,8 @@ func (m *member) checkExpected(msg *raft.Message, rules string) {
 	m.check(false, rules, "it sends no %v to node %d, but it sends %v", msg.Type, msg.To, (*message)(msg))
 }
 
-// covers reports whether msg is the expected message. Unless exact, a later acknowledgement may
-// replace an earlier one.
+// covers reports whether msg is the expected message. If exact is false, an acknowledgement of a
+// higher index or a later round counts too, because a node may merge consecutive acknowledgements.
 func (e *expected) covers(msg *raft.Message, exact bool) bool {
 	sameTerm := msg.Term == e.Term || msg.Type == raft.MsgTransferLeader
 	if msg.Type != e.Type || msg.To != e.To || msg.Reject != e.Reject || !sameTerm {
@@ -306,7 +327,7 @@ func (e *expected) covers(msg *raft.Message, exact bool) bool {
 		return msg.Context == e.Context
 	case e.Type != raft.MsgAppResp:
 		return true
-	case e.Reject:
+	case e.Reject: // from here on, the message is a MsgAppResp
 		return msg.Index == e.Index && msg.Hint == e.Hint && msg.LogTerm == e.LogTerm && msg.Context == e.Context
 	case exact:
 		return e.Index <= msg.Index && msg.Index <= e.upTo
@@ -318,8 +339,8 @@ func (e *expected) covers(msg *raft.Message, exact bool) bool {
 // the Ready.
 func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Message) {
 	first, _ := m.FirstIndex()
-	next := p.Next
-	sent := false
+	next := p.Next // the index at which the next append must begin
+	sent := false  // the Ready has an append for the member
 	for i := range messages {
 		msg := &messages[i]
 		replicates := msg.Type == raft.MsgHeartbeat || msg.Type == raft.MsgApp || msg.Type == raft.MsgSnap
@@ -328,9 +349,12 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 		}
 		m.noteRound(msg.Context)
 		m.checkContent(msg, p)
+		// If the log has grown, the leader may have built appends before this Ready. Then p is not
+		// the progress from which it has built them, so the remaining checks don't apply.
 		if msg.Type == raft.MsgHeartbeat || m.appended {
 			continue
 		}
+
 		m.check(p.State != raft.ProgressSnapshot && !m.probing.has(p.ID), "2ab.9 2ca.2",
 			"no %v: it waits for a response", (*message)(msg))
 		m.check((msg.Type == raft.MsgSnap) == (next < first), "2ca.1",
@@ -341,6 +365,7 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 				"it waits for the snapshot")
 			return
 		}
+
 		end := msg.Index + uint64(len(msg.Entries))
 		hasEntries := end >= next || next > m.last() // or there are none to send
 		m.check(msg.Index == next-1 && msg.Commit == m.commit && hasEntries, "2ab.9",
@@ -355,10 +380,13 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 	if !m.appended && p.Next >= first {
 		m.check(progressIn(&m.now, p.ID).Next == next, "2ab.9", "next %d for node %d", next, p.ID)
 	}
-	// The slow version of 5a waits for each acknowledgement.
+
+	// If the member lacks entries and its window has room, the Ready must have an append. Stage 5a,
+	// which has the rule 5a.6, also accepts a slow version that waits for each acknowledgement.
 	pipelines := p.Inflight < m.cfg.MaxInflightMessages && !m.has("5a.6")
 	hasRoom := p.State == raft.ProgressReplicate && (p.Inflight == 0 || pipelines)
-	due := hasRoom && !m.appended && first <= p.Next && p.Next <= m.last()
+	logHasNext := first <= p.Next && p.Next <= m.last()
+	due := hasRoom && !m.appended && logHasNext
 	m.check(sent || !due, "2ab.12 5a.6", "an append for node %d", p.ID)
 }
 
@@ -370,7 +398,8 @@ func (m *member) noteRound(round uint64) {
 	m.lastRound = max(m.lastRound, round)
 }
 
-// checkContent checks that a heartbeat or an append for a member tells the truth.
+// checkContent checks that a heartbeat or an append agrees with the leader's log and commit index.
+// p is the progress of its receiver.
 func (m *member) checkContent(msg *raft.Message, p raft.ProgressStatus) {
 	switch msg.Type {
 	case raft.MsgHeartbeat:
@@ -386,6 +415,8 @@ func (m *member) checkContent(msg *raft.Message, p raft.ProgressStatus) {
 	}
 }
 
+// advance calls Advance without AsyncStorage, where it reports the last Ready as durable and
+// applied.
 func (m *member) advance() {
 	line := func() string { return fmt.Sprintf("node %d: Advance", m.id) }
 	m.do(line, m.node.Advance, func() {
@@ -425,12 +456,14 @@ func (m *member) persisted(number uint64) {
 func (m *member) appliedTo(index uint64) {
 	m.reported = max(m.reported, index)
 	m.obeyCall(m.before.SoftState.State)
-	if m.before.SoftState.State != raft.StateLeader || !m.conf.autoLeave || m.changePending() {
+	mayLeaveJoint := m.before.SoftState.State == raft.StateLeader && m.conf.autoLeave && !m.changePending()
+	if !mayLeaveJoint {
 		return
 	}
 	// The leader must propose to leave once it has applied an entry of its term, and may do so
 	// earlier.
-	if m.reported >= m.termStart || m.now.LastIndex > m.last() {
+	hasProposed := m.now.LastIndex > m.last()
+	if m.reported >= m.termStart || hasProposed {
 		m.push(raft.Entry{Type: raft.EntryConfChange})
 	}
 }
@@ -442,6 +475,7 @@ type handedOut struct {
 	sum uint64
 }
 
+// checkReadies checks that no node has changed these Readies since it returned them.
 func (w *world) checkReadies(list []handedOut) {
 	for i := range list {
 		if h := &list[i]; fingerprint(&h.rd) != h.sum {
@@ -488,12 +522,14 @@ func sameSnapshot(a, b *raft.Snapshot) bool {
 // size returns the size of entries as the limits of raft.Config count it.
 func size(entries []raft.Entry) (sum uint64) {
 	for _, e := range entries {
-		sum += uint64(len(e.Data)) + 16
+		const overhead = 16 // entryOverheadBytes in package raft
+		sum += uint64(len(e.Data)) + overhead
 	}
 	return sum
 }
 
-// These types are formatted only if a check fails.
+// These types give the arguments of a check a String method. So an argument is formatted only if
+// the check fails.
 type (
 	message   raft.Message
 	entryList []raft.Entry

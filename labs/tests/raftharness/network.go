@@ -28,13 +28,14 @@ func Bootstrap(t *testing.T, rule explain.Rule, conf raft.ConfState, options ...
 	c := New(t, rule, options...)
 	c.showNodes = true
 	c.AtApply = (*Node).ApplyChange
-	var probe raft.Config
+	var cfg raft.Config // only to find out which ReadMode the options set
 	for _, o := range options {
-		o(&probe)
+		o(&cfg)
 	}
 	for _, id := range members(conf) {
-		if probe.ReadMode == raft.ReadLease {
-			// With leases, a bootstrapped node would refuse to vote for an election timeout.
+		if cfg.ReadMode == raft.ReadLease {
+			// A bootstrapped disk is in term 1. With leases, the node would take its start for a
+			// restart, and would refuse to vote for an election timeout.
 			c.StartEmpty(id, conf)
 			continue
 		}
@@ -46,6 +47,7 @@ func Bootstrap(t *testing.T, rule explain.Rule, conf raft.ConfState, options ...
 	return c
 }
 
+// members returns the ids of all voters and learners, sorted.
 func members(conf raft.ConfState) []uint64 {
 	ids := slices.Concat(conf.Voters, conf.VotersOutgoing, conf.Learners)
 	slices.Sort(ids)
@@ -87,7 +89,8 @@ func (c *Cluster) Deliver(ms []raft.Message) {
 	for _, m := range ms {
 		to := c.Node(m.To)
 		cut := slices.Contains(c.isolated, m.From) || slices.Contains(c.isolated, m.To)
-		if to == nil || cut || (c.Drop != nil && c.Drop(m)) {
+		lost := to == nil || cut || (c.Drop != nil && c.Drop(m))
+		if lost {
 			c.Logf("%s  (lost)", rafttest.FormatMessage(&m))
 			continue
 		}

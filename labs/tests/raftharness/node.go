@@ -22,9 +22,9 @@ type Node struct {
 	Config  raft.Config
 	Disk    *raft.MemoryStorage
 
-	Applied   []raft.Entry // since the last snapshot
-	Reads     []raft.ReadState
-	Installed *raft.Snapshot // the last installed snapshot
+	Applied   []raft.Entry     // the entries that the node has applied since the last snapshot
+	Reads     []raft.ReadState // the answers to ReadIndex so far
+	Installed *raft.Snapshot   // the last installed snapshot
 
 	options []Option
 }
@@ -164,8 +164,8 @@ func (n *Node) TickN(ticks int) []raft.Message {
 	return out
 }
 
-// Receive delivers messages to this node, whatever their receiver is, and returns its messages. The
-// node may reject them.
+// Receive delivers messages to this node, whatever their field To says. The node may reject them.
+// Receive then processes all Readies, and returns the messages that the node sends.
 func (n *Node) Receive(ms ...raft.Message) []raft.Message {
 	n.Cluster.T.Helper()
 	for _, m := range ms {
@@ -185,7 +185,7 @@ func (n *Node) receive(m raft.Message) error {
 	return err
 }
 
-// MustStep delivers a message that the node must accept. The test processes the Ready.
+// MustStep delivers a message that the node must accept. Unlike Receive, it takes no Ready.
 func (n *Node) MustStep(m raft.Message) {
 	n.Cluster.T.Helper()
 	if err := n.receive(m); err != nil {

@@ -12,8 +12,8 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// group is one node among voters that exist only as messages. So there may be hundreds of them,
-// with any ids.
+// group is one real node among voters that the test plays by sending their responses. So there may
+// be hundreds of voters, with any ids.
 type group struct {
 	*explain.Case
 	rules  []explain.Rule
@@ -22,11 +22,13 @@ type group struct {
 	others []uint64 // the other voters
 	disk   *raft.MemoryStorage
 	node   *raft.RawNode
-	story  string
+	story  string // what the test has done, for the report of a failure
 }
 
 // checkQuorums checks that a node wins, loses and commits exactly when a quorum has responded.
 func (s Script) checkQuorums(c *explain.Case) {
+	// A small group has 2 to 5 voters. The ids may be far apart, which catches code that keeps them
+	// in a bit set or in 32 bits.
 	size := explain.Grows(c, 270, 70, 18, 9) + 2 + c.IntN(4)
 	distance := explain.Pick[uint64](c, 1, 64, 1<<32)
 	g := &group{Case: c, rules: s.Rules, disk: raft.NewMemoryStorage()}
@@ -36,11 +38,13 @@ func (s Script) checkQuorums(c *explain.Case) {
 	}
 	g.id = explain.Pick(c, ids...)
 	g.conf.Voters = ids
-	if c.OneIn(3) {
+	if c.OneIn(3) { // a joint configuration whose two halves overlap
 		g.conf.Voters = ids[size/3:]
 		g.conf.VotersOutgoing = ids[:size-size/4]
 	}
 	g.others = slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return id == g.id })
+
+	// Start the node, and let it campaign.
 	g.disk.SetConfState(g.conf)
 	var err error
 	g.node, err = raft.NewRawNode(raft.Config{ID: g.id, Storage: g.disk, ElectionTicks: 10,
@@ -56,6 +60,7 @@ func (s Script) checkQuorums(c *explain.Case) {
 	}
 }
 
+// check fails the case unless ok. rules lists the rules of all stages that demand want.
 func (g *group) check(ok bool, rules, want string, got any) {
 	if !ok {
 		explain.Cite(g.Case, g.rules, rules, g.story, want, fmt.Sprint(got))
@@ -96,7 +101,8 @@ func (g *group) checkBroadcast(t raft.MessageType, rules string) {
 	}
 }
 
-// respond delivers a response from each other voter in turn, some of them twice, until next
+// respond delivers a response from each other voter in turn, beginning with a random voter. The
+// function response builds each message. After each voter respond calls next, and stops if next
 // returns false.
 func (g *group) respond(response func(from uint64) raft.Message, next func() bool) {
 	story := g.story
@@ -117,10 +123,11 @@ func (g *group) respond(response func(from uint64) raft.Message, next func() boo
 	}
 }
 
-// elect reports whether the node wins.
+// elect lets the other voters grant or reject their votes, and checks the node's role after each
+// response. It reports whether the node wins.
 func (g *group) elect() (won bool) {
 	granted := map[uint64]bool{g.id: true}
-	rejectOneIn := explain.Pick(g.Case, 1000, 1000, 4, 1)
+	rejectOneIn := explain.Pick(g.Case, 1000, 1000, 4, 1) // hardly any voter rejects, or a quarter, or all
 	if g.Large() {
 		rejectOneIn = explain.Grows(g.Case, 4, 4, 4, 4, 1)
 	}
@@ -150,7 +157,7 @@ func (g *group) elect() (won bool) {
 func (g *group) replicate() {
 	const last = 3
 	g.story += "\nit appends the entries 1 to 3, and ticks"
-	for range last - 1 {
+	for range last - 1 { // entry 1 is the empty entry of the new term
 		_ = g.node.Propose([]byte("x"))
 	}
 	g.checkBroadcast(raft.MsgApp, "2ab.12")

@@ -120,6 +120,7 @@ func (n *Node) Drain() []raft.Message {
 	return out
 }
 
+// drain processes all Readies and returns their messages. It adds nothing to the report.
 func (n *Node) drain() []raft.Message {
 	n.Cluster.T.Helper()
 	var out []raft.Message
@@ -137,7 +138,8 @@ func (n *Node) drain() []raft.Message {
 	return out
 }
 
-// each iterates over what handle returns while there is a Ready.
+// each calls handle while the node has a Ready, and passes each result to yield. It stops if yield
+// returns false, and fails the test if the Readies never end.
 func (n *Node) each(handle func() raft.Ready, yield func(raft.Ready) bool) {
 	n.Cluster.T.Helper()
 	var last raft.Ready

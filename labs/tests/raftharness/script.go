@@ -34,8 +34,11 @@ type Script struct {
 type Event func(*world)
 
 const (
-	electionTicks = 5   // in a small case
-	untilIdle     = 200 // rounds of messages; a large case gets more for each request
+	electionTicks = 5 // in a small case
+
+	// untilIdle, as a number of rounds of messages, means "until the nodes are idle". It is also
+	// the limit for these rounds. A large case gets a higher limit: see world.run.
+	untilIdle = 200
 )
 
 // Run runs generated scripts on a few nodes, and compares each call of a node with a model of the
@@ -62,7 +65,7 @@ func (s Script) Run(t *testing.T) {
 				w.story[len(w.story)-1] += fmt.Sprintf("; only %d rounds of messages follow", rounds)
 			}
 			w.run(rounds)
-			w.checkReadies(w.readies[max(0, len(w.readies)-20):])
+			w.checkReadies(w.readies[max(0, len(w.readies)-20):]) // the newest 20; all are checked at the end
 		}
 		w.recover()
 		w.checkReadies(w.readies)
@@ -79,14 +82,14 @@ type world struct {
 	grows   growth
 	lagging *member // the node that most events concern, or nil
 
-	queue, sent, lost []raft.Message
+	queue, sent, lost []raft.Message // the messages in transit, all messages so far, and the lost ones
 	isolated          set
 	muted             raft.MessageType // the network loses this type
-	serial            uint64           // numbers proposals, reads and starts
+	serial            uint64           // a counter that gives proposals, reads and starts their numbers
 
-	committed []raft.Entry      // by index
-	leaders   map[uint64]uint64 // by term
-	readies   []handedOut
+	committed []raft.Entry      // by index: the entries that any node has committed
+	leaders   map[uint64]uint64 // the id of each term's leader
+	readies   []handedOut       // all Readies so far
 
 	story   []string        // one line for each step
 	details []func() string // the calls of the last step
@@ -99,25 +102,27 @@ type member struct {
 	id   uint64
 	node *raft.RawNode
 
-	syncedHard          raft.HardState
-	applied             uint64
-	appliedConf         raft.ConfState
-	batches             map[uint64]uint64 // the start in which each batch of reads was sent
-	slowDisk, slowApply bool
-	flaky               bool // see member.ready
-	busy                bool // Snapshot is unavailable
-	failingRead         int  // if above 0, the number of the call of Entries that fails
+	syncedHard          raft.HardState    // the hard state at the last sync
+	applied             uint64            // the application's state: the index of the last applied entry
+	appliedConf         raft.ConfState    // the configuration at that index
+	batches             map[uint64]uint64 // for each batch of reads, the model.startID when it was sent
+	slowDisk, slowApply bool              // the writes wait; the committed entries wait
+	flaky               bool              // reads fail during Ready: see member.ready
+	busy                bool              // Snapshot is unavailable
+	failingRead         int               // if above 0, the number of the call of Entries that fails
 
 	model // begins anew with each start
 }
 
 var errRead = errors.New("the disk can't be read")
 
+// InitialState implements raft.Storage. It returns the configuration at the applied index.
 func (m *member) InitialState() (raft.HardState, raft.ConfState, error) {
 	hard, _, err := m.MemoryStorage.InitialState()
 	return hard, m.appliedConf, err
 }
 
+// Entries implements raft.Storage. It counts failingRead down, and fails when that reaches 0.
 func (m *member) Entries(lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 	m.failingRead--
 	if m.failingRead == 0 {
@@ -126,6 +131,7 @@ func (m *member) Entries(lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 	return m.MemoryStorage.Entries(lo, hi, maxBytes)
 }
 
+// Snapshot implements raft.Storage.
 func (m *member) Snapshot() (raft.Snapshot, error) {
 	if m.busy {
 		return raft.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
@@ -163,7 +169,7 @@ func (w *world) drawConfig() (options string) {
 		MaxUncommittedBytes: 1 << 20,
 		MaxInflightMessages: 256,
 	}
-	fewBytes := uint64(40)
+	fewBytes := uint64(40) // a low limit: two small entries fit
 	switch w.grows {
 	case longLog:
 		fewBytes = 1500
@@ -171,7 +177,8 @@ func (w *world) drawConfig() (options string) {
 		w.cfg.ElectionTicks = explain.Pick(w.Case, 70, 110, 130)
 		options = fmt.Sprint(", ElectionTicks ", w.cfg.ElectionTicks)
 	}
-	// option draws whether an option is set.
+	// option draws whether an option is set, with a chance of one in oneIn. If possible is false,
+	// the option is never set.
 	option := func(name string, oneIn int, possible bool) bool {
 		set := w.OneIn(oneIn) && possible
 		if set {
@@ -179,23 +186,24 @@ func (w *world) drawConfig() (options string) {
 		}
 		return set
 	}
-	w.cfg.AsyncStorage = option("AsyncStorage", 2, true)
+	const always = true // a value of possible
+	w.cfg.AsyncStorage = option("AsyncStorage", 2, always)
 	if w.grows == manyReadies && option("AsyncStorage", 2, !w.cfg.AsyncStorage) {
 		w.cfg.AsyncStorage = true // a second chance, because only then can writes pile up
 	}
-	w.cfg.DisablePreVote = option("DisablePreVote", 2, true)
+	w.cfg.DisablePreVote = option("DisablePreVote", 2, always)
 	if option("ReadLease", 2, w.script.Leases) {
 		w.cfg.ReadMode = raft.ReadLease
 	}
 	needsCheckQuorum := w.script.Spares > 0 || w.cfg.ReadMode == raft.ReadLease
 	w.cfg.DisableCheckQuorum = option("DisableCheckQuorum", 2, !needsCheckQuorum)
-	if option(fmt.Sprint("MaxMessageBytes ", fewBytes), 2, true) {
+	if option(fmt.Sprint("MaxMessageBytes ", fewBytes), 2, always) {
 		w.cfg.MaxMessageBytes = fewBytes
 	}
-	if option("MaxInflightMessages 2", 3, true) {
+	if option("MaxInflightMessages 2", 3, always) {
 		w.cfg.MaxInflightMessages = 2
 	}
-	if option(fmt.Sprint("MaxApplyBytes ", fewBytes), 3, true) {
+	if option(fmt.Sprint("MaxApplyBytes ", fewBytes), 3, always) {
 		w.cfg.MaxApplyBytes = fewBytes
 	}
 	if option("MaxUncommittedBytes 70", 4, !w.Large()) {
@@ -209,7 +217,7 @@ func (w *world) startMembers(conf raft.ConfState) {
 	founders := uint64(len(members(conf)))
 	bootstrap := w.script.Spares > 0 // nodes that join learn the configuration from a snapshot
 	if bootstrap {
-		w.committed = append(w.committed, raft.Entry{Index: 1, Term: 1})
+		w.committed = append(w.committed, raft.Entry{Index: 1, Term: 1}) // Bootstrap's snapshot covers it
 	}
 	for id := uint64(1); id <= founders+uint64(w.script.Spares); id++ {
 		m := &member{world: w, id: id, MemoryStorage: raft.NewMemoryStorage(), batches: map[uint64]uint64{}}
@@ -219,7 +227,7 @@ func (w *world) startMembers(conf raft.ConfState) {
 			m.Bootstrap(conf)
 		}
 		m.syncedHard, _, _ = m.InitialState()
-		if w.Large() && id <= founders { // the terms soon need more than 16 bits
+		if w.Large() && id <= founders { // after a few elections the term needs more than 16 bits
 			m.syncedHard.Term = 1<<16 - 3
 			m.SetHardState(m.syncedHard)
 		}
@@ -229,6 +237,8 @@ func (w *world) startMembers(conf raft.ConfState) {
 	}
 }
 
+// electFirstLeader ticks all nodes and lets node 1 campaign, until there is a leader. It gives up
+// after four election timeouts.
 func (w *world) electFirstLeader() {
 	w.sayf("ticks until a leader is elected")
 	for range 4 * w.cfg.ElectionTicks {
@@ -270,7 +280,7 @@ func (w *world) leader() (newest *member) {
 func (w *world) run(rounds int) {
 	limit := rounds
 	if rounds == untilIdle && w.grows != 0 {
-		limit += 5 * int(w.serial)
+		limit += 5 * int(w.serial) // five more rounds for each request so far
 	}
 	for range limit {
 		busy := false
@@ -405,6 +415,8 @@ func (w *world) recover() {
 		w.details = nil
 		w.tickAll()
 	}
+
+	// The member with the highest id proposes. The leader must apply that entry without a tick.
 	leader := w.leader()
 	ids := leader.conf.members().ids()
 	last := leader.last()
@@ -414,6 +426,7 @@ func (w *world) recover() {
 	proposer.propose(raft.Entry{Data: []byte("last")})
 	w.run(untilIdle)
 	leader.check(leader.applied == last+1, "2ab.12 5a.1 5b.4", "the leader applies the proposal without a tick")
+
 	w.sayf("each member: ReadIndex")
 	for _, id := range ids {
 		m := w.members[id-1]
@@ -426,8 +439,9 @@ func (w *world) recover() {
 	}
 }
 
-// readAfterRestart gives a restarted follower all earlier responses while its first batch of reads
-// is in flight.
+// readAfterRestart restarts a follower and lets it forward a read. While that batch is in flight,
+// the follower gets all responses to its earlier batches again. It must not take any of them for
+// the answer.
 func (w *world) readAfterRestart(m *member) {
 	w.details = nil
 	w.sayf("node %d restarts; 1 tick; ReadIndex; all earlier responses to its reads arrive again", m.id)
@@ -447,7 +461,11 @@ func (w *world) readAfterRestart(m *member) {
 // upToDate reports whether the cluster has a settled leader, and no member lacks anything.
 func (w *world) upToDate() bool {
 	leader := w.leader()
-	if leader == nil || !leader.conf.isVoter(leader.id) || leader.conf.autoLeave || leader.transferee != raft.None {
+	if leader == nil {
+		return false
+	}
+	willStepDown := !leader.conf.isVoter(leader.id) || leader.transferee != raft.None
+	if willStepDown || leader.conf.autoLeave {
 		return false
 	}
 	for _, p := range leader.now.Progress {
@@ -461,12 +479,15 @@ func (w *world) upToDate() bool {
 	return true
 }
 
-// has reports whether the stage has this rule. It guards the checks that later stages leave open.
+// has reports whether the stage under test has the rule with this id, such as "2ab.7". Some checks
+// apply only in the stage that has their rule.
 func (w *world) has(id string) bool {
 	return slices.ContainsFunc(w.script.Rules, func(r explain.Rule) bool { return r.ID[len("INV-"):] == id })
 }
 
-// check fails the test unless ok. rules lists the rules of all stages that demand it.
+// check fails the test unless ok. rules lists the rules of all stages that demand the check, such
+// as "2aa.1 2ac.9". want and args say what should hold. The failure shows the state of all nodes as
+// what holds instead.
 func (m *member) check(ok bool, rules, want string, args ...any) {
 	if ok {
 		return

@@ -48,10 +48,10 @@ func Play(t *testing.T, rule explain.Rule, script string) {
 	}
 }
 
-// draw plays the commands again, and writes a page that opens at the last one. It returns the note
-// that names the page.
+// draw plays the commands again, and writes an HTML page that shows them step by step and opens at
+// the last one. It returns the note that names the page, or no note if it can't write the page.
 func draw(t *testing.T, commands, failure string) (notes []string) {
-	script, _ := scene.Parse(commands) // each line is a command
+	script, _ := scene.Parse(commands) // Play has written each line as a valid command
 	player := keys.New(t)
 	steps := script.Play(player, "")
 	last := len(steps) - 1

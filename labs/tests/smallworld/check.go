@@ -1,4 +1,6 @@
-// The invariants.
+// The check of one state against the invariants, which doc.go lists. In the check, a third client
+// reads a copy of the regions after all locks have expired. What it reads at each timestamp is the
+// history, and the history must agree with what the two clients were told.
 
 package smallworld
 
@@ -8,10 +10,11 @@ import (
 	"strings"
 )
 
-// The clients get timestamps from firstTS to lastTS. The third client gets them from endTS on.
+// The two clients get timestamps just above firstTS and, once the hour has passed, just above the
+// constant hour. All of them are below lastTS. The third client gets timestamps from endTS on.
 const (
 	firstTS = 9
-	ticks   = 64 // more than the clients get in an hour
+	ticks   = 64 // more than the number of timestamps that the clients get
 	lastTS  = hour + ticks
 	endTS   = 2 * hour
 )
@@ -43,6 +46,8 @@ type version struct {
 	value string
 }
 
+// valueAt returns the value of a key at a timestamp, or "" if it has none. key is a position in
+// allKeys.
 func (h history) valueAt(key int, ts uint64) (value string) {
 	for _, v := range h.versions[key] {
 		if v.ts <= ts {
@@ -55,7 +60,7 @@ func (h history) valueAt(key int, ts uint64) (value string) {
 // commitOf returns the timestamp at which a client has written a key, or 0.
 func (h history) commitOf(client, key int) uint64 {
 	for _, v := range h.versions[key] {
-		if v.value == names[client] {
+		if v.value == names[client] { // a client writes its name as the value
 			return v.ts
 		}
 	}
@@ -65,7 +70,7 @@ func (h history) commitOf(client, key int) uint64 {
 func (h history) String() string {
 	var parts []string
 	for key, versions := range h.versions {
-		for _, v := range versions[1:] {
+		for _, v := range versions[1:] { // the first version is the old value
 			parts = append(parts, fmt.Sprintf("%c=%s from %s on", allKeys[key], cmp.Or(v.value, "none"), TS(v.ts)))
 		}
 	}
@@ -75,6 +80,7 @@ func (h history) String() string {
 // values has one value for each key.
 type values [len(allKeys)]string
 
+// valuesOf returns the values of a map in the order of allKeys.
 func valuesOf(byKey map[string]string) (v values) {
 	for i := range v {
 		v[i] = byKey[allKeys[i:i+1]]
@@ -99,8 +105,9 @@ func (r *reader) read(tick int) values {
 	return valuesOf(got)
 }
 
-// bisect finds the versions between two ticks, at which the keys have the values first and last. It
-// relies on this: no value comes back after it was replaced.
+// bisect adds the versions between two ticks to the history, by binary search. The keys have the
+// values first at the tick from, and the values last at the tick to. If both are equal, bisect
+// assumes that no version lies between: a value never comes back after it was replaced.
 func (r *reader) bisect(from, to int, first, last values) {
 	middle := (from + to) / 2
 	if first != last && middle > from {
@@ -116,7 +123,8 @@ func (r *reader) bisect(from, to int, first, last values) {
 	}
 }
 
-// historyOf lets the third client read the regions.
+// historyOf lets the third client read the regions, and returns what it finds. s.histories caches
+// the results.
 func (s *search) historyOf(all [regions]*region) history {
 	if h, known := s.histories[all]; known {
 		return h
@@ -152,7 +160,9 @@ func (s *search) check(st *state) (want, got string) {
 	if h.err != nil {
 		return "the third client can read, because all locks have expired", "error: " + h.err.Error()
 	}
-	if a, b := h.versions[0][0].value, h.versions[1][0].value; a != "old" || b != "old" {
+	a := h.versions[0][0].value // the oldest value of the key a
+	b := h.versions[1][0].value
+	if a != "old" || b != "old" {
 		return "a and b have the old values before both transactions", fmt.Sprintf("a=%s b=%s", a, b)
 	}
 	for i := range clients {
@@ -187,7 +197,8 @@ func (s *search) checkClient(st *state, h history, client int) (want string) {
 	commitTS := s.commitTS(h, client)
 	for _, letter := range []byte(program.Writes) {
 		ts := h.commitOf(client, keyIndex(letter))
-		if ts != commitTS || (ts > 0 && ts <= knows.startTS) {
+		notAboveStart := ts > 0 && ts <= knows.startTS
+		if ts != commitTS || notAboveStart {
 			return who + " is committed on all of its keys at one timestamp above its start, or on none"
 		}
 	}
@@ -210,7 +221,8 @@ func (s *search) checkClient(st *state, h history, client int) (want string) {
 	return ""
 }
 
-// checkWrites is checkClient for what both clients have written.
+// checkWrites checks the writes of both clients together. It returns what should hold but doesn't,
+// or "".
 func (s *search) checkWrites(st *state, h history) (want string) {
 	for key, versions := range h.versions {
 		for _, v := range versions[1:] {
@@ -219,6 +231,7 @@ func (s *search) checkWrites(st *state, h history) (want string) {
 			}
 		}
 	}
+	// Two committed transactions overlap if each one has committed after the other one began.
 	overlap := s.commitTS(h, 0) > st.clients[1].knows.startTS && s.commitTS(h, 1) > st.clients[0].knows.startTS
 	if overlap && strings.ContainsAny(s.Clients[0].Writes, s.Clients[1].Writes) {
 		return "at most one of two transactions commits if they write the same key and overlap in time"

@@ -1,14 +1,14 @@
 // Package smallworld tries all orders in which two transactions can run, with a request that times
-// out and locks that expire. It finds the shortest run that breaks snapshot isolation, the same on
-// every machine.
+// out and locks that expire. It finds the shortest run that breaks snapshot isolation. That run is
+// the same on every machine.
 //
 //	client 1 ──┐   a step is one of:                         ┌── region 0: key a
 //	           ├── a timestamp, a request with its reply, ───┤
 //	client 2 ──┘   a timeout, a late request, the expiry     └── region 1: key b
 //
-// The search is breadth first. In each state a third client lets all locks expire, and reads a copy
-// of the regions at all timestamps. That covers the death of both clients at any step. What it
-// reads must agree with these invariants:
+// The search is breadth first. In each state a third client lets all locks expire, and reads a
+// copy of the regions at all timestamps. So the search also covers the case that both clients die
+// at any step. What the third client reads must agree with these invariants:
 //
 //	ends          the third client can read every key
 //	atomic        a transaction is committed on all of its keys at one timestamp above its start, or on none
@@ -16,8 +16,9 @@
 //	lost update   two transactions that write a key don't overlap in time
 //	snapshot      a transaction reads the values at its start, which include each commit that was acknowledged before
 //
-// The code under test is behind the interface Protocol. The search knows neither its records nor
-// its requests, and needs no way to copy its state: a region is its stored pairs, and a client is
-// the list of replies that it has got. Each distinct one has a number, and the code runs once for
-// each pair of such a number and an input. Package percolatorworld is a Protocol.
+// The code under test is behind the interface Protocol, which package percolatorworld implements.
+// The search knows neither the records nor the requests of that code, and needs no way to copy its
+// state. The state of a region is its stored pairs, and the state of a client is the list of
+// replies that it has got. The search remembers what each input does in each of these states, so
+// the code runs only once for each pair of a state and an input.
 package smallworld

@@ -1,4 +1,5 @@
-// Regions and clients as graphs of states, which grow as the search needs them.
+// The states of regions and of clients. Each state remembers which state follows it after each
+// request or input. The code under test runs only when the search needs a new transition.
 
 package smallworld
 
@@ -15,7 +16,7 @@ import (
 
 // region is a state of a region.
 type region struct {
-	pairs    *engine.Batch
+	pairs    *engine.Batch // a batch that puts all pairs of the region
 	snapshot engine.Snapshot
 	effects  map[string]effect // by Request.ID
 }
@@ -37,6 +38,8 @@ func (s *search) regionWith(batches ...*engine.Batch) *region {
 	r := &region{pairs: &engine.Batch{}, effects: map[string]effect{}}
 	r.snapshot, err = e.Snapshot()
 	s.Must("a snapshot", err)
+
+	// Copy all pairs, and encode them in id, which is equal for equal pairs.
 	var id []byte
 	for _, cf := range engine.CFs {
 		it, err := r.snapshot.Iterator(cf, engine.IterOptions{})
@@ -53,7 +56,7 @@ func (s *search) regionWith(batches ...*engine.Batch) *region {
 	return s.regions[string(id)]
 }
 
-// execute executes a request on one of the regions.
+// execute executes a request on its region, and replaces that region in all by its next state.
 func (s *search) execute(all *[regions]*region, request Request) Reply {
 	r := all[request.Region]
 	e, known := r.effects[request.ID]
@@ -72,12 +75,12 @@ func (s *search) execute(all *[regions]*region, request Request) Reply {
 
 // client is a state of a client: its inputs so far, and what it does next.
 type client struct {
-	program int
+	program int // an index into World.Clients
 	inputs  []input
 	knows   *knowledge
 	done    bool
-	request *Request // nil: it wants a timestamp
-	next    map[string]*client
+	request *Request           // the request that the client sends next; nil if it wants a timestamp
+	next    map[string]*client // the following states, by the id of the input
 }
 
 // input is a timestamp, a reply, or an error of the network.
@@ -87,7 +90,7 @@ type input struct {
 	err   error
 }
 
-// knowledge is what the application has been told.
+// knowledge is what a client's program has learned from the results of Begin, Read and Commit.
 type knowledge struct {
 	startTS, commitTS uint64
 	hasRead           bool
@@ -96,7 +99,8 @@ type knowledge struct {
 	undetermined      bool
 }
 
-// replay is the network of a client that runs again, up to its first new call.
+// replay is the Network of a client whose program runs again from the start. It answers the calls
+// with the client's recorded inputs, and stops the program at the first call that has no input yet.
 type replay struct {
 	*client
 	at    int // the number of inputs that the client has got again
@@ -131,7 +135,7 @@ func (r *replay) Wait() error {
 	return nil
 }
 
-// advance returns the state of a client after an input.
+// advance returns the state of a client after an input. Equal inputs must have the same id.
 func (s *search) advance(c *client, id string, in input) *client {
 	if c.next[id] == nil {
 		c.next[id] = s.newClient(c.program, append(slices.Clip(c.inputs), in))
@@ -205,12 +209,13 @@ func (s *search) runProgram(n Network, p Program, value string, k *knowledge) {
 	t.Finish()
 }
 
-// alone is the network of a client that runs while no other one does.
+// alone is the Network of a client that runs while no other one does: the transaction that writes
+// the first values, or the third client.
 type alone struct {
 	*search
 	regions [regions]*region
 	clock   uint64
-	calls   int
+	calls   int      // counts towards maxCalls
 	trace   []string // the requests that write, as text; nil if no report needs them
 }
 

@@ -8,9 +8,11 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Protocol is a client of transactions, whose requests contain the code of the stores. Its calls of
-// the Network must depend only on the replies, and come from one goroutine. The search ends a call
-// by a panic, which must not be recovered.
+// Protocol is the code under test: a client of transactions. The code of the stores is part of it,
+// because each request carries the function that executes it (Request.Execute).
+//
+// The client's calls of the Network must depend only on the replies, and must come from one
+// goroutine. The search ends a call by a panic, which the client must not recover.
 type Protocol interface {
 	// Begin starts a transaction.
 	Begin(n Network) (t Transaction, startTS uint64, err error)
@@ -34,10 +36,11 @@ type Network interface {
 	// Timestamp allocates a timestamp. Its bits above the lowest 18 are milliseconds. Locks must
 	// live for less than an hour.
 	Timestamp() uint64
-	// Send returns the reply to a request. Errors: ErrRetry, ErrTimeout. After both the request may
-	// still arrive.
+	// Send returns the reply to a request. It fails with ErrRetry or ErrTimeout. After either
+	// error, the request may still arrive.
 	Send(r Request) (Reply, error)
-	// Wait waits for another transaction. Error: ErrTimeout, if the client has waited too often.
+	// Wait waits for another transaction. It fails with ErrTimeout if the client has waited too
+	// often.
 	Wait() error
 }
 
@@ -46,7 +49,7 @@ type Request struct {
 	Region int    // see RegionOf
 	Text   string // for reports
 	ID     string // equal for requests that do the same
-	Writes bool   // only such a request times out
+	Writes bool   // the request may write; the search lets only such requests time out
 
 	// Execute returns the reply, and the batch to write or nil. All state of a region is in its
 	// engine.
@@ -70,13 +73,14 @@ var (
 	ErrUndetermined = errors.New("the outcome is undetermined")
 )
 
-// World is what the search may do. The keys a and b have the value "old" at first.
+// World describes one search: two clients, and the faults that may happen. The keys a and b have
+// the value "old" at first.
 type World struct {
 	Name     string
 	Protocol Protocol
 	Clients  [clients]Program
 	Timeout  bool // one request may time out
-	Expiry   bool // once, an hour may pass
+	Expiry   bool // an hour may pass once, so that all locks expire
 }
 
 // Program is a transaction that reads keys, and then writes keys. Each letter is a key.

@@ -13,9 +13,11 @@ import (
 )
 
 const (
-	hour = 3_600_000 << 18 // as a difference of timestamps
-	// maxStates ends the search of a world without a failure: another design may have far more
-	// states than ours.
+	// hour is a difference of timestamps. A timestamp has its milliseconds above the lowest 18
+	// bits.
+	hour = 3_600_000 << 18
+	// maxStates limits the search of one world. Reaching the limit is no failure, because a correct
+	// design may have far more states than the reference has.
 	maxStates = 200_000
 	// maxCalls is more than any client needs for two keys.
 	maxCalls = 100
@@ -35,32 +37,35 @@ type state struct {
 // step leads from one state to another.
 type step struct {
 	kind   stepKind
-	client int8
+	client int8 // 0 or 1; arrive and expire don't use it
 }
 
 type stepKind int8
 
 const (
 	proceed stepKind = iota // a client gets its timestamp, or the reply to its request
-	retry                   // its request times out, and it sends it again
-	giveUp                  // its request times out, and it doesn't
-	arrive                  // that request arrives
+	retry                   // a client's request times out, and the client sends it again
+	giveUp                  // a client's request times out, and the client gives up
+	arrive                  // the request that has timed out arrives late
 	expire                  // an hour passes
 )
 
+// allSteps are the steps that the search tries in each state.
 var allSteps = []step{
 	{proceed, 0}, {proceed, 1}, {arrive, 0}, {expire, 0}, {giveUp, 0}, {giveUp, 1}, {retry, 0}, {retry, 1},
 }
 
+// search is the search of one world. Its maps give equal values a single pointer, so that == can
+// compare two states, or they cache results.
 type search struct {
 	explain.History
 	World
 	start     state
-	regions   map[string]*region
+	regions   map[string]*region  // by their encoded pairs
 	requests  map[string]*Request // the requests that have timed out, by ID
 	knowledge map[knowledge]*knowledge
-	finished  map[*knowledge]*client
-	histories map[[regions]*region]history
+	finished  map[*knowledge]*client       // the state of a client that has ended with this knowledge
+	histories map[[regions]*region]history // the results of historyOf
 }
 
 // Check searches the worlds, and fails the test with the shortest run that breaks an invariant in
@@ -111,8 +116,8 @@ func (s *search) prepare() {
 func (s *search) run() (states int, path []step, want, got string) {
 	type node struct {
 		state
-		parent int
-		step
+		parent int // the position of the previous state in the queue
+		step       // the step from that state to this one
 	}
 	queue := []node{{state: s.start}}
 	seen := map[state]bool{s.start: true}
@@ -127,21 +132,23 @@ func (s *search) run() (states int, path []step, want, got string) {
 		}
 		for _, step := range allSteps {
 			next := queue[i].state
-			if s.take(&next, step) && !seen[next] {
+			possible := s.take(&next, step)
+			if possible && !seen[next] {
 				seen[next] = true
-				queue = append(queue, node{next, i, step})
+				queue = append(queue, node{state: next, parent: i, step: step})
 			}
 		}
 	}
 	return len(queue), path, want, got
 }
 
-// take takes a step, and reports whether it is possible.
+// take changes st by a step, and reports whether the step is possible. If it isn't, the caller must
+// discard st.
 func (s *search) take(st *state, step step) bool {
 	switch step.kind {
 	case expire:
 		st.clock += hour
-		return s.Expiry && st.clock < 2*hour
+		return s.Expiry && st.clock < 2*hour // the hour passes only once
 	case arrive:
 		if st.late == nil {
 			return false
@@ -170,7 +177,7 @@ func (s *search) proceed(st *state, client int8) bool {
 		return true
 	}
 	st.clock++
-	if len(c.inputs) == 0 {
+	if len(c.inputs) == 0 { // this is the client's start timestamp
 		st.after[client] = st.clients[1-client].knows.commitTS > 0
 	}
 	st.clients[client] = s.advance(c, strconv.FormatUint(st.clock, 10), input{ts: st.clock})
@@ -202,6 +209,8 @@ func (s *search) narrate(path []step) {
 		who := names[step.client]
 		c := before.clients[step.client]
 		s.take(&st, step)
+
+		// Log the step. To get the text of a reply, execute the request again on the earlier state.
 		switch {
 		case step.kind == expire:
 			s.Logf("an hour passes, so all locks expire")
@@ -214,6 +223,8 @@ func (s *search) narrate(path []step) {
 		default:
 			s.Logf("%s: %s -> no reply in time", who, c.request.Text)
 		}
+
+		// Log what the client has learned from the step.
 		was := c.knows
 		is := st.clients[step.client].knows
 		switch {
@@ -225,6 +236,8 @@ func (s *search) narrate(path []step) {
 			s.Logf("%s: Commit returns that the outcome is undetermined", who)
 		}
 	}
+
+	// Log the first requests with which the third client resolves the remaining locks.
 	n := &alone{search: s, regions: st.regions, clock: endTS, trace: []string{}}
 	_, _ = s.Protocol.Read(n, lastTS, strings.Split(allKeys, ""))
 	if len(n.trace) > 0 {

@@ -16,10 +16,11 @@ var (
 	ErrEndless = errors.New("the test has stopped a read after 100,000 moves")
 )
 
-// Snapshot observes its readers.
+// Snapshot wraps a snapshot of an engine. A test sets FailAt and Once, and reads the other exported
+// fields afterwards.
 type Snapshot struct {
 	engine.Snapshot
-	Moves int // the moves of its iterators
+	Moves int // counts the calls of First, Last, Next, Prev, SeekGE and SeekLT on its iterators
 	// FailAt is the number of the read at which the disk fails, or 0 for none. A read is a move, a
 	// Get, or the opening of an iterator.
 	FailAt int
@@ -69,6 +70,8 @@ type iterator struct {
 	closed     bool
 }
 
+// move counts a move, and calls step unless the iterator has failed. It copies the new key and
+// value, so that spoil can overwrite them without damage to the engine.
 func (i *iterator) move(step func() bool) bool {
 	i.spoil()
 	if i.err == nil {

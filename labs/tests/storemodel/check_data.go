@@ -1,5 +1,7 @@
-// Checks of the data: the model learns the entries that a store applies, and the store must match
-// it.
+// Checks of the data store. The model executes each entry when the first store applies it. Every
+// store must then have the same records and pairs as the model has at the store's applied position.
+//
+// A string such as "3bb.9" lists the rules of the handouts that demand a check: see report.go.
 
 package storemodel
 
@@ -19,7 +21,8 @@ import (
 	"tinykv/raft"
 )
 
-// checkDataWrite checks the data after a WriteData. Only a split may create a record there.
+// checkDataWrite checks the data after the effect WriteData. If that write has created the
+// record of a new peer without a snapshot, the cause must be a split.
 func (n *node) checkDataWrite() {
 	before := n.records
 	n.checkData()
@@ -29,17 +32,17 @@ func (n *node) checkDataWrite() {
 		if !isNewPeer || n.installing(h.ID) != nil {
 			continue
 		}
-		from := n.records[h.Parent.ID].Peer
-		n.check(slices.Contains(h.Parent.Peers, from), "3bb.9",
-			"peer %v was removed before the split, so it creates no region %d", from, h.ID)
+		parentPeer := n.records[h.Parent.ID].Peer // this store's peer of the region that was split
+		n.check(slices.Contains(h.Parent.Peers, parentPeer), "3bb.9",
+			"peer %v was removed before the split, so it creates no region %d", parentPeer, h.ID)
 		n.check(n.durableLogs[h.ID].Last.Index > 0, "3bb.10",
 			"region %d has a durable log before it has a record", h.ID)
 	}
 }
 
 // checkData compares the data store with the model. Each region must be as it was after the entry
-// that its applied position names, and there must be no other keys. Only the keys of an
-// installation may be anything.
+// that its applied position names, and there must be no other keys. The exception is the range of a
+// snapshot that the store has yet to install: those keys may have any values.
 func (n *node) checkData() {
 	snap, err := n.Data.Uncounted()
 	n.Must("taking a snapshot of the data", err)
@@ -47,14 +50,17 @@ func (n *node) checkData() {
 	before := n.records
 	ids := n.readRecords(snap)
 	installs := n.acceptedSnapshots()
+
+	// Bring the model up to date.
 	for _, id := range ids {
 		h := n.model.Region(id)
 		n.check(h != nil, "3bb.4", "it has no record of region %d, which no split has created", id)
 		n.learn(h, n.records[id].applied)
 	}
 
-	var states []*regionmodel.State
-	var undefined []region.Range
+	// Check each record, and collect what the pairs must be.
+	var states []*regionmodel.State // the model's state for each region of the store
+	var undefined []region.Range    // the ranges whose keys may have any values
 	for _, header := range installs {
 		undefined = append(undefined, header.Region.Range)
 	}
@@ -91,8 +97,8 @@ func (n *node) readRecords(snap engine.Snapshot) []uint64 {
 	return ids
 }
 
-// installing returns the header of the snapshot that the store has accepted for a region, unless it
-// is installed.
+// installing returns the header of the snapshot that the store has accepted for a region and has
+// yet to install. It returns nil if there is no such snapshot.
 func (n *node) installing(id uint64) *snapshot.Header {
 	log := n.logs[id]
 	r := n.records[id]
@@ -102,7 +108,7 @@ func (n *node) installing(id uint64) *snapshot.Header {
 	header, err := snapshot.DecodeHeader(log.Install.Header)
 	n.Must("decoding the recorded snapshot", err)
 	if r.Tombstone && r.Peer.ID >= header.To.ID {
-		return nil
+		return nil // the snapshot was for a peer that has been destroyed since
 	}
 	return &header
 }
@@ -134,6 +140,8 @@ func (n *node) checkNotOverwritten(s *regionmodel.State, installs []*snapshot.He
 	}
 }
 
+// checkTombstone checks that the peer of a tombstone has left its region, and has left no applied
+// position behind.
 func (n *node) checkTombstone(id uint64) {
 	r := n.records[id]
 	n.check(!n.model.Region(id).HasMember(r.Peer), "3ba.12 3bb.9",
@@ -202,7 +210,8 @@ func (n *node) checkPairs(snap engine.Snapshot, states []*regionmodel.State, und
 	}
 }
 
-// stateAt returns the state that a store claims to have.
+// stateAt returns the model's state of a region after the entry at index. The store claims to have
+// that entry, so the case fails if no store has applied it.
 func (n *node) stateAt(id, index uint64) *regionmodel.State {
 	s := n.model.Region(id).At(index)
 	if s == nil {
@@ -256,8 +265,8 @@ func rulesOfEntry(e *raft.Entry) string {
 	return "2bb.3"
 }
 
-// checkProposal checks that the leader was allowed to propose the entry between two states. The
-// model can't tell, because that depends on the request and on other stores.
+// checkProposal checks that the leader was allowed to propose the entry between two states. Package
+// regionmodel can't check that, because the answer depends on the request and on other stores.
 func (n *node) checkProposal(before, after *regionmodel.State) {
 	switch c := after.Command.(type) {
 	case command.Write:
@@ -276,7 +285,7 @@ func (n *node) checkProposal(before, after *regionmodel.State) {
 
 // checkWasRequested checks that a write which has taken effect belongs to a client's request.
 func (n *node) checkWasRequested(c *command.Write, after *regionmodel.State) {
-	var w *write
+	var w *write // the request, which its first known value identifies
 	for op := range c.Batch.Ops() {
 		w = cmp.Or(w, n.writes[string(op.Value)])
 	}
@@ -287,6 +296,8 @@ func (n *node) checkWasRequested(c *command.Write, after *regionmodel.State) {
 		return // the event Repeat has put it into the log again
 	}
 	n.require(w.outcome.RecordEffect(w.Name, after), "2bb.4 2bb.6")
+
+	// A request with the term 0 or the zero epoch accepts any term or epoch.
 	inTerm := w.term == 0 || w.term == after.Entry.Term
 	atEpoch := w.epoch == region.Epoch{} || w.epoch == c.Epoch
 	n.check(inTerm && atEpoch, "2bb.1", "%s is proposed only in the term and at the epoch that it names", w.Name)

@@ -22,7 +22,9 @@ import (
 // network implements txncluster.Network.
 type network struct {
 	world smallworld.Network
-	fast  bool // regions remember their highest read, which multiplies their states
+	// fast is true for async commit and one-phase commit, which need a region to remember the
+	// highest timestamp of a read. That multiplies the states, so two-phase commit does without it.
+	fast bool
 }
 
 // newCluster returns the cluster as a client of a small world sees it.
@@ -30,7 +32,9 @@ func newCluster(n network) *txncluster.Cluster {
 	c := txncluster.New(n, [][]byte{[]byte("a"), []byte("b")})
 	c.FormatTS = smallworld.TS
 	c.AdjustPrewrite = func(part *txn.PrewriteRequest, _ bool) {
-		part.MaxCommitTS = 0 // a fast commit stays fast after the hour in which locks expire
+		// Without this limit, a fast commit doesn't fall back to two phases after the hour in which
+		// locks expire.
+		part.MaxCommitTS = 0
 	}
 	return c
 }
@@ -50,8 +54,9 @@ type keyCommand struct {
 	key []byte
 }
 
-// Round implements txncluster.Network. It sends the commands one after the other. An error doesn't
-// stop a write, because a real cluster sends its parts concurrently.
+// Round implements txncluster.Network. It sends the commands one after the other. A read stops at
+// the first error. A write sends all its commands even after an error, because a real cluster sends
+// them concurrently.
 func (n network) Round(_ int, keys [][]byte, build func([][]byte) *txncluster.Command) (replies []txncluster.Reply) {
 	var commands []keyCommand
 	for _, key := range keys {
@@ -65,7 +70,8 @@ func (n network) Round(_ int, keys [][]byte, build func([][]byte) *txncluster.Co
 	for _, cmd := range commands {
 		reply := n.send(cmd)
 		replies = append(replies, reply)
-		if reply.Err != nil && cmd.Reads != nil {
+		isRead := cmd.Reads != nil
+		if reply.Err != nil && isRead {
 			break
 		}
 	}
@@ -117,7 +123,8 @@ func (n network) execute(snap engine.Snapshot, cmd *txncluster.Command) (smallwo
 	maxReadTS := max(before, cmd.Access.Highest())
 	store := txncluster.Store{
 		Timestamps: &txn.Timestamps{},
-		Allocate:   func() (uint64, error) { return maxReadTS, nil }, // the scheduler is at least there
+		// Allocate stands for the scheduler, whose clock has reached at least maxReadTS.
+		Allocate: func() (uint64, error) { return maxReadTS, nil },
 	}
 	store.Timestamps.Observe(txn.Reading(maxReadTS))
 

@@ -78,6 +78,7 @@ func (p protocol) cluster(n smallworld.Network) percolator.Cluster {
 	return newCluster(network{world: n, fast: percolator.Mode(p) != percolator.TwoPhase})
 }
 
+// read calls batchGet, and converts the keys and the values between strings and bytes.
 func read(
 	batchGet func(context.Context, [][]byte) (map[string][]byte, error), names []string,
 ) (map[string]string, error) {
@@ -118,5 +119,6 @@ func (t transaction) Commit(keys []string, value string) (uint64, error) {
 	return commitTS, err
 }
 
-// Finish implements smallworld.Transaction.
-func (t transaction) Finish() { _ = t.core.Finish(context.Background()) } // others do what it leaves
+// Finish implements smallworld.Transaction. An error doesn't matter: other clients resolve the
+// remaining locks.
+func (t transaction) Finish() { _ = t.core.Finish(context.Background()) }
