@@ -1,4 +1,5 @@
-// Elections and writes of a member, in an etcd of one member.
+// Tests of member, which elects the scheduler's leader and keeps its records in etcd. Each test
+// runs an etcd with a single member.
 
 package node
 
@@ -22,6 +23,7 @@ import (
 	"tinykv/scheduler/server"
 )
 
+// newTestMember starts an etcd, and returns a member that uses it.
 func newTestMember(t *testing.T) *member {
 	t.Helper()
 	cfg := config(t, t.TempDir())
@@ -31,9 +33,11 @@ func newTestMember(t *testing.T) *member {
 	t.Cleanup(e.stop)
 	client := v3client.New(e.Server)
 	t.Cleanup(func() { _ = client.Close() })
-	return newMember(e.Server, client, false)
+	const alone = false // the member gets the short lease of a scheduler in a group
+	return newMember(e.Server, client, alone)
 }
 
+// records returns a map with one record, in the form that Save takes and Load returns.
 func records(name, value string) map[string][]byte { return map[string][]byte{name: []byte(value)} }
 
 func TestRecordsAreWrittenAndDeleted(t *testing.T) {
@@ -42,7 +46,7 @@ func TestRecordsAreWrittenAndDeleted(t *testing.T) {
 	require.NoError(t, err)
 	defer l.Resign(step(t))
 	require.NoError(t, l.Save(map[string][]byte{"a": []byte("1"), "b/1": []byte("2"), "b/2": []byte("3")}))
-	require.NoError(t, l.Save(map[string][]byte{"a": []byte("4"), "b/1": nil}))
+	require.NoError(t, l.Save(map[string][]byte{"a": []byte("4"), "b/1": nil})) // nil deletes
 	got, err := m.Load(step(t), "b/")
 	require.NoError(t, err)
 	assert.Equal(t, records("b/2", "3"), got)
@@ -51,6 +55,8 @@ func TestRecordsAreWrittenAndDeleted(t *testing.T) {
 	assert.Equal(t, records("a", "4"), got)
 }
 
+// etcd must accept the largest writes that package server may make: MaxRecords regions with the
+// longest keys and the most peers, and MaxSaveBytes bytes.
 func TestRegionsWithLongKeysAreWrittenTogether(t *testing.T) {
 	m := newTestMember(t)
 	l, err := m.Campaign(step(t))
@@ -68,7 +74,8 @@ func TestRegionsWithLongKeysAreWrittenTogether(t *testing.T) {
 	assert.NoError(t, l.Save(map[string][]byte{"a": make([]byte, server.MaxSaveBytes)}))
 }
 
-// A leader may be cut off from etcd, or its process may have stopped for a while.
+// A leader may miss that it has been replaced, because it is cut off from etcd or its process was
+// paused. Here a second campaign of the same member replaces the first leadership.
 func TestDeposedLeaderWritesNothing(t *testing.T) {
 	m := newTestMember(t)
 	deposed, err := m.Campaign(step(t))
@@ -104,15 +111,16 @@ func TestLeadershipLastsWhileItsLeaseIsRenewed(t *testing.T) {
 	m := newTestMember(t)
 	l, err := m.Campaign(step(t))
 	require.NoError(t, err)
-	first := l.(*leadership).expires.Load()
-	require.Eventually(t, func() bool { return int64(m.now()) > first }, stepLimit, 10*time.Millisecond)
+	firstExpiry := l.(*leadership).expires.Load()
+	require.Eventually(t, func() bool { return int64(m.now()) > firstExpiry }, stepLimit, 10*time.Millisecond)
 	assert.True(t, l.Valid())
 	l.Resign(step(t))
 	assert.False(t, l.Valid())
 }
 
-// Go's clock doesn't count the sleep. Meanwhile another member may have been elected, and may have
-// allocated higher timestamps.
+// Go's monotonic clock stands still while the machine sleeps, so a member measures its lease with
+// the clock m.now, which counts the sleep. During the sleep, another member may have been elected
+// and may have allocated higher timestamps.
 func TestLeadershipEndsWhileTheMachineSleeps(t *testing.T) {
 	m := newTestMember(t)
 	var slept atomic.Int64

@@ -33,19 +33,21 @@ import (
 type Config struct {
 	Listener net.Listener     // required: where clients connect; Close closes it
 	TLS      *security.TLS    // secures all connections; nil: plain ones
-	Recover  *server.Recovery // nil: continue with the data as they are
+	Recover  *server.Recovery // set after a loss of records; nil: a normal start
 	API      cluster.API      // the API of a new cluster: see server.Options
 	Balance  balance.Options
 	Logger   *slog.Logger // nil: no log
 
-	AllowedHosts []string // names by which HTTP clients reach Listener, beside the advertised ones
+	// AllowedHosts are the names by which HTTP clients may reach Listener, in addition to the hosts
+	// in AdvertiseClientURLs.
+	AllowedHosts []string
 
 	DataDir             string    // required; created if it doesn't exist
 	AdvertiseClientURLs []url.URL // required: how clients reach Listener
 
-	// A standalone scheduler has none of these. All are HOST:PORT.
-	PeerAddr          string   // where it listens for other schedulers; the host is an IP address
-	AdvertisePeerAddr string   // how they reach PeerAddr
+	// The addresses in a group of schedulers, each as HOST:PORT. A standalone scheduler has none.
+	PeerAddr          string   // where this scheduler listens for the others; the host is an IP address
+	AdvertisePeerAddr string   // how the other schedulers reach PeerAddr
 	Peers             []string // the AdvertisePeerAddr of each scheduler of the group
 }
 
@@ -86,7 +88,8 @@ func (c *Config) checkAddresses() error {
 	return nil
 }
 
-// checkCertificate is a server.Check.
+// checkCertificate reports a problem with the TLS files, such as a certificate that expires soon.
+// It is a server.Check.
 func (c *Config) checkCertificate(context.Context) cluster.Health {
 	what, remedy, critical := c.TLS.Check()
 	if what == "" {
@@ -100,13 +103,13 @@ func (c *Config) checkCertificate(context.Context) cluster.Health {
 // Node is a scheduler that serves. Make it with Start. Its methods may be called from any
 // goroutine.
 type Node struct {
-	lock   *os.File
+	lock   *os.File // keeps other processes out of the data directory
 	etcd   *etcd
-	client *clientv3.Client
+	client *clientv3.Client // calls the embedded etcd
 	server *server.Server
 	http   *http.Server
 
-	err     chan error
+	err     chan error // holds the first fatal error: see Err
 	closing sync.Once
 }
 
@@ -127,16 +130,17 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := n.openEtcd(ctx, &cfg); err != nil {
 		return nil, err
 	}
+
+	// The scheduler's service is added to etcd's gRPC server, because TiKV's clients expect both
+	// services at one address.
 	m := newMember(n.etcd.Server, n.client, cfg.alone())
-	// g has etcd's services, and gets the scheduler's below. Real clients expect both at one
-	// address.
 	options := append(server.GRPCOptions(), grpc.ConnectionTimeout(listener.HandshakeTimeout))
-	g := v3rpc.Server(n.etcd.Server, nil, nil, options...)
-	reflection.Register(g)
+	grpcServer := v3rpc.Server(n.etcd.Server, nil, nil, options...) // no TLS config, no extra interceptor
+	reflection.Register(grpcServer)
 	n.server = server.Start(server.Options{
 		Name:        cfg.name(),
 		Member:      m,
-		GRPC:        g,
+		GRPC:        grpcServer,
 		Logger:      cfg.Logger,
 		Recover:     cfg.Recover,
 		API:         cfg.API,
@@ -146,9 +150,11 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		Checks:      []server.Check{httpapi.CheckOthers(m, cfg.name(), cfg.TLS.Transport()), cfg.checkCertificate},
 	})
 
-	// The node serves before a leader is elected. While no scheduler leads, this port tells why,
-	// and an administrator clears etcd's alarms there.
+	// The node serves before a leader is elected. While no scheduler leads, clients learn the
+	// reason at this port, and an administrator can clear etcd's alarms through it.
 	n.serve(&cfg)
+
+	// Wait for a leader. If etcd stops, now or after Start, the node has failed and the wait ends.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -158,7 +164,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}()
 	if err := n.server.AwaitLeader(ctx); err != nil {
 		select {
-		case err = <-n.err: // the cause
+		case err = <-n.err: // a failure of the node is the real cause
 		default:
 		}
 		return nil, err
@@ -178,6 +184,7 @@ func (n *Node) openEtcd(ctx context.Context, cfg *Config) (err error) {
 	return nil
 }
 
+// fail sends err to the channel of Err, unless err is nil or an earlier error waits there.
 func (n *Node) fail(err error) {
 	if err == nil {
 		return

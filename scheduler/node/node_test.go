@@ -1,3 +1,6 @@
+// Tests of whole schedulers, each with its embedded etcd and a real port: one scheduler alone, and
+// groups that lose and replace members.
+
 package node
 
 import (
@@ -24,8 +27,11 @@ import (
 	"tinykv/scheduler/server"
 )
 
-const stepLimit = 3 * time.Minute // a step takes less than a second on an idle machine
+// stepLimit bounds one step of a test. A step takes less than a second on an idle machine.
+const stepLimit = 3 * time.Minute
 
+// step returns the context for one step of a test. It ends after stepLimit. Unlike t.Context, it
+// can also be used in a cleanup function.
 func step(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), stepLimit)
@@ -47,6 +53,7 @@ func config(t *testing.T, dir string) Config {
 	}
 }
 
+// start starts a scheduler, which is closed at the end of the test.
 func start(t *testing.T, cfg Config) *Node {
 	t.Helper()
 	n, err := Start(step(t), cfg)
@@ -55,6 +62,7 @@ func start(t *testing.T, cfg Config) *Node {
 	return n
 }
 
+// connect returns a client of the schedulers with the given configurations.
 func connect(t *testing.T, configs ...Config) *client.Client {
 	t.Helper()
 	var addrs []string
@@ -103,17 +111,19 @@ func TestReflectionListsTheServicesOfEtcdAndOfPD(t *testing.T) {
 	assert.Subset(t, names, []string{"pdpb.PD", "etcdserverpb.KV"})
 }
 
+// A scheduler starts three times in one directory. It keeps the cluster id and the store, and its
+// ids and timestamps keep increasing.
 func TestRestartContinuesTheCluster(t *testing.T) {
 	dir := t.TempDir()
-	id := uint64(0)
-	last := uint64(0)
-	cluster := uint64(0)
+	lastID := uint64(0)
+	lastTS := uint64(0)
+	clusterID := uint64(0)
 	for round := range 3 {
 		cfg := config(t, dir)
 		n := start(t, cfg)
 		pd := connect(t, cfg)
 		if round == 0 {
-			cluster = n.ClusterID()
+			clusterID = n.ClusterID()
 			first := region.Region{
 				ID:    2,
 				Epoch: region.Epoch{ConfVer: 1, Version: 1},
@@ -123,25 +133,25 @@ func TestRestartContinuesTheCluster(t *testing.T) {
 			require.NoError(t, err)
 			require.True(t, created)
 		}
-		assert.Equal(t, cluster, n.ClusterID())
+		assert.Equal(t, clusterID, n.ClusterID())
 		store, err := pd.Store(step(t), 1)
 		require.NoError(t, err)
 		assert.Equal(t, "kv:1", store.Store.Address)
-		id, last = assertContinues(t, pd, id, last)
+		lastID, lastTS = assertContinues(t, pd, lastID, lastTS)
 		require.NoError(t, n.Close(step(t)))
 	}
 }
 
-// assertContinues asserts that ids and timestamps are greater than the last ones, and returns the
-// new ones.
-func assertContinues(t *testing.T, pd *client.Client, id, last uint64) (uint64, uint64) {
+// assertContinues allocates an id and a timestamp, asserts that they are greater than lastID and
+// lastTS, and returns them.
+func assertContinues(t *testing.T, pd *client.Client, lastID, lastTS uint64) (uint64, uint64) {
 	t.Helper()
 	next, err := pd.AllocID(step(t))
 	require.NoError(t, err)
-	assert.Greater(t, next, id)
+	assert.Greater(t, next, lastID)
 	ts, err := pd.Timestamp(step(t))
 	require.NoError(t, err)
-	assert.Greater(t, ts.Uint64(), last)
+	assert.Greater(t, ts.Uint64(), lastTS)
 	return next, ts.Uint64()
 }
 
@@ -164,6 +174,7 @@ func group(t *testing.T) (configs []Config) {
 	return configs
 }
 
+// inGroup returns cfg for the scheduler at addr, in the group whose addresses are peers.
 func inGroup(cfg Config, addr string, peers ...string) Config {
 	cfg.PeerAddr = addr
 	cfg.AdvertisePeerAddr = addr
@@ -171,6 +182,8 @@ func inGroup(cfg Config, addr string, peers ...string) Config {
 	return cfg
 }
 
+// startAll starts the schedulers concurrently, because Start returns only when a majority of the
+// group runs. It returns the nodes in the order of configs.
 func startAll(t *testing.T, configs []Config) []*Node {
 	t.Helper()
 	type result struct {
@@ -199,16 +212,19 @@ func TestAnotherSchedulerTakesOver(t *testing.T) {
 	configs := group(t)
 	nodes := startAll(t, configs)
 	pd := connect(t, configs...)
-	id, last := assertContinues(t, pd, 0, 0)
+	lastID, lastTS := assertContinues(t, pd, 0, 0)
 	members, err := pd.Members(step(t))
 	require.NoError(t, err)
+
+	// Stop the leader.
 	for i, n := range nodes {
 		assert.Equal(t, nodes[0].ClusterID(), n.ClusterID())
 		if configs[i].AdvertiseClientURLs[0].String() == members.Leader.URLs[0] {
 			require.NoError(t, n.Close(step(t)))
 		}
 	}
-	assertContinues(t, pd, id, last)
+
+	assertContinues(t, pd, lastID, lastTS)
 	next, err := pd.Members(step(t))
 	require.NoError(t, err)
 	assert.NotEqual(t, members.Leader.URLs, next.Leader.URLs)
@@ -228,6 +244,8 @@ func TestViewOfHealthNamesAStoppedScheduler(t *testing.T) {
 	}
 	require.NoError(t, nodes[2].Close(step(t)))
 	awaitDown(true)
+
+	// The stopped scheduler starts again at its old address.
 	lis, err := net.Listen("tcp", configs[2].Listener.Addr().String())
 	require.NoError(t, err)
 	configs[2].Listener = lis
@@ -246,6 +264,8 @@ func TestLeaderWithoutAMajorityOfEtcdStopsServing(t *testing.T) {
 		leader = slices.IndexFunc(nodes, leads)
 		return leader >= 0
 	}, stepLimit, 50*time.Millisecond)
+
+	// Stop the two other schedulers.
 	require.NoError(t, nodes[(leader+1)%3].Close(step(t)))
 	require.NoError(t, nodes[(leader+2)%3].Close(step(t)))
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -260,14 +280,19 @@ func TestLostSchedulerOfThreeIsReplaced(t *testing.T) {
 	configs := group(t)
 	nodes := startAll(t, configs)
 	pd := connect(t, configs...)
-	id, last := assertContinues(t, pd, 0, 0)
+	lastID, lastTS := assertContinues(t, pd, 0, 0)
 	require.NoError(t, nodes[2].Close(step(t)))
 
-	start(t, inGroup(config(t, t.TempDir()), configs[2].PeerAddr, configs[2].Peers...))
+	// A scheduler with an empty directory takes the address of the lost one. When one more
+	// scheduler stops, the group has a majority only if the replacement has joined it.
+	replacement := inGroup(config(t, t.TempDir()), configs[2].PeerAddr, configs[2].Peers...)
+	start(t, replacement)
 	require.NoError(t, nodes[0].Close(step(t)))
-	assertContinues(t, pd, id, last)
+	assertContinues(t, pd, lastID, lastTS)
 }
 
+// Only one scheduler of three starts, with an empty directory. It must not create a member of etcd
+// while the other two don't answer.
 func TestEmptySchedulerWhosePeersAreSilentFoundsNoGroup(t *testing.T) {
 	t.Parallel() // it mostly waits
 	cfg := group(t)[0]
@@ -284,11 +309,15 @@ func TestSingleSchedulerGrowsIntoAGroup(t *testing.T) {
 	peers := []string{peerAddr(t), peerAddr(t)}
 	single := start(t, config(t, dir))
 	require.NoError(t, single.Close(step(t)))
+
+	// The standalone scheduler restarts with a list of peers, and a new scheduler joins it.
 	start(t, inGroup(config(t, dir), peers[0], peers...))
 	second := start(t, inGroup(config(t, t.TempDir()), peers[1], peers...))
 	assert.Equal(t, single.ClusterID(), second.ClusterID())
 }
 
+// Two schedulers of three are lost for good. Scheduler 0, the survivor, continues the cluster from
+// its own copy of the records, but only if it is told to recover the right cluster.
 func TestSurvivorOfThreeContinuesFromItsOwnDirectory(t *testing.T) {
 	t.Parallel() // it mostly waits
 	configs := group(t)
@@ -301,9 +330,13 @@ func TestSurvivorOfThreeContinuesFromItsOwnDirectory(t *testing.T) {
 	}
 	_, err := pd.Bootstrap(step(t), client.Store{ID: 1, Address: "kv:1"}, first)
 	require.NoError(t, err)
-	_, err = nodes[0].client.Get(step(t), "k") // its copy has all records then
+
+	// After a linearizable read of any key, the survivor's copy has all records.
+	_, err = nodes[0].client.Get(step(t), "k")
 	require.NoError(t, err)
 	require.NoError(t, nodes[0].Close(step(t)))
+
+	// A recovery is refused while the other schedulers run.
 	survivor := func(recovery *server.Recovery, peers ...string) Config {
 		cfg := inGroup(config(t, configs[0].DataDir), configs[0].PeerAddr, peers...)
 		cfg.Recover = recovery
@@ -313,15 +346,19 @@ func TestSurvivorOfThreeContinuesFromItsOwnDirectory(t *testing.T) {
 	_, err = Start(step(t), survivor(recovery, configs[0].Peers...))
 	require.ErrorContains(t, err, "leave out --recover-cluster", "the others run")
 
+	// The other schedulers are lost. The survivor refuses to start as a standalone scheduler
+	// without a recovery, and refuses to recover another cluster.
 	for _, n := range nodes[1:] {
 		_ = n.Close(step(t)) // if the last one leads, it has no majority for its last write
 	}
 	_, err = Start(step(t), config(t, configs[0].DataDir))
 	require.ErrorContains(t, err, fmt.Sprint("--recover-cluster ", pd.ClusterID()),
 		"without peers it would wait for ever")
-	_, err = Start(step(t), survivor(&server.Recovery{ClusterID: 7}, configs[0].Peers...))
+	otherCluster := &server.Recovery{ClusterID: 7}
+	_, err = Start(step(t), survivor(otherCluster, configs[0].Peers...))
 	require.ErrorContains(t, err, "correct the id")
 
+	// With the right cluster id, the survivor starts and knows the store.
 	cfg := survivor(recovery, configs[0].Peers...)
 	start(t, cfg)
 	store, err := connect(t, cfg).Store(step(t), 1)

@@ -23,16 +23,18 @@ func (n *Node) serve(cfg *Config) {
 	port := cmux.New(cfg.TLS.Listener(cfg.Listener))
 	port.SetReadTimeout(listener.HandshakeTimeout)
 	forGRPC := port.Match(cmux.HTTP2())
-	forHTTP := port.Match(cmux.HTTP1Fast(http.MethodPatch))
+	forHTTP := port.Match(cmux.HTTP1Fast(http.MethodPatch)) // the default methods, and PATCH
 	hosts := slices.Clone(cfg.AllowedHosts)
 	for _, u := range cfg.AdvertiseClientURLs {
 		hosts = append(hosts, u.Hostname())
 	}
-	n.http = listener.NewHTTPServer(httpapi.New(n.server, cfg.TLS.Transport()), cfg.Logger, hosts...)
+	handler := httpapi.New(n.server, cfg.TLS.Transport())
+	n.http = listener.NewHTTPServer(handler, cfg.Logger, hosts...)
 	n.http.ReadTimeout = httpTimeout
 	n.http.WriteTimeout = httpTimeout
-	// All three end when the listener fails or is closed. The gRPC server knows which of the two
-	// has happened.
+
+	// All three goroutines end when the listener fails or is closed. Only n.server.Serve tells the
+	// two cases apart: it returns nil after Close. So only its error is reported.
 	go func() { _ = port.Serve() }()
 	go func() { _ = n.http.Serve(forHTTP) }()
 	go func() { n.fail(n.server.Serve(forGRPC)) }()

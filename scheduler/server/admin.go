@@ -1,5 +1,5 @@
-// What administrators ask of the scheduler. Each method returns ErrNotLeader if this server does
-// not lead.
+// The methods with which administrators inspect and steer the scheduler. Each method returns
+// ErrNotLeader if this server does not lead.
 
 package server
 
@@ -11,12 +11,12 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// State is the leader's state. It is valid only during the call that gets it, and heartbeats wait
-// for that call.
+// State is the leader's state, as Inspect and Schedule pass it to a function. It is valid only
+// until that function returns. The leader's lock is held meanwhile, so heartbeats wait.
 type State struct {
 	Cluster  *cluster.Cluster
 	Balancer *balance.Balancer
-	History  []StartedOperator // the last ones of this leadership, the oldest first
+	History  []StartedOperator // the latest operators of this leadership, the oldest first
 	Now      int64             // milliseconds since 1970
 }
 
@@ -26,7 +26,9 @@ type StartedOperator struct {
 	At       time.Time
 }
 
-func (l *leader) state() State { return State{l.cluster, l.balancer, l.history, l.now().UnixMilli()} }
+func (l *leader) state() State {
+	return State{Cluster: l.cluster, Balancer: l.balancer, History: l.history, Now: l.now().UnixMilli()}
+}
 
 // Inspect calls read, which must change nothing, and returns its error.
 func (s *Server) Inspect(read func(State) error) error {
@@ -46,15 +48,15 @@ func (s *Server) Schedule(decide func(State) ([]balance.Operator, error)) (start
 	if err != nil {
 		return nil, err
 	}
-	defer func() { l.startOperators(started) }() // after the unlock
+	defer func() { l.startOperators(started) }() // runs after the unlock, because it takes mu itself
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return decide(l.state())
 }
 
-// SetLeaderPolicy evicts all leaders from a store, grants it the leaders of all its regions, or
-// ends either. The policy is durable, and cluster.Store.Leaders shows it. Errors come from
-// cluster.Cluster.SetLeaderPolicy.
+// SetLeaderPolicy sets the policy of a store: evict all leaders from the store, make the store the
+// leader of all its regions, or neither. The policy is durable, and cluster.Store.Leaders shows it.
+// Errors come from cluster.Cluster.SetLeaderPolicy.
 func (s *Server) SetLeaderPolicy(storeID uint64, policy cluster.LeaderPolicy) error {
 	l, err := s.leading()
 	if err != nil {
@@ -85,7 +87,7 @@ func (s *Server) UndrainStore(storeID uint64) error {
 // ScatterLeaders spreads the leaders of the regions in a range evenly, once. It returns the
 // operators that it has started.
 func (s *Server) ScatterLeaders(keys region.Range) ([]balance.Operator, error) {
-	return s.Schedule(func(s State) ([]balance.Operator, error) {
-		return s.Balancer.ScatterLeaders(s.Cluster, keys, s.Now), nil
+	return s.Schedule(func(state State) ([]balance.Operator, error) {
+		return state.Balancer.ScatterLeaders(state.Cluster, keys, state.Now), nil
 	})
 }

@@ -11,8 +11,9 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// LoadGlobalConfig returns settings of the cluster: "api" is a cluster.API, and "tidb" is true or
-// false, see Options.HasTiDB.
+// LoadGlobalConfig returns the requested settings of the cluster. There are two. The setting "api"
+// is the cluster.API. The setting "tidb" is true if TiDB has ever started on the cluster, and
+// otherwise false: see Options.HasTiDB.
 func (s *Server) LoadGlobalConfig(
 	ctx context.Context, req *pdpb.LoadGlobalConfigRequest,
 ) (*pdpb.LoadGlobalConfigResponse, error) {

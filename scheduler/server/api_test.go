@@ -1,3 +1,5 @@
+// The API of a cluster, raw or transactional, is chosen once, when the cluster is created.
+
 package server_test
 
 import (
@@ -13,6 +15,7 @@ import (
 
 func TestClusterKeepsItsAPI(t *testing.T) {
 	member := newMember()
+	// The first start creates a raw cluster. The second start names no API, and finds the raw one.
 	for _, api := range []cluster.API{cluster.RawAPI, ""} {
 		r := runWith(t, server.Options{Member: member, API: api})
 		res, err := r.LoadGlobalConfig(t.Context(), &pdpb.LoadGlobalConfigRequest{Names: []string{"api", "other"}})
@@ -21,6 +24,8 @@ func TestClusterKeepsItsAPI(t *testing.T) {
 		assert.Equal(t, pdpb.ErrorType_GLOBAL_CONFIG_NOT_FOUND, res.GetItems()[1].GetError().GetType())
 		require.NoError(t, r.server.Close(t.Context()))
 	}
+
+	// A start that asks for the other API fails.
 	_, err := server.New(t.Context(), server.Options{Member: member, API: cluster.TxnAPI})
 	assert.ErrorContains(t, err, "the cluster has the API raw")
 }

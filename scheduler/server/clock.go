@@ -1,4 +1,4 @@
-// The driver of tso.Clock.
+// steadyClock: a tso.Clock with real time and a lock.
 
 package server
 
@@ -12,7 +12,7 @@ import (
 // steadyClock follows the wall clock, except that it never goes back. Any goroutine may use it.
 type steadyClock struct {
 	wall    func() time.Time
-	started time.Time
+	started time.Time // the origin of the monotonic time that clock needs
 
 	mu    sync.Mutex
 	clock tso.Clock
@@ -32,7 +32,8 @@ func (c *steadyClock) read() (now time.Time, lead time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	wall := c.wall()
-	now = time.UnixMilli(c.clock.Now(wall.UnixMilli(), time.Since(c.started).Milliseconds()))
+	elapsed := time.Since(c.started)
+	now = time.UnixMilli(c.clock.Now(wall.UnixMilli(), elapsed.Milliseconds()))
 	return now, now.Sub(wall.Truncate(time.Millisecond))
 }
 

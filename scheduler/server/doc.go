@@ -1,6 +1,6 @@
 // Package server implements the scheduler's gRPC service, pdpb.PD, for TiKV's clients and for
-// stores. The state machines of packages tso and cluster decide; a Member elects the leader and
-// keeps the durable records.
+// stores. The state machines of packages tso and cluster make the decisions. A Member elects the
+// leader and keeps the durable records.
 //
 //	   clients, stores                                 etcd, or memory
 //	        │ gRPC                                               ▲
@@ -13,8 +13,8 @@
 //	└───────────────────────────────────────────────────────────────────┘
 //
 // One scheduler of a group leads. Only the leader has the state of the cluster: it loads the
-// records when it is elected, and drops the state when its leadership ends. The others answer
-// GetMembers, which tells clients where the leader is, and refuse the rest.
+// records when it is elected, and drops the state when its leadership ends. The other schedulers
+// answer GetMembers, which tells clients where the leader is, and refuse calls that need the state.
 //
 // Example: a standalone scheduler without a disk. Package node builds the scheduler for real
 // clusters.
@@ -40,6 +40,7 @@
 // wrong cluster id, a scheduler that doesn't lead, and a failed disk are gRPC status errors. Calls
 // that are not implemented return Unimplemented.
 //
-// The leaders of regions get the orders of the balancer, of package balance, as responses to their
-// heartbeats. The server also calls stores: SplitRegions asks the leaders of regions to split them.
+// The balancer (package balance) decides which replicas and leaders move. The leader of a region
+// gets the balancer's orders as responses to its heartbeats. The server also calls stores:
+// SplitRegions asks the leaders of regions to split them.
 package server

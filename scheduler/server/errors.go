@@ -21,7 +21,8 @@ func (s *Server) header() *pdpb.ResponseHeader {
 	return &pdpb.ResponseHeader{ClusterId: s.ClusterID()}
 }
 
-// checkCluster refuses a request for another cluster. PD's clients recognise the text.
+// checkCluster refuses a request for another cluster, with a text that PD's clients recognise. It
+// refuses every request while the server is closing or doesn't know its own cluster id yet.
 func (s *Server) checkCluster(h *pdpb.RequestHeader) error {
 	if s.ctx.Err() != nil || s.ClusterID() == 0 {
 		return toStatus(ErrNotLeader)
@@ -35,8 +36,8 @@ func (s *Server) checkCluster(h *pdpb.RequestHeader) error {
 	return nil
 }
 
-// logOtherCluster logs the first request for another cluster. That cluster's scheduler may have run
-// at this address and lost its data.
+// logOtherCluster logs a warning if id is the id of another cluster, unless the last warning was
+// about the same id. That cluster's scheduler may have run at this address and lost its data.
 func (s *Server) logOtherCluster(id uint64) {
 	if id == 0 || s.ClusterID() == 0 || id == s.ClusterID() {
 		return
@@ -50,7 +51,9 @@ func (s *Server) logOtherCluster(id uint64) {
 		id, s.ClusterID(), id, id))
 }
 
-// reply returns a header for an error about the cluster, and a gRPC status for any other error.
+// reply turns the result of a call into the header of its response. If err is nil, the header has
+// no error. If err is about the cluster (see errorType), the header contains it. For any other err,
+// reply returns no header, and a gRPC status as its error.
 func (s *Server) reply(err error) (*pdpb.ResponseHeader, error) {
 	h := s.header()
 	if err == nil {
@@ -64,6 +67,7 @@ func (s *Server) reply(err error) (*pdpb.ResponseHeader, error) {
 	return h, nil
 }
 
+// errorType returns PD's type for an error about the cluster. It returns false for any other error.
 func errorType(err error) (pdpb.ErrorType, bool) {
 	switch {
 	case errors.Is(err, cluster.ErrNotBootstrapped):
@@ -90,12 +94,13 @@ func toStatus(err error) error {
 	case errors.Is(err, tso.ErrExhausted):
 		return status.Error(codes.OutOfRange, err.Error())
 	}
-	// Another leader, a failed disk or too many requests: the client should look for the leader and
-	// retry.
+	// The remaining errors mean that another scheduler leads, the disk has failed, or too many
+	// requests wait. Unavailable tells the client to look for the leader and retry.
 	return status.Error(codes.Unavailable, err.Error())
 }
 
-// streamError returns the result of a stream's handler after the stream has ended.
+// streamError returns what a stream's handler returns after Recv has failed with err. io.EOF is no
+// failure: the client has closed the stream.
 func streamError(err error) error {
 	if errors.Is(err, io.EOF) {
 		return nil

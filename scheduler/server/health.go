@@ -15,18 +15,18 @@ import (
 )
 
 const (
-	// healthInterval is the time between two rounds of checks, and between two looks at the cluster
-	// for the log.
+	// healthInterval is the time between two rounds of watchHealth.
 	healthInterval = 2 * time.Second
 	// checkLimit bounds a Check.
 	checkLimit = 5 * time.Second
 )
 
 // Check returns problems that the state of the cluster doesn't show, such as a certificate that
-// expires. It should set their field Scheduler.
+// expires. It should set the field Scheduler of each problem.
 type Check func(ctx context.Context) cluster.Health
 
-// watchHealth runs the checks, and logs what begins and ends, until the server closes.
+// watchHealth runs Options.Checks and computes Health in rounds, until the server closes. It keeps
+// the results in s.checked and s.health, and logs each problem that has begun or ended.
 func (s *Server) watchHealth() {
 	var logged cluster.Health
 	for sleep(s.ctx, healthInterval) {
@@ -77,8 +77,8 @@ var restoreProblem = cluster.Problem{
 // Name returns Options.Name.
 func (s *Server) Name() string { return s.opts.Name }
 
-// storeReport returns the report that came with the heartbeat of a store. A store of TiKV sends
-// none.
+// storeReport returns the report in the gRPC metadata of a store's heartbeat. A store of TiKV sends
+// no report, and the result is empty then.
 func storeReport(ctx context.Context) (report cluster.StoreReport) {
 	for _, value := range metadata.ValueFromIncomingContext(ctx, cluster.HealthKey) {
 		_ = json.Unmarshal([]byte(value), &report) // the rest of the heartbeat is still good
@@ -86,13 +86,17 @@ func storeReport(ctx context.Context) (report cluster.StoreReport) {
 	return report
 }
 
-// sendHealth adds the recent problems of a store to the response to its heartbeat. It leaves out
-// what this heartbeat may have ended: the store's silence, and the problems of its previous report.
-// With mustReport it adds the problem that makes the store report its highest timestamp. It also
-// names the other stores that are out of space.
+// sendHealth adds a list of problems to the response to a store's heartbeat, as a gRPC trailer.
+// previous describes that store before the heartbeat, and stores are all stores. The list has:
+//
+//   - the store's own problems, from the last round of watchHealth
+//   - the problem OutOfSpace for each other store that is out of space
+//   - if mustReport is set, recoveryProblem, which makes the store report its highest timestamp
 func (s *Server) sendHealth(
 	ctx context.Context, stores []cluster.StoreInfo, previous *cluster.StoreInfo, mustReport bool,
 ) {
+	// Keep only this store's problems. Leave out the problems that this heartbeat may have ended:
+	// the store's silence, and the problems in its previous report.
 	health := slices.DeleteFunc(slices.Clone(*s.health.Load()), func(p cluster.Problem) bool {
 		isSilence := p.Kind == cluster.Disconnected || p.Kind == cluster.Down
 		return p.Store != previous.Store.ID || isSilence || previous.Stats.Problems.Has(p.Kind)
@@ -104,7 +108,10 @@ func (s *Server) sendHealth(
 		}
 	}
 	for _, other := range stores {
-		if other.Store.ID != previous.Store.ID && other.Store.State != cluster.Tombstone && other.Stats.IsOutOfSpace() {
+		if other.Store.ID == previous.Store.ID || other.Store.State == cluster.Tombstone {
+			continue
+		}
+		if other.Stats.IsOutOfSpace() {
 			health = append(health, cluster.Problem{Kind: cluster.OutOfSpace, Store: other.Store.ID})
 		}
 	}
@@ -112,6 +119,6 @@ func (s *Server) sendHealth(
 		health = append(health, recoveryProblem)
 	}
 	data, _ := json.Marshal(health)
-	// An error means that this is no gRPC call.
+	// SetTrailer fails if ctx doesn't belong to a gRPC call.
 	_ = grpc.SetTrailer(ctx, metadata.Pairs(cluster.HealthKey, string(data)))
 }

@@ -1,4 +1,4 @@
-// What a server has only while it leads.
+// The type leader: the state that a server has only while it leads.
 
 package server
 
@@ -26,23 +26,28 @@ type leader struct {
 	api       cluster.API
 	log       *slog.Logger
 	metrics   *metrics
-	clock     *steadyClock      // for the balancer: timeouts must not wait for a wall clock that has jumped back
 	dial      []grpc.DialOption // for calls to stores
+
+	// clock gives the balancer its time. The wall clock would delay the balancer's timeouts after
+	// a jump back.
+	clock *steadyClock
 
 	timestamps *timestamps
 	safePoints *safePoints
 
-	metaMu   sync.Mutex // held from the decision about a change until its commit; taken before mu
-	settings Settings   // guarded by metaMu
+	// metaMu lets only one change of the stores or the settings run at a time. It is held from the
+	// decision about the change until its commit. Take it before mu.
+	metaMu   sync.Mutex
+	settings Settings // guarded by metaMu
 
 	settingsExpiry *time.Timer // ends the settings of ConfigureFor; guarded by metaMu
 
-	mu       sync.RWMutex // guards the fields below
+	mu       sync.RWMutex // guards cluster, balancer, history, reported and stores
 	cluster  *cluster.Cluster
 	balancer *balance.Balancer
 	history  []StartedOperator
 	reported map[uint64]bool      // the stores whose highest timestamp is known, during a recovery
-	stores   map[uint64]responses // to the stores that lead regions
+	stores   map[uint64]responses // by store id: the queue of responses to its region heartbeats
 
 	idsMu sync.Mutex // guards ids
 	ids   *cluster.IDs
@@ -50,19 +55,22 @@ type leader struct {
 	recovering atomic.Bool // timestamps wait for the reports of the stores: see lost_records.go
 	idsKnown   atomic.Bool // false while a recovery has heard from no store
 
-	regionsChanged chan struct{} // has capacity 1: regions must be saved
-	savedRegions   map[uint64]region.Epoch
-	stopping       chan struct{} // closed by stop
-	background     sync.WaitGroup
+	regionsChanged chan struct{}           // has capacity 1; tells flushRegions to save the regions
+	savedRegions   map[uint64]region.Epoch // by region id: the epoch in the region's record
+	stopping       chan struct{}           // closed by stop
+	background     sync.WaitGroup          // flushRegions and patrol
 }
 
-// newLeader loads the records, and creates them for a new cluster. The error is invalidRecords if
-// another attempt doesn't help.
-func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*leader, error) {
+// newLeader builds the leader's state after an election, and starts its goroutines. It loads the
+// records, and creates them for a new cluster. The error is invalidRecords if another attempt would
+// fail in the same way.
+func newLeader(ctx context.Context, leadership Leadership, opts *Options, m *metrics) (*leader, error) {
 	found, err := loadRecords(ctx, opts.Member)
 	if err != nil {
 		return nil, err
 	}
+
+	// Complete the records for a recovery or for a new cluster, and check them.
 	switch {
 	case opts.Recover != nil:
 		err = opts.Recover.apply(found, opts.Now())
@@ -89,7 +97,9 @@ func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*l
 	if len(found.settings) > 0 {
 		opts.Logger.Info("saved settings have priority over flags", "settings", found.settings)
 	}
-	err = save(l, map[string]any{
+
+	// Save the records that a recovery or a new cluster has changed.
+	err = save(leadership, map[string]any{
 		RecordCluster:    found.meta,
 		recordTimestamp:  found.timestamp,
 		recordIDs:        found.ids,
@@ -99,8 +109,8 @@ func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*l
 		return nil, err
 	}
 
-	s := &leader{
-		Leadership:     l,
+	l := &leader{
+		Leadership:     leadership,
 		clusterID:      c.ID(),
 		api:            found.meta.API,
 		log:            opts.Logger,
@@ -108,32 +118,33 @@ func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*l
 		metrics:        m,
 		settings:       found.settings,
 		dial:           opts.DialOptions,
-		timestamps:     newTimestamps(l, opts, int64(found.timestamp.Bound)),
-		safePoints:     &safePoints{records: l, SafePoints: found.safePoints},
+		timestamps:     newTimestamps(leadership, opts, int64(found.timestamp.Bound)),
+		safePoints:     &safePoints{records: leadership, SafePoints: found.safePoints},
 		cluster:        c,
 		balancer:       balance.New(balancing, opts.Now().UnixMilli()),
 		stores:         map[uint64]responses{},
-		ids:            cluster.NewIDs(found.ids.Bound, 0),
+		ids:            cluster.NewIDs(found.ids.Bound, cluster.DefaultIDStep),
 		regionsChanged: make(chan struct{}, 1),
 		savedRegions:   map[uint64]region.Epoch{},
 		stopping:       make(chan struct{}),
 		reported:       map[uint64]bool{},
 	}
-	s.recovering.Store(found.recovering)
-	s.idsKnown.Store(!found.recovering)
+	l.recovering.Store(found.recovering)
+	l.idsKnown.Store(!found.recovering)
 	for _, r := range found.regions {
-		s.savedRegions[r.ID] = r.Epoch
+		l.savedRegions[r.ID] = r.Epoch
 	}
-	s.background.Go(s.flushRegions)
-	s.background.Go(s.patrol)
-	s.log.Info("scheduler leads", "cluster_id", c.ID(), "api", s.api, "bootstrapped", c.Bootstrapped(),
+	l.background.Go(l.flushRegions)
+	l.background.Go(l.patrol)
+	l.log.Info("scheduler leads", "cluster_id", c.ID(), "api", l.api, "bootstrapped", c.Bootstrapped(),
 		"stores", len(c.Stores()), "regions", len(found.regions))
-	return s, nil
+	return l, nil
 }
 
 func (l *leader) now() time.Time { return l.clock.now() }
 
-// stop saves the regions, and rejects calls that wait for timestamps.
+// stop rejects the calls that wait for timestamps, and ends the leader's goroutines. Then it saves
+// the regions, if the leadership is still valid.
 func (l *leader) stop() error {
 	l.timestamps.stop()
 	close(l.stopping)

@@ -15,6 +15,7 @@ import (
 	"tinykv/proto/metapb"
 	"tinykv/proto/pdpb"
 	"tinykv/scheduler/server"
+	"tinykv/scheduler/tso"
 )
 
 // candidate is a member that leads when the test sends it a term. All members of a group share one
@@ -33,7 +34,7 @@ func (c *candidate) Campaign(ctx context.Context) (server.Leadership, error) {
 	}
 }
 
-// term is a leadership that ends when the test closes its channel.
+// term is a server.Leadership that ends when the test closes the channel ended.
 type term struct {
 	*server.Memory
 	ended chan struct{}
@@ -62,7 +63,7 @@ type group struct {
 	records *server.Memory
 	members [2]*candidate
 	servers [2]*running
-	term    *term
+	term    *term // the latest leadership
 }
 
 func runGroup(t *testing.T) *group {
@@ -78,12 +79,13 @@ func runGroup(t *testing.T) *group {
 	return g
 }
 
+// elect makes the member with the given index the leader. It doesn't end the previous term.
 func (g *group) elect(member int) {
 	g.term = &term{Memory: g.records, ended: make(chan struct{})}
 	g.members[member].elected <- g.term
 }
 
-// allocID waits until the server leads.
+// allocID allocates an id. It retries until the server leads.
 func allocID(t *testing.T, r *running) (id uint64) {
 	t.Helper()
 	require.Eventually(t, func() bool {
@@ -94,13 +96,14 @@ func allocID(t *testing.T, r *running) (id uint64) {
 	return id
 }
 
+// timestamp asks for one timestamp, and returns it as an integer.
 func timestamp(t *testing.T, r *running) (int64, error) {
 	t.Helper()
 	stream, err := r.Tso(t.Context())
 	require.NoError(t, err)
 	_ = stream.Send(&pdpb.TsoRequest{Header: header(), Count: 1})
 	res, err := stream.Recv()
-	return res.GetTimestamp().GetPhysical()<<18 + res.GetTimestamp().GetLogical(), err
+	return res.GetTimestamp().GetPhysical()<<tso.LogicalBits + res.GetTimestamp().GetLogical(), err
 }
 
 func assertNotLeader(t *testing.T, err error) {
@@ -121,17 +124,20 @@ func TestFollowerSendsClientsToTheLeader(t *testing.T) {
 	members, err := follower.GetMembers(t.Context(), &pdpb.GetMembersRequest{})
 	require.NoError(t, err)
 	assert.Equal(t, []string{url}, members.GetLeader().GetClientUrls())
-	assert.Equal(t, uint64(42), members.GetHeader().GetClusterId())
+	assert.Equal(t, uint64(testClusterID), members.GetHeader().GetClusterId())
 }
 
+// The two servers lead in turn. Each new leader knows the store, and continues above the ids and
+// timestamps of the previous leader.
 func TestNextLeaderContinues(t *testing.T) {
 	g := runGroup(t)
 	bootstrap(t, g.servers[0])
 	id := allocID(t, g.servers[0])
 	last := int64(0)
-	for next := range 4 {
-		deposed := g.servers[next%2]
-		leader := g.servers[(next+1)%2]
+	for round := range 4 {
+		current, next := round%2, (round+1)%2
+		deposed := g.servers[current]
+		leader := g.servers[next]
 		at, err := timestamp(t, deposed)
 		require.NoError(t, err)
 		assert.Greater(t, at, last)
@@ -140,7 +146,7 @@ func TestNextLeaderContinues(t *testing.T) {
 		close(g.term.ended)
 		_, err = timestamp(t, deposed)
 		assertNotLeader(t, err)
-		g.elect((next + 1) % 2)
+		g.elect(next)
 		newer := allocID(t, leader)
 		assert.Greater(t, newer, id)
 		id = newer
@@ -150,13 +156,15 @@ func TestNextLeaderContinues(t *testing.T) {
 	}
 }
 
+// Store 1 takes the address of store 7, which is a tombstone. The next leader loads the stores in
+// the order of their ids, so it meets the tombstone when the address is in use already.
 func TestNextLeaderAcceptsAStoreAtTheAddressOfATombstone(t *testing.T) {
 	member := newMember()
 	r := run(t, member)
 	bootstrap(t, r)
 	require.Nil(t, putStore(t, r, &metapb.Store{Id: 7, Address: "kv:7"}))
 	require.Nil(t, putStore(t, r, &metapb.Store{Id: 7, State: metapb.StoreState_Tombstone}))
-	require.Nil(t, putStore(t, r, &metapb.Store{Id: 1, Address: "kv:7"})) // the smaller id is loaded first
+	require.Nil(t, putStore(t, r, &metapb.Store{Id: 1, Address: "kv:7"}))
 	require.NoError(t, r.server.Close(t.Context()))
 
 	store, err := run(t, member).GetStore(t.Context(), &pdpb.GetStoreRequest{Header: header(), StoreId: 1})

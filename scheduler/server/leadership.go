@@ -14,10 +14,10 @@ var ErrNotLeader = errors.New("not leader: another scheduler leads, or none does
 
 // The limits of one Save. A larger one would fail, and that ends the leadership.
 const (
-	// MaxRecords is how many records it may write. That many regions fit in MaxSaveBytes, even with
-	// the longest keys.
+	// MaxRecords is how many records one Save may write. That many regions fit in MaxSaveBytes,
+	// even with the longest keys.
 	MaxRecords = 64
-	// MaxSaveBytes is the size of all their values.
+	// MaxSaveBytes limits the total size of the values: 64 KiB less than 4 MiB.
 	MaxSaveBytes = 4<<20 - 64<<10
 )
 
@@ -26,10 +26,10 @@ const (
 type Member interface {
 	// Load returns the records whose names begin with prefix, as of the last acknowledged Save.
 	Load(ctx context.Context, prefix string) (map[string][]byte, error)
-	// Members describes all schedulers of the group, and which one leads: nil if this one knows no
-	// leader.
+	// Members describes all schedulers of the group, and the one that leads. leader is nil if this
+	// member knows no leader.
 	Members(ctx context.Context) (all []MemberInfo, leader *MemberInfo, err error)
-	// Campaign returns when this member leads.
+	// Campaign blocks until this member is elected, and returns its leadership.
 	Campaign(ctx context.Context) (Leadership, error)
 }
 

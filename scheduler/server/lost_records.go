@@ -1,10 +1,11 @@
 // The recovery of a scheduler that has lost its records.
 //
-// No clock tells how far the lost scheduler's timestamps and ids had come: it may have been
-// recovered itself, or its clock may have jumped. The stores know. So the new scheduler asks each
-// store for the highest timestamp and id that it has, and continues above them. It grants
-// timestamps once a majority of the voters of each region has answered, because one of these has
-// each committed write.
+// The new scheduler must continue above all timestamps and ids of the lost one. The present time is
+// no safe starting point: the lost scheduler may have been ahead of it, after a recovery of its own
+// or a jump of its clock. So the new scheduler asks each store for the highest timestamp and id
+// that the store has, and continues above them. It grants timestamps once a majority of the
+// voters of each region has answered, because every committed write is on at least one voter of
+// such a majority.
 
 package server
 
@@ -19,11 +20,12 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// recoveryMargin covers what the lost scheduler has allocated, and no store has seen. Timestamps
-// skip this time, and ids skip as many as it has milliseconds.
+// recoveryMargin covers the timestamps and ids that the lost scheduler has allocated but no store
+// has seen. Timestamps skip this much time. Ids skip one id for each millisecond of it.
 const recoveryMargin = time.Minute
 
-// Recovery continues a cluster whose scheduler has lost its records. The stores report the rest.
+// Recovery continues a cluster whose scheduler has lost its records. The administrator gives only
+// the cluster id. The stores report everything else.
 type Recovery struct {
 	ClusterID uint64
 }
@@ -42,8 +44,9 @@ func (r *Recovery) Check(found cluster.Meta) error {
 // apply changes the loaded records, found, so that they continue the lost cluster. found may be
 // empty, an old copy of the lost records, or the records of a new cluster without stores.
 //
-// Timestamps and ids continue no lower than at the present time in milliseconds. That also covers
-// the ids of stores that never report, unless a thousand ids were allocated in every second.
+// Timestamps and ids both continue no lower than the present time in milliseconds since 1970. So
+// new ids are also above the ids on stores that never report, unless the lost scheduler had
+// allocated more ids than there have been milliseconds.
 func (r *Recovery) apply(found *records, now time.Time) error {
 	if err := r.Check(found.meta); err != nil {
 		return invalidRecords{err}
@@ -59,8 +62,9 @@ func (r *Recovery) apply(found *records, now time.Time) error {
 	return nil
 }
 
-// skipReported skips the ids and timestamps that a store reports during a recovery. It returns
-// whether the store has yet to report its highest timestamp.
+// skipReported moves the next id and the next timestamp above the highest ones in a store's
+// heartbeat. missing is true if the store has yet to report its highest timestamp. Outside a
+// recovery, skipReported does nothing.
 func (l *leader) skipReported(ctx context.Context, stats *cluster.StoreStats) (missing bool, err error) {
 	if !l.recovering.Load() {
 		return false, nil
@@ -96,6 +100,8 @@ func (l *leader) maybeEndRecovery() {
 	l.log.Info("the stores have reported, the recovery has ended")
 }
 
+// majoritiesHaveReported reports whether the known regions cover all keys, and a majority of the
+// voters of each region has reported its highest timestamp.
 func (l *leader) majoritiesHaveReported() bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -113,7 +119,8 @@ func (l *leader) majoritiesHaveReported() bool {
 				reported++
 			}
 		}
-		if r.Term == 0 || reported <= voters/2 { // without a term, the region is from an old record
+		// Without a term, the region is known only from an old record, not from a heartbeat.
+		if r.Term == 0 || reported <= voters/2 {
 			return false
 		}
 	}

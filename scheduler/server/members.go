@@ -21,9 +21,12 @@ func (s *Server) GetMembers(ctx context.Context, req *pdpb.GetMembersRequest) (*
 	case err != nil:
 		return nil, toStatus(fmt.Errorf("%w: %w", cluster.ErrNoScheduler, err))
 	case s.ClusterID() == 0 || (leader == nil && s.noElection.Load() != nil):
+		// The cluster id is not known yet, or no scheduler leads and the last campaign has failed.
 		return nil, toStatus(s.noLeader(errors.New("the schedulers are starting")))
 	case leader != nil:
-		s.noElection.Store(nil) // a follower's campaign returns only when it leads
+		// A scheduler leads, so the error of the last campaign is out of date. The campaign loop
+		// clears that error only when this server is elected, so a follower clears it here.
+		s.noElection.Store(nil)
 	}
 	res := &pdpb.GetMembersResponse{Header: s.header()}
 	for i := range members {

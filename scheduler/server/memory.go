@@ -37,7 +37,7 @@ func (m *Memory) Members(context.Context) ([]MemberInfo, *MemberInfo, error) {
 	return []MemberInfo{m.info}, &m.info, nil
 }
 
-// Campaign implements Member.
+// Campaign implements Member. A Memory is elected at once, and is its own Leadership.
 func (m *Memory) Campaign(ctx context.Context) (Leadership, error) { return m, ctx.Err() }
 
 // Save implements Leadership.
@@ -57,7 +57,7 @@ func (m *Memory) Save(records map[string][]byte) error {
 // Valid implements Leadership.
 func (m *Memory) Valid() bool { return true }
 
-// Done implements Leadership.
+// Done implements Leadership. The leadership never ends, so the channel is nil.
 func (m *Memory) Done() <-chan struct{} { return nil }
 
 // Resign implements Leadership.

@@ -1,5 +1,6 @@
-// Operators: the balancer decides, and the streams of region heartbeats carry its orders to the
-// leaders of the regions.
+// Operators. An operator is the balancer's plan for one region: a list of steps, such as "add a
+// learner on store 4". An order tells the region's leader to carry out the next step. Orders travel
+// as responses on the streams of region heartbeats.
 
 package server
 
@@ -20,16 +21,17 @@ import (
 const (
 	// patrolInterval is the time between two patrols of the balancer.
 	patrolInterval = 100 * time.Millisecond
-	// maxResponses is how many responses may wait for a store that is slow to receive them. Others
-	// are dropped: orders are repeated.
+	// maxResponses is how many responses may wait for a store that is slow to receive them. Further
+	// responses are dropped. That is safe, because the leader repeats overdue orders.
 	maxResponses = 1024
 	// maxHistory is how many started operators the leader remembers.
 	maxHistory = 1000
 )
 
-// responses go to one store.
+// responses is the queue of responses to the region heartbeats of one store.
 type responses chan *pdpb.RegionHeartbeatResponse
 
+// add queues res, or drops it if the queue is full.
 func (r responses) add(res *pdpb.RegionHeartbeatResponse) {
 	select {
 	case r <- res:
@@ -59,13 +61,15 @@ func (l *leader) patrol() {
 	}
 }
 
+// startOperators logs, counts and remembers the operators that the balancer has just started, and
+// sends the first order of each. The caller must not hold mu.
 func (l *leader) startOperators(started []balance.Operator) {
 	for _, o := range started {
 		l.log.Info("operator started", "region", o.RegionID, "reason", o.Reason, "steps", o.Steps)
 		l.metrics.operators.WithLabelValues(o.Reason).Inc()
 		l.mu.Lock()
 		dropped := max(0, len(l.history)+1-maxHistory)
-		l.history = append(l.history[dropped:], StartedOperator{o, l.now()})
+		l.history = append(l.history[dropped:], StartedOperator{Operator: o, At: l.now()})
 		l.mu.Unlock()
 		l.sendOrder(o.RegionID)
 	}
@@ -78,11 +82,13 @@ func (l *leader) sendOrder(regionID uint64) {
 	step, ok := l.balancer.Order(l.cluster, regionID, l.now().UnixMilli())
 	r, _ := l.cluster.RegionByID(regionID)
 	o, _ := l.balancer.Operator(regionID)
-	store := l.stores[r.Leader.StoreID]
+	queue := l.stores[r.Leader.StoreID]
 	l.mu.Unlock()
-	if !ok || store == nil {
+	if !ok || queue == nil {
 		return
 	}
+
+	// Find the peer that the step is about. A new learner has no peer yet, and needs an id.
 	peer, _ := r.Region.PeerOn(step.Store)
 	if step.Kind == balance.AddLearner {
 		id, err := l.allocIDs(1)
@@ -91,17 +97,22 @@ func (l *leader) sendOrder(regionID uint64) {
 		}
 		peer.ID, peer.StoreID = id, step.Store
 	}
+
 	res := toOrder(&r, &o, regionpb.FromPeer(peer))
 	if voter, joint := o.Replaced(&r); joint {
+		// The step promotes a learner that replaces a voter. One joint change promotes the learner
+		// and demotes the voter.
 		demote := &pdpb.ChangePeer{Peer: regionpb.FromPeer(voter), ChangeType: eraftpb.ConfChangeType_AddLearnerNode}
 		promote := res.ChangePeer
 		res.ChangePeer = nil
 		res.ChangePeerV2 = &pdpb.ChangePeerV2{Changes: []*pdpb.ChangePeer{promote, demote}}
 	}
 	res.Header = &pdpb.ResponseHeader{ClusterId: l.clusterID}
-	store.add(res)
+	queue.add(res)
 }
 
+// toOrder returns the order for the first of the operator's remaining steps. peer is the peer that
+// this step is about.
 func toOrder(r *cluster.RegionInfo, o *balance.Operator, peer *metapb.Peer) *pdpb.RegionHeartbeatResponse {
 	res := &pdpb.RegionHeartbeatResponse{
 		RegionId: r.Region.ID, RegionEpoch: regionpb.FromEpoch(r.Region.Epoch), TargetPeer: regionpb.FromPeer(r.Leader),
@@ -114,6 +125,7 @@ func toOrder(r *cluster.RegionInfo, o *balance.Operator, peer *metapb.Peer) *pdp
 		res.ChangePeer = &pdpb.ChangePeer{Peer: peer, ChangeType: eraftpb.ConfChangeType_AddNode}
 	case balance.Remove:
 		res.ChangePeer = &pdpb.ChangePeer{Peer: peer, ChangeType: eraftpb.ConfChangeType_RemoveNode}
+		// A voter first becomes a learner. The next order removes that learner.
 		if o.Demotes(r) {
 			res.ChangePeer.ChangeType = eraftpb.ConfChangeType_AddLearnerNode
 		}
@@ -138,7 +150,9 @@ func (s *Server) ScatterRegion(
 	if len(ids) == 0 {
 		ids = []uint64{req.GetRegionId()}
 	}
-	left := ids
+
+	// Retry with the same pauses and the same default limit as SplitRegions.
+	left := ids // the regions that are not scattered yet
 	pause := firstSplitPause
 	retries := cmp.Or(req.GetRetryLimit(), defaultSplitRetries)
 	for {

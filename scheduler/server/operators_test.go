@@ -18,6 +18,8 @@ import (
 	"tinykv/scheduler/server"
 )
 
+// The cluster has three stores, and region 2 has only one replica: peer 3 on store 1. The scheduler
+// answers the region's heartbeat with the order to add a learner on store 2.
 func TestLeaderOfARegionIsOrderedToAddAReplica(t *testing.T) {
 	r := run(t, newMember())
 	bootstrap(t, r)
@@ -54,20 +56,24 @@ func TestLeaderOfARegionIsOrderedToAddAReplica(t *testing.T) {
 	assert.Equal(t, pdpb.OperatorStatus_RUNNING, operator.Status)
 }
 
+// An operator moves the replica of region 2 from store 1 to store 7. Store 7 has no replica yet,
+// but the scheduler must refuse to remove it.
 func TestStoreThatIsAboutToGetAReplicaIsNotRemoved(t *testing.T) {
 	now := time.Now()
-	r := runWith(t, server.Options{Member: newMember(), ClusterID: 42, Now: func() time.Time { return now }})
+	r := runWith(t, server.Options{Member: newMember(), ClusterID: testClusterID, Now: func() time.Time { return now }})
 	bootstrap(t, r)
 	require.Nil(t, putStore(t, r, &metapb.Store{Id: 7, Address: "kv:7"}))
 	_, err := r.server.Schedule(func(s server.State) ([]balance.Operator, error) {
-		for _, id := range []uint64{1, 7} {
+		const regionID, source, target = 2, 1, 7
+		// Both stores and the region's leader send a heartbeat before the move.
+		for _, id := range []uint64{source, target} {
 			require.NoError(t, s.Cluster.StoreHeartbeat(cluster.StoreStats{StoreID: id}, s.Now))
 		}
-		info, _ := s.Cluster.RegionByID(2)
+		info, _ := s.Cluster.RegionByID(regionID)
 		info.Leader, info.Term = info.Region.Peers[0], 5
 		_, err := s.Cluster.RegionHeartbeat(info)
 		require.NoError(t, err)
-		return s.Balancer.MoveReplica(s.Cluster, 2, 1, 7, s.Now)
+		return s.Balancer.MoveReplica(s.Cluster, regionID, source, target, s.Now)
 	})
 	require.NoError(t, err)
 	assert.Contains(t, putStore(t, r, &metapb.Store{Id: 7, State: metapb.StoreState_Tombstone}).GetMessage(),

@@ -16,9 +16,10 @@ import (
 // RecordCluster is the name of the record that has the cluster.Meta, in JSON.
 const RecordCluster = "cluster"
 
+// The names of the other records. The comment beside each name gives the type of its value.
 const (
-	recordTimestamp  = "timestamp"  // bound: all allocated timestamps are below it
-	recordIDs        = "ids"        // bound: all allocated ids are below it
+	recordTimestamp  = "timestamp"  // boundRecord: all allocated timestamps are below it
+	recordIDs        = "ids"        // boundRecord: all allocated ids are below it
 	recordSafePoint  = "safepoint"  // cluster.SafePoints
 	recordSettings   = "settings"   // Settings
 	recordRecovering = "recovering" // bool: see lost_records.go
@@ -37,7 +38,8 @@ type records struct {
 	regions        []region.Region
 }
 
-// invalidRecords is an error that another attempt to lead doesn't fix.
+// invalidRecords is an error about the content of the records. Another attempt to lead would find
+// the same records, so the server gives up.
 type invalidRecords struct{ error }
 
 // loadRecords returns all records. The error is invalidRecords if one can't be decoded.
@@ -47,6 +49,7 @@ func loadRecords(ctx context.Context, m Member) (*records, error) {
 		return nil, fmt.Errorf("load the scheduler's records: %w", err)
 	}
 	r := &records{}
+	// fixed says into which field each record with a fixed name is decoded.
 	fixed := map[string]any{
 		RecordCluster:    &r.meta,
 		recordTimestamp:  &r.timestamp,
@@ -75,7 +78,7 @@ func loadRecords(ctx context.Context, m Member) (*records, error) {
 	return r, nil
 }
 
-// encode returns records for Save.
+// encode converts each value to JSON. The result is the argument for Leadership.Save.
 func encode(values map[string]any) (map[string][]byte, error) {
 	encoded := map[string][]byte{}
 	for name, value := range values {
@@ -106,4 +109,5 @@ func save(l Leadership, values map[string]any) error {
 	return l.Save(encoded)
 }
 
+// regionRecord returns the name of the record of a region.
 func regionRecord(id uint64) string { return regionPrefix + strconv.FormatUint(id, 10) }

@@ -1,3 +1,5 @@
+// Tests of a scheduler that has lost its records and is started with Options.Recover.
+
 package server_test
 
 import (
@@ -12,7 +14,8 @@ import (
 	"tinykv/scheduler/server"
 )
 
-func recovery() *server.Recovery { return &server.Recovery{ClusterID: 42} }
+// recovery returns the option that recovers the cluster of these tests.
+func recovery() *server.Recovery { return &server.Recovery{ClusterID: testClusterID} }
 
 // assertWaitsForStores asserts that a scheduler allocates no id, and says why.
 func assertWaitsForStores(t *testing.T, r *running) {
@@ -25,12 +28,11 @@ func assertWaitsForStores(t *testing.T, r *running) {
 }
 
 func TestStoresJoinARecoveredCluster(t *testing.T) {
-	lost := recovery()
-	r := runWith(t, server.Options{Member: newMember(), Recover: lost})
+	r := runWith(t, server.Options{Member: newMember(), Recover: recovery()})
 	assertWaitsForStores(t, r)
 
-	// A store registers when the scheduler doesn't know it. It must not create a region of all
-	// keys.
+	// The scheduler doesn't know store 1, so the store has to register again. Bootstrap must be
+	// refused, because it would create a region that covers all keys. PutStore succeeds.
 	heartbeat, err := r.StoreHeartbeat(t.Context(),
 		&pdpb.StoreHeartbeatRequest{Header: header(), Stats: &pdpb.StoreStats{StoreId: 1}})
 	require.NoError(t, err)
@@ -43,6 +45,7 @@ func TestStoresJoinARecoveredCluster(t *testing.T) {
 	require.NoError(t, err)
 	assert.Nil(t, put.GetHeader().GetError())
 
+	// After the first heartbeat of a known store, the scheduler allocates ids.
 	_, err = r.StoreHeartbeat(t.Context(),
 		&pdpb.StoreHeartbeatRequest{Header: header(), Stats: &pdpb.StoreStats{StoreId: 1}})
 	require.NoError(t, err)
@@ -51,22 +54,27 @@ func TestStoresJoinARecoveredCluster(t *testing.T) {
 	assert.Greater(t, id.GetId(), uint64(1e12), "ids continue at the milliseconds since 1970")
 }
 
+// The recovery starts from an old copy of the cluster's records, and keeps the stores in that copy.
 func TestOldCopyIsRecoveredWithItsStores(t *testing.T) {
-	member, lost := newMember(), recovery()
+	member := newMember()
 	r := run(t, member)
 	bootstrap(t, r)
 	require.NoError(t, r.server.Close(t.Context()))
-	r = runWith(t, server.Options{Member: member, Recover: lost})
+	r = runWith(t, server.Options{Member: member, Recover: recovery()})
 	assertWaitsForStores(t, r)
 	store, err := r.GetStore(t.Context(), &pdpb.GetStoreRequest{Header: header(), StoreId: 1})
 	require.NoError(t, err)
 	assert.Equal(t, "kv:1", store.GetStore().GetAddress())
 }
 
+// An administrator recovers cluster 43 by mistake. That cluster has no stores, so a recovery of the
+// right cluster, 42, may replace it. Once cluster 42 has a store, the same mistake is refused.
 func TestRecoveryReplacesOnlyAClusterWithoutStores(t *testing.T) {
 	member, mistake := newMember(), recovery()
 	mistake.ClusterID = 43
-	require.NoError(t, runWith(t, server.Options{Member: member, Recover: mistake}).server.Close(t.Context()))
+	mistaken := runWith(t, server.Options{Member: member, Recover: mistake})
+	require.NoError(t, mistaken.server.Close(t.Context()))
+
 	r := runWith(t, server.Options{Member: member, Recover: recovery()})
 	put, err := r.PutStore(t.Context(), &pdpb.PutStoreRequest{
 		Header: header(),
@@ -75,6 +83,7 @@ func TestRecoveryReplacesOnlyAClusterWithoutStores(t *testing.T) {
 	require.NoError(t, err)
 	require.Nil(t, put.GetHeader().GetError())
 	require.NoError(t, r.server.Close(t.Context()))
+
 	_, err = server.New(t.Context(), server.Options{Member: member, Recover: mistake})
 	assert.ErrorContains(t, err, "cluster 42, which has stores")
 }

@@ -1,4 +1,5 @@
-// The scheduler's part in the recovery from the loss of a majority: it gives up the failed stores.
+// The scheduler's part in the recovery of regions that have lost a majority of their replicas: it
+// removes the failed stores. For the recovery of the scheduler itself, see lost_records.go.
 
 package server
 
@@ -9,8 +10,9 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// RemoveFailedStore makes a store a tombstone, whatever replicas it has. Errors: balance.ErrNotNow
-// while it sends heartbeats; any error from cluster.Cluster.RemoveFailedStore.
+// RemoveFailedStore makes a store a tombstone, even if the store still has replicas. It returns
+// balance.ErrNotNow if the store has sent a heartbeat recently. Other errors come from
+// cluster.Cluster.RemoveFailedStore.
 func (s *Server) RemoveFailedStore(storeID uint64) error {
 	l, err := s.leading()
 	if err != nil {
@@ -18,7 +20,9 @@ func (s *Server) RemoveFailedStore(storeID uint64) error {
 	}
 	return l.updateMeta(func() (cluster.Change, error) {
 		if info, err := l.cluster.Store(storeID); err == nil && info.Store.State != cluster.Tombstone {
-			info.Store.State = cluster.Up // the status of an offline store doesn't tell whether it is silent
+			// For an offline store, StoreStatus returns Offline, whether the store is silent or
+			// not. So ask about this copy of the store as if it were up.
+			info.Store.State = cluster.Up
 			status := l.balancer.StoreStatus(&info, l.now().UnixMilli())
 			if status != balance.Disconnected && status != balance.Down {
 				return cluster.Change{}, fmt.Errorf("%w: store %d has sent a heartbeat recently",

@@ -29,13 +29,16 @@ const (
 	regionSaveInterval = time.Second
 )
 
-// RegionHeartbeat receives the heartbeats of a store's regions. It responds to invalid ones, and
-// when the leader of a region has something to do.
+// RegionHeartbeat receives the heartbeats of the regions that a store leads. Most heartbeats get no
+// response. The server responds if a heartbeat is invalid, or if it has an order for the leader of
+// a region.
 func (s *Server) RegionHeartbeat(
 	stream grpc.BidiStreamingServer[pdpb.RegionHeartbeatRequest, pdpb.RegionHeartbeatResponse],
 ) error {
 	out := make(responses, maxResponses)
-	go func() { // ends with the stream's context, when the handler has returned
+	// This goroutine sends the queued responses. It ends with the stream's context, which gRPC
+	// cancels when the handler has returned.
+	go func() {
 		for {
 			select {
 			case res := <-out:
@@ -67,6 +70,9 @@ func (s *Server) RegionHeartbeat(
 	})
 }
 
+// handleHeartbeat updates the cluster from the heartbeat of a region, and sends the region's next
+// order, if there is one. out is the queue of the stream that the heartbeat came on. Later orders
+// for the same store go to that queue, too.
 func (l *leader) handleHeartbeat(req *pdpb.RegionHeartbeatRequest, out responses) error {
 	if err := l.checkSender(req.GetLeader().GetStoreId()); err != nil {
 		return err
@@ -100,7 +106,7 @@ func (l *leader) handleHeartbeat(req *pdpb.RegionHeartbeatRequest, out responses
 	if err != nil {
 		return err
 	}
-	if result.Meta {
+	if result.Meta { // the region's epoch is new
 		l.requestSave()
 	}
 	l.sendOrder(info.Region.ID)
@@ -118,7 +124,8 @@ func (l *leader) checkSender(storeID uint64) error {
 	return err
 }
 
-// toFlow returns the flow in a heartbeat. Without an interval it is not measured.
+// toFlow returns the bytes and keys per second that a region has read and written. If the heartbeat
+// gives no interval, the result is the zero Flow, which means "not measured".
 func toFlow(req *pdpb.RegionHeartbeatRequest) cluster.Flow {
 	start := req.GetInterval().GetStartTimestamp()
 	end := req.GetInterval().GetEndTimestamp()
@@ -166,6 +173,8 @@ func (l *leader) saveRegions() error {
 	l.mu.RLock()
 	regions := l.cluster.Regions()
 	l.mu.RUnlock()
+
+	// Collect the writes and the deletions.
 	current := make(map[uint64]region.Epoch, len(regions))
 	changed := map[string]any{}
 	for _, r := range regions {
@@ -183,6 +192,8 @@ func (l *leader) saveRegions() error {
 			records[regionRecord(id)] = nil
 		}
 	}
+
+	// One Save takes at most MaxRecords records.
 	names := slices.Sorted(maps.Keys(records))
 	for part := range slices.Chunk(names, MaxRecords) {
 		batch := make(map[string][]byte, len(part))
@@ -219,6 +230,7 @@ func (s *Server) GetRegionByID(_ context.Context, req *pdpb.GetRegionByIDRequest
 	})
 }
 
+// lookup answers a request for one region. It calls find under the read lock to select the region.
 func (s *Server) lookup(
 	h *pdpb.RequestHeader, find func(*cluster.Cluster) (cluster.RegionInfo, bool),
 ) (*pdpb.GetRegionResponse, error) {
@@ -284,6 +296,8 @@ func (s *Server) BatchScanRegions(
 	return &pdpb.BatchScanRegionsResponse{Header: h, Regions: found}, nil
 }
 
+// scan returns the regions that overlap the ranges, each region once and at most limit in all, and
+// the header for the response. A limit of 0 or less means defaultScanLimit.
 func (s *Server) scan(
 	h *pdpb.RequestHeader, ranges []region.Range, limit int32,
 ) ([]*pdpb.Region, *pdpb.ResponseHeader, error) {
@@ -305,7 +319,8 @@ func (s *Server) scan(
 	var found []*pdpb.Region
 	seen := map[uint64]bool{}
 	for _, keys := range ranges {
-		// The first region may be the last one of the previous range, and doesn't count then.
+		// Ask for one more region than is left. The first region of this range may be the last
+		// region of the previous range, and is skipped then.
 		for _, info := range l.cluster.ScanRegions(keys, left+1) {
 			if left == 0 || seen[info.Region.ID] {
 				continue
@@ -318,6 +333,7 @@ func (s *Server) scan(
 	return found, header, nil
 }
 
+// fromRegion converts a region to its protocol message, with the learners marked.
 func fromRegion(info *cluster.RegionInfo) *metapb.Region {
 	r := regionpb.FromRegion(info.Region)
 	for _, p := range r.Peers {

@@ -15,6 +15,8 @@ import (
 func TestBatchScanWithALimitSkipsNoRegion(t *testing.T) {
 	r := run(t, newMember())
 	bootstrap(t, r)
+
+	// Split the key space at c, e and g, into the regions 10, 11, 12 and 13.
 	split := &pdpb.ReportBatchSplitRequest{Header: header()}
 	bounds := []string{"", "c", "e", "g", ""}
 	for i := range uint64(4) {
@@ -26,7 +28,9 @@ func TestBatchScanWithALimitSkipsNoRegion(t *testing.T) {
 	_, err := r.ReportBatchSplit(t.Context(), split)
 	require.NoError(t, err)
 
-	ranges := []*pdpb.KeyRange{ // the first two begin in region 10
+	// The first two ranges both begin in region 10. That region must count only once against the
+	// limit of 3. Otherwise the scan would leave out region 12 and continue with region 13.
+	ranges := []*pdpb.KeyRange{
 		{EndKey: []byte("a")},
 		{StartKey: []byte("b"), EndKey: []byte("f")},
 		{StartKey: []byte("h")},

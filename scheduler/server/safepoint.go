@@ -1,4 +1,5 @@
-// The calls about the safe point of garbage collection.
+// The calls about the safe point of garbage collection (GC). Stores may delete the versions that
+// only reads below the safe point would need.
 
 package server
 
@@ -13,7 +14,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// maxServiceIDBytes limits the id of a service. All services are in one record.
+// maxServiceIDBytes limits the id of a service, because all services share one record, and the
+// size of a record is limited.
 const maxServiceIDBytes = 256
 
 // safePoints holds the GC safe points. A change is durable before a store or client learns about
@@ -90,8 +92,8 @@ func (s *Server) UpdateServiceGCSafePoint(
 	if err != nil {
 		return nil, err
 	}
+	// The id must be UTF-8, because the record is JSON, and JSON would replace the invalid bytes.
 	if id := req.GetServiceId(); len(id) > maxServiceIDBytes || !utf8.Valid(id) {
-		// JSON would change an id that is not UTF-8
 		h, err := s.reply(fmt.Errorf("%w: service id %.40q: use at most %d bytes of UTF-8",
 			cluster.ErrInvalid, id, maxServiceIDBytes))
 		return &pdpb.UpdateServiceGCSafePointResponse{Header: h}, err
@@ -104,9 +106,11 @@ func (s *Server) UpdateServiceGCSafePoint(
 		h, err := s.reply(err)
 		return &pdpb.UpdateServiceGCSafePointResponse{Header: h}, err
 	}
+
+	// The response describes the service that holds the safe point back the furthest.
 	service, least := after.Least(now)
 	ttl := least.Expires - now
-	if least.Expires == math.MaxInt64 {
+	if least.Expires == math.MaxInt64 { // it never expires
 		ttl = math.MaxInt64
 	}
 	return &pdpb.UpdateServiceGCSafePointResponse{

@@ -45,8 +45,8 @@ func GRPCOptions() []grpc.ServerOption {
 			MinTime:             5 * time.Second,
 			PermitWithoutStream: true,
 		}),
-		// Without fixed windows, gRPC answers each request for a timestamp with a ping to measure
-		// the bandwidth.
+		// Use flow-control windows of a fixed size. Otherwise gRPC answers each request for a
+		// timestamp with a ping, to measure the bandwidth.
 		grpc.StaticStreamWindowSize(1 << 20), grpc.StaticConnWindowSize(2 << 20),
 	}
 }
@@ -54,14 +54,15 @@ func GRPCOptions() []grpc.ServerOption {
 // Options of a Server.
 type Options struct {
 	Member      Member            // required; the caller closes it after the server
-	GRPC        *grpc.Server      // serves the PD service, too; nil: a new one, with a health service
-	DialOptions []grpc.DialOption // additional ones for calls to stores
+	GRPC        *grpc.Server      // gets the PD service added; nil: a new server, with a health service
+	DialOptions []grpc.DialOption // additional options for calls to stores
 	Logger      *slog.Logger      // nil: no log
 	Now         func() time.Time  // nil: time.Now
 	ClusterID   uint64            // the id of a new cluster; 0: random
-	Recover     *Recovery         // nil: continue with the records as they are
+	Recover     *Recovery         // set after a loss of records; nil: a normal start
 	Balance     balance.Options
-	// The API of a new cluster; "": cluster.TxnAPI. If it is set, an existing cluster must have it.
+	// API is the API of a new cluster; "" means cluster.TxnAPI. If API is set and the cluster
+	// exists, the cluster must have this API.
 	API    cluster.API
 	Checks []Check // run every two seconds, also while no scheduler leads
 
@@ -92,11 +93,11 @@ type Server struct {
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
 	closeOnce  sync.Once
-	campaigner sync.WaitGroup
-	led        chan struct{} // closed when this server leads for the first time
-	failed     chan struct{} // closed when this server can never lead
-	failure    error         // why; read it after failed is closed
-	stopped    error         // the error from stopping the last leadership; read it after campaigner is done
+	campaigner sync.WaitGroup // the goroutines campaign and watchHealth
+	led        chan struct{}  // closed when this server leads for the first time
+	failed     chan struct{}  // closed when this server can never lead
+	failure    error          // why; read it after failed is closed
+	stopped    error          // the error from stopping the last leadership; read it after campaigner is done
 }
 
 // New returns a server that doesn't listen yet, as soon as it leads or knows the leader. Errors
@@ -110,8 +111,9 @@ func New(ctx context.Context, opts Options) (*Server, error) {
 	return s, nil
 }
 
-// Start returns a server that campaigns, and doesn't listen yet. It refuses its own calls until it
-// leads or AwaitLeader has returned. The other services of Options.GRPC need no leader.
+// Start returns a server that campaigns, and doesn't listen yet. The server refuses the calls of
+// the PD service until it leads or AwaitLeader has returned. The other services of Options.GRPC
+// need no leader.
 func Start(opts Options) *Server {
 	s := &Server{
 		opts:    opts.withDefaults(),
@@ -153,8 +155,8 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// AwaitLeader learns the id of the cluster, from the records of whichever scheduler leads. For a
-// recovery, it waits until this server leads. It fails if a record is damaged or ctx ends. The
+// AwaitLeader waits until a scheduler leads, and learns the id of the cluster from the records. For
+// a recovery, it waits until this server leads. It fails if a record is damaged or ctx ends. The
 // error is one line with the remedy.
 func (s *Server) AwaitLeader(ctx context.Context) error {
 	for {
@@ -167,6 +169,8 @@ func (s *Server) AwaitLeader(ctx context.Context) error {
 			return s.noLeader(context.Cause(ctx))
 		case <-time.After(campaignPause):
 		}
+
+		// This server doesn't lead. Unless it is to recover the cluster, any other leader will do.
 		if s.opts.Recover != nil {
 			continue
 		}
@@ -180,8 +184,8 @@ func (s *Server) AwaitLeader(ctx context.Context) error {
 	}
 }
 
-// noLeader returns an error that says why no scheduler leads. If no campaign has failed, that is
-// the given cause.
+// noLeader returns an error that says why no scheduler leads. The reason is the error of the last
+// failed campaign, or cause if there is no such error.
 func (s *Server) noLeader(cause error) error {
 	if last := s.noElection.Load(); last != nil {
 		cause = *last
@@ -191,12 +195,12 @@ func (s *Server) noLeader(cause error) error {
 
 // campaign leads whenever this member is elected, until the server closes.
 func (s *Server) campaign() {
-	var logged time.Time
-	hasLed := sync.OnceFunc(func() { close(s.led) })
-	retry := func(err error) {
+	var lastWarning time.Time
+	markLed := sync.OnceFunc(func() { close(s.led) })
+	pauseAfter := func(err error) {
 		s.noElection.Store(&err)
-		if s.ctx.Err() == nil && time.Since(logged) >= warningInterval {
-			logged = time.Now()
+		if s.ctx.Err() == nil && time.Since(lastWarning) >= warningInterval {
+			lastWarning = time.Now()
 			s.log.Warn("scheduler cannot lead", "err", err)
 		}
 		sleep(s.ctx, campaignPause)
@@ -204,7 +208,7 @@ func (s *Server) campaign() {
 	for s.ctx.Err() == nil {
 		leadership, err := s.opts.Member.Campaign(s.ctx)
 		if err != nil {
-			retry(err)
+			pauseAfter(err)
 			continue
 		}
 		l, err := newLeader(s.ctx, leadership, &s.opts, s.metrics)
@@ -215,13 +219,15 @@ func (s *Server) campaign() {
 				close(s.failed)
 				return
 			}
-			retry(err)
+			pauseAfter(err)
 			continue
 		}
+
+		// Lead until the leadership ends or the server closes.
 		s.clusterID.Store(l.clusterID)
 		s.noElection.Store(nil)
 		s.leader.Store(l)
-		hasLed()
+		markLed()
 		select {
 		case <-l.Done():
 			s.log.Warn("scheduler no longer leads")
@@ -284,8 +290,8 @@ func (s *Server) Serve(lis net.Listener) error {
 	}
 }
 
-// Close resigns, ends all streams, waits a second for calls in flight, or less if ctx ends, and
-// saves the regions. A second Close does nothing.
+// Close ends all streams. If the server leads, Close saves the regions and resigns. Then it waits a
+// second for calls in flight, or less if ctx ends. A second Close does nothing.
 func (s *Server) Close(ctx context.Context) error {
 	var err error
 	s.closeOnce.Do(func() {

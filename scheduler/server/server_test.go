@@ -22,11 +22,16 @@ import (
 	"tinykv/proto/metapb"
 	"tinykv/proto/pdpb"
 	"tinykv/scheduler/server"
+	"tinykv/scheduler/tso"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// url is the address that the server advertises. The tests connect in memory instead.
 const url = "http://127.0.0.1:2379"
+
+// testClusterID is the cluster id of the servers that run starts.
+const testClusterID = 42
 
 func newMember() *server.Memory { return server.NewMemory(url) }
 
@@ -35,14 +40,16 @@ type running struct {
 	pdpb.PDClient
 	server *server.Server
 	conn   *grpc.ClientConn
-	served chan error
+	served chan error // gets the result of Serve
 }
 
+// run starts a server of the cluster testClusterID, which keeps its records in m.
 func run(t *testing.T, m server.Member) *running {
 	t.Helper()
-	return runWith(t, server.Options{Member: m, ClusterID: 42})
+	return runWith(t, server.Options{Member: m, ClusterID: testClusterID})
 }
 
+// runWith starts a server, and connects to it in memory. Both are closed at the end of the test.
 func runWith(t *testing.T, opts server.Options) *running {
 	t.Helper()
 	s, err := server.New(t.Context(), opts)
@@ -63,8 +70,10 @@ func runWith(t *testing.T, opts server.Options) *running {
 	return r
 }
 
-func header() *pdpb.RequestHeader { return &pdpb.RequestHeader{ClusterId: 42} }
+func header() *pdpb.RequestHeader { return &pdpb.RequestHeader{ClusterId: testClusterID} }
 
+// bootstrap creates the cluster with store 1 at the address kv:1, and with region 2. That region
+// covers all keys, and its only peer, 3, is on store 1.
 func bootstrap(t *testing.T, r *running) {
 	t.Helper()
 	res, err := r.Bootstrap(t.Context(), &pdpb.BootstrapRequest{
@@ -78,7 +87,7 @@ func bootstrap(t *testing.T, r *running) {
 
 func TestGetMembersReturnsLeader(t *testing.T) {
 	r := run(t, newMember())
-	// without a cluster id
+	// The request has no cluster id: a client learns the id from the response.
 	res, err := r.GetMembers(t.Context(), &pdpb.GetMembersRequest{})
 	require.NoError(t, err)
 	require.Len(t, res.Members, 1)
@@ -86,7 +95,7 @@ func TestGetMembersReturnsLeader(t *testing.T) {
 	assert.NotZero(t, res.Members[0].MemberId)
 	require.Equal(t, url, res.Leader.GetClientUrls()[0])
 	assert.Equal(t, res.Members[0].MemberId, res.Leader.MemberId)
-	assert.Equal(t, uint64(42), res.Header.ClusterId)
+	assert.Equal(t, uint64(testClusterID), res.Header.ClusterId)
 	info, err := r.GetClusterInfo(t.Context(), &pdpb.GetClusterInfoRequest{})
 	require.NoError(t, err)
 	require.Len(t, info.ServiceModes, 1)
@@ -99,7 +108,7 @@ func TestGetMembersReturnsLeader(t *testing.T) {
 func TestRequestForOtherClusterIsRefused(t *testing.T) {
 	r := run(t, newMember())
 	bootstrap(t, r)
-	for _, h := range []*pdpb.RequestHeader{nil, {}, {ClusterId: 43}} {
+	for _, h := range []*pdpb.RequestHeader{nil, {}, {ClusterId: testClusterID + 1}} {
 		_, err := r.AllocID(t.Context(), &pdpb.AllocIDRequest{Header: h})
 		wantMismatch(t, "AllocID", err)
 		_, err = r.GetRegion(t.Context(), &pdpb.GetRegionRequest{Header: h})
@@ -125,8 +134,10 @@ func TestClusterErrorsAreInHeader(t *testing.T) {
 	stores, err := r.GetAllStores(t.Context(), &pdpb.GetAllStoresRequest{Header: header()})
 	require.NoError(t, err)
 	assert.Equal(t, pdpb.ErrorType_NOT_BOOTSTRAPPED, stores.Header.Error.GetType())
-	assert.Equal(t, uint64(42), stores.Header.ClusterId)
+	assert.Equal(t, uint64(testClusterID), stores.Header.ClusterId)
 	bootstrap(t, r)
+
+	// Ask for an unknown store, add a store with an invalid address, and bootstrap a second time.
 	store, err := r.GetStore(t.Context(), &pdpb.GetStoreRequest{Header: header(), StoreId: 9})
 	text := store.GetHeader().GetError().GetMessage()
 	require.NoError(t, err, "%v", store)
@@ -139,6 +150,7 @@ func TestClusterErrorsAreInHeader(t *testing.T) {
 	assert.Equal(t, pdpb.ErrorType_ALREADY_BOOTSTRAPPED, again.Header.Error.GetType())
 }
 
+// A request that has only a header must not crash the server or end in a gRPC error.
 func TestEmptyRequests(t *testing.T) {
 	r := run(t, newMember())
 	ctx, h := t.Context(), header()
@@ -163,21 +175,27 @@ func TestEmptyRequests(t *testing.T) {
 	assert.Equal(t, codes.Unimplemented, status.Code(err), "a call that is not implemented")
 }
 
+// asInteger returns a timestamp as one integer, so that timestamps can be compared.
+func asInteger(ts *pdpb.Timestamp) int64 { return ts.Physical<<tso.LogicalBits + ts.Logical }
+
 func TestTsoReturnsLastTimestampOfBatch(t *testing.T) {
 	r := run(t, newMember())
 	stream, err := r.Tso(t.Context())
 	require.NoError(t, err)
 	last := int64(0)
-	for _, count := range []uint32{1, 10, 262144, 1, 100} {
+	for _, count := range []uint32{1, 10, tso.MaxCount, 1, 100} {
 		require.NoError(t, stream.Send(&pdpb.TsoRequest{Header: header(), Count: count}))
 		res, err := stream.Recv()
 		require.NoError(t, err)
 		ts := res.Timestamp
-		assert.Greater(t, ts.Physical<<18+ts.Logical-int64(count)+1, last)
+		first := asInteger(ts) - int64(count) + 1
+		assert.Greater(t, first, last)
 		assert.Equal(t, count, res.Count)
-		assert.GreaterOrEqual(t, ts.Logical, int64(count)-1)
-		last = ts.Physical<<18 + ts.Logical
+		assert.GreaterOrEqual(t, ts.Logical, int64(count)-1) // the batch lies within one millisecond
+		last = asInteger(ts)
 	}
+
+	// A count of 0 is invalid.
 	_ = stream.Send(&pdpb.TsoRequest{Header: header()})
 	_, err = stream.Recv()
 	assert.Equal(t, codes.InvalidArgument, status.Code(err))
@@ -188,6 +206,9 @@ func TestScanRegions(t *testing.T) {
 	bootstrap(t, r)
 	hb, err := r.RegionHeartbeat(t.Context())
 	require.NoError(t, err)
+
+	// Report three regions, all led by peer 3: region 2 up to g, region 3 from g to p, and region 4
+	// from p on.
 	peer := &metapb.Peer{Id: 3, StoreId: 1}
 	bounds := []string{"", "g", "p", ""}
 	for i := range 3 {
@@ -197,10 +218,13 @@ func TestScanRegions(t *testing.T) {
 		}
 		require.NoError(t, hb.Send(&pdpb.RegionHeartbeatRequest{Header: header(), Region: m, Leader: peer}))
 	}
-	// An invalid heartbeat gets a response, after the earlier ones were processed.
+	// Valid heartbeats get no response. So send an invalid one: its response shows that the server
+	// has processed the earlier ones.
 	_ = hb.Send(&pdpb.RegionHeartbeatRequest{Header: header()})
 	_, err = hb.Recv()
 	require.NoError(t, err)
+
+	// A scan from h finds the regions 3 and 4.
 	res, err := r.ScanRegions(t.Context(), &pdpb.ScanRegionsRequest{Header: header(), StartKey: []byte("h"), Limit: 10})
 	require.NoError(t, err)
 	require.Len(t, res.Regions, 2)
@@ -209,12 +233,14 @@ func TestScanRegions(t *testing.T) {
 	require.Equal(t, uint64(4), res.RegionMetas[1].Id)
 	require.Equal(t, uint64(3), res.Leaders[0].Id)
 	assert.Equal(t, uint64(3), res.Regions[0].Leader.Id)
+
+	// A batch scan that must cover its ranges fails if the limit is too small for that.
 	for _, q := range []struct {
 		start, end string
 		limit      int32
-		all        bool
-		want       int
-		complete   bool
+		all        bool // the regions must cover the ranges
+		want       int  // the number of regions in the response
+		complete   bool // the response has no error
 	}{
 		{start: "a", end: "h", limit: 10, all: true, want: 2, complete: true},
 		{start: "a", end: "h", limit: 1, all: true, want: 0, complete: false},
@@ -230,11 +256,15 @@ func TestScanRegions(t *testing.T) {
 		assert.Len(t, res.Regions, q.want)
 		assert.Equal(t, q.complete, res.Header.Error == nil)
 	}
+
+	// The key z is in region 4, and region 3 comes before it.
 	prev, err := r.GetPrevRegion(t.Context(), &pdpb.GetRegionRequest{Header: header(), RegionKey: []byte("z")})
 	require.NoError(t, err)
 	assert.Equal(t, uint64(3), prev.Region.GetId())
 }
 
+// Three servers run one after the other on the same records. Each server knows the store, the
+// region and the safe point, and continues above the ids and timestamps of the previous server.
 func TestRestartKeepsAcknowledgedChanges(t *testing.T) {
 	member := newMember()
 	var id, safePoint uint64
@@ -250,26 +280,30 @@ func TestRestartKeepsAcknowledgedChanges(t *testing.T) {
 		reg, err := r.GetRegion(t.Context(), &pdpb.GetRegionRequest{Header: header()})
 		require.NoError(t, err)
 		assert.Equal(t, uint64(2), reg.Region.GetId())
+
 		next, err := r.AllocID(t.Context(), &pdpb.AllocIDRequest{Header: header()})
 		require.NoError(t, err, "id %d", next.GetId())
 		assert.Greater(t, next.Id, id, "id %d", next.GetId())
+
 		stream, err := r.Tso(t.Context())
 		require.NoError(t, err)
 		_ = stream.Send(&pdpb.TsoRequest{Header: header(), Count: 1})
 		ts, err := stream.Recv()
 		require.NoError(t, err)
-		assert.Greater(t, ts.Timestamp.Physical<<18+ts.Timestamp.Logical, timestamp)
+		assert.Greater(t, asInteger(ts.Timestamp), timestamp)
+
 		before, err := r.GetGCSafePoint(t.Context(), &pdpb.GetGCSafePointRequest{Header: header()})
 		require.NoError(t, err, "safe point %d", before.GetSafePoint())
 		assert.Equal(t, safePoint, before.SafePoint, "safe point %d", before.GetSafePoint())
-		for _, at := range []uint64{safePoint + 100, safePoint} { // the second one is earlier
+		for _, at := range []uint64{safePoint + 100, safePoint} { // the second update goes back: no effect
 			req := &pdpb.UpdateGCSafePointRequest{Header: header(), SafePoint: at}
 			after, err := r.UpdateGCSafePoint(t.Context(), req)
 			require.NoError(t, err, "safe point %d", after.GetNewSafePoint())
 			assert.Equal(t, safePoint+100, after.NewSafePoint, "safe point %d", after.GetNewSafePoint())
 		}
+
 		id = next.Id
-		timestamp = ts.Timestamp.Physical<<18 + ts.Timestamp.Logical
+		timestamp = asInteger(ts.Timestamp)
 		safePoint += 100
 		assert.NoError(t, r.server.Close(t.Context()))
 	}
@@ -278,7 +312,7 @@ func TestRestartKeepsAcknowledgedChanges(t *testing.T) {
 // failing is a member whose writes can fail.
 type failing struct {
 	*server.Memory
-	err  error
+	err  error  // what Save returns; nil: writes succeed
 	only string // the record whose writes fail, or "" for all
 }
 
@@ -295,6 +329,8 @@ func (f *failing) Save(records map[string][]byte) error {
 func TestFailedSaveChangesNothing(t *testing.T) {
 	disk := &failing{Memory: newMember()}
 	r := run(t, disk)
+
+	// While all writes fail, each call that must write fails and has no effect.
 	disk.err = errors.New("no space left")
 	_, err := r.Bootstrap(t.Context(), &pdpb.BootstrapRequest{
 		Header: header(), Store: &metapb.Store{Id: 1, Address: "kv:1"},
@@ -315,8 +351,9 @@ func TestFailedSaveChangesNothing(t *testing.T) {
 	disk.err = nil
 	bootstrap(t, r)
 
+	// Now only the record with the stores can't be written. A new store is not added.
 	disk.err = errors.New("no space left")
-	disk.only = "cluster"
+	disk.only = server.RecordCluster
 	_, err = r.PutStore(t.Context(), &pdpb.PutStoreRequest{
 		Header: header(),
 		Store:  &metapb.Store{Id: 5, Address: "kv:5"},
@@ -329,21 +366,21 @@ func TestFailedSaveChangesNothing(t *testing.T) {
 
 func TestCloseEndsStreams(t *testing.T) {
 	r := run(t, newMember())
-	tso, err := r.Tso(t.Context())
+	tsoStream, err := r.Tso(t.Context())
 	require.NoError(t, err)
-	_ = tso.Send(&pdpb.TsoRequest{Header: header(), Count: 1})
-	_, err = tso.Recv()
+	_ = tsoStream.Send(&pdpb.TsoRequest{Header: header(), Count: 1})
+	_, err = tsoStream.Recv()
 	require.NoError(t, err)
 	hb, err := r.RegionHeartbeat(t.Context())
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	for range 2 {
+	for range 2 { // the second Close does nothing
 		require.NoError(t, r.server.Close(ctx))
 		assert.NoError(t, ctx.Err())
 	}
 	assert.NoError(t, <-r.served)
-	_, err = tso.Recv()
+	_, err = tsoStream.Recv()
 	assert.Equal(t, codes.Unavailable, status.Code(err))
 	assert.ErrorContains(t, err, "not leader")
 	_, err = hb.Recv()
@@ -367,6 +404,8 @@ func TestInvalidRecordIsRefused(t *testing.T) {
 	assert.ErrorContains(t, err, `"timestamp"`)
 }
 
+// The requests Bootstrap and PutStore may bring ids that the scheduler has not allocated. AllocID
+// must not return these ids later.
 func TestAllocIDSkipsIDsOfStores(t *testing.T) {
 	member := newMember()
 	r := run(t, member)
@@ -385,5 +424,6 @@ func TestAllocIDSkipsIDsOfStores(t *testing.T) {
 	}
 	assert.Greater(t, next(r), uint64(7), "ids up to 7 are in use")
 	require.Nil(t, putStore(t, r, &metapb.Store{Id: 5000, Address: "kv3:1"}))
-	assert.Greater(t, next(run(t, member)), uint64(5000))
+	restarted := run(t, member)
+	assert.Greater(t, next(restarted), uint64(5000))
 }

@@ -1,5 +1,5 @@
-// The options of the balancer by PD's names: as flags, and as settings that change while the
-// scheduler runs.
+// The options of the balancer, under the names that PD gives them. They are flags at the start, and
+// settings that an administrator can change while the scheduler runs.
 
 package server
 
@@ -16,10 +16,11 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// minStoreDownTime is two heartbeats of a store. With a shorter time, the balancer would replace
-// the replicas of a healthy store.
+// minStoreDownTime is the time in which a store sends two heartbeats. With a shorter time, the
+// balancer would replace the replicas of a healthy store.
 const minStoreDownTime = 20 * time.Second
 
+// labelKey matches a valid key of a location label, such as "zone" or "example.com/rack-id".
 var labelKey = regexp.MustCompile(`^[\w./-]+$`)
 
 // DefaultBalance returns PD's defaults, except for AddLimit. PD allows more snapshots at a time,
@@ -34,7 +35,8 @@ func DefaultBalance() balance.Options {
 	}
 }
 
-// BalanceFlags returns flags that change o. Its present values are their defaults.
+// BalanceFlags returns flags that write to the fields of o. The present value of each field is the
+// default of its flag.
 func BalanceFlags(o *balance.Options) *pflag.FlagSet {
 	flags := pflag.NewFlagSet("balance", pflag.ContinueOnError)
 	flags.IntVar(&o.Replicas, "max-replicas", o.Replicas, "replicas of each region, an odd number")
@@ -73,13 +75,14 @@ func CheckBalance(o balance.Options) error {
 // Options.Balance.
 type Settings map[string]string
 
+// apply returns o with the settings applied. It parses each value as the flag of the same name.
 func (s Settings) apply(o balance.Options) (balance.Options, error) {
 	flags := BalanceFlags(&o)
 	for _, name := range slices.Sorted(maps.Keys(s)) {
 		if flags.Lookup(name) == nil {
 			return o, fmt.Errorf("there is no setting %q: use one that the configuration shows", name)
 		}
-		if flags.Set(name, s[name]) != nil {
+		if err := flags.Set(name, s[name]); err != nil {
 			return o, fmt.Errorf("%s %q: use a value of type %s", name, s[name], flags.Lookup(name).Value.Type())
 		}
 	}
@@ -127,8 +130,9 @@ func (s *Server) Configure(changes Settings) error {
 	return nil
 }
 
-// ConfigureFor changes settings for a time, as BR does during a restore. They are not saved, and
-// the next change of any setting ends them early. Errors: ErrNotLeader, cluster.ErrInvalid.
+// ConfigureFor changes settings for the time ttl, as BR, TiDB's backup and restore tool, does
+// during a restore. The changes are not saved, and the next change of any setting ends them early.
+// A ttl of 0 only returns to the saved settings. Errors: ErrNotLeader, cluster.ErrInvalid.
 func (s *Server) ConfigureFor(changes Settings, ttl time.Duration) error {
 	l, err := s.leading()
 	if err != nil {
@@ -139,13 +143,13 @@ func (s *Server) ConfigureFor(changes Settings, ttl time.Duration) error {
 	}
 	l.metaMu.Lock()
 	defer l.metaMu.Unlock()
-	options, _ := l.settings.apply(s.opts.Balance) // they were checked before they were saved
+	options, _ := l.settings.apply(s.opts.Balance) // l.settings were checked before they were saved
 	if l.settingsExpiry != nil {
 		l.settingsExpiry.Stop()
 	}
 	if ttl > 0 {
-		options, _ = changes.apply(options)
-		// An error means that this server no longer leads.
+		options, _ = changes.apply(options) // changes were checked above
+		// After ttl, return to the saved settings. That fails only if this server no longer leads.
 		l.settingsExpiry = time.AfterFunc(ttl, func() { _ = s.ConfigureFor(nil, 0) })
 	}
 	l.mu.Lock()

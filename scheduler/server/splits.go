@@ -49,6 +49,8 @@ func (s *Server) AskBatchSplit(
 	return &pdpb.AskBatchSplitResponse{Header: h, Ids: ids}, nil
 }
 
+// splitIDs allocates the ids for count new regions that split off r. Each new region needs one id
+// for itself, and one id for each of its peers.
 func (l *leader) splitIDs(r region.Region, count int) ([]*pdpb.SplitID, error) {
 	l.mu.RLock()
 	err := l.cluster.CheckSplit(r, count)
@@ -97,69 +99,77 @@ func (s *Server) ReportBatchSplit(
 	return &pdpb.ReportBatchSplitResponse{Header: h}, nil
 }
 
-// SplitRegions makes each key the start of a region. Raw clients ask for plain keys: in a cluster
-// for transactions, the region begins at the next encoded key. SplitRegions asks the stores that
-// lead the regions, and tries failed splits again. The response has the ids of the new regions, and
-// the percentage of the keys that are boundaries. If no key is a boundary, it has the error of the
-// last attempt.
+// SplitRegions makes each key the start of a region. It asks the stores that lead the regions to
+// split them, and tries failed splits again.
+//
+// In a cluster for transactions, regions begin only at encoded keys, but a raw client may send any
+// bytes. So there each key is rounded up to the next encoded key.
+//
+// The response has the ids of the new regions, and the percentage of the keys that are boundaries.
+// If no key is a boundary, the response has the error of the last attempt.
 func (s *Server) SplitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest) (*pdpb.SplitRegionsResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {
 		return nil, err
 	}
 	res := &pdpb.SplitRegionsResponse{Header: s.header(), FinishedPercentage: 100}
-	left := slices.Clone(req.GetSplitKeys())
+	left := slices.Clone(req.GetSplitKeys()) // the keys that are not boundaries yet
 	for i, key := range left {
 		if l.api == cluster.TxnAPI && len(key) > 0 {
 			left[i] = memcomparable.Ceil(key)
 		}
 	}
+
 	total := len(left)
 	pause := firstSplitPause
 	retries := cmp.Or(req.GetRetryLimit(), defaultSplitRetries)
-	var last error
+	var lastErr error
 	for len(left) > 0 {
 		before := len(left)
 		var created []uint64
-		created, left, last = l.splitAt(ctx, left)
+		created, left, lastErr = l.splitAt(ctx, left)
 		res.RegionsId = append(res.RegionsId, created...)
 		if len(left) < before {
 			continue // an attempt that makes progress doesn't count as a retry
 		}
-		if status.Code(last) == codes.Unimplemented || retries == 0 || !sleep(ctx, pause) {
+		if status.Code(lastErr) == codes.Unimplemented || retries == 0 {
 			break
+		}
+		if !sleep(ctx, pause) {
+			break // ctx has ended
 		}
 		pause *= 2
 		retries--
 	}
+
 	if total > 0 {
 		res.FinishedPercentage = uint64(100 * (total - len(left)) / total)
 	}
 	if len(left) == total && total > 0 {
-		res.Header.Error = &pdpb.Error{Type: pdpb.ErrorType_UNKNOWN, Message: status.Convert(last).Message()}
+		res.Header.Error = &pdpb.Error{Type: pdpb.ErrorType_UNKNOWN, Message: status.Convert(lastErr).Message()}
 	}
 	return res, nil
 }
 
 // splitAt tries once to make each key the start of a region. It returns the ids of the new regions,
-// the keys that are not boundaries yet, and why.
-func (l *leader) splitAt(ctx context.Context, keys [][]byte) (created []uint64, left [][]byte, last error) {
+// the keys that are not boundaries yet, and the last error that left such a key.
+func (l *leader) splitAt(ctx context.Context, keys [][]byte) (created []uint64, left [][]byte, lastErr error) {
 	l.mu.RLock()
 	splits, left := l.cluster.SplitsAt(keys)
 	l.mu.RUnlock()
 	if len(left) > 0 {
-		last = fmt.Errorf("the region of key %q is unknown at present", left[0])
+		lastErr = fmt.Errorf("the region of key %q is unknown at present", left[0])
 	}
 	for _, split := range splits {
 		ids, err := l.splitRegion(ctx, split)
 		if err != nil {
 			l.log.Warn("could not split a region", "region", split.Region.ID, "err", err)
 			left = append(left, split.Keys...)
-			last = err
+			lastErr = err
 		}
 		created = append(created, ids...)
 	}
-	return created, left, last
+	return created, left, lastErr
 }
 
 // splitRegion asks the store that leads a region to split it, and returns the ids of the new
@@ -167,14 +177,14 @@ func (l *leader) splitAt(ctx context.Context, keys [][]byte) (created []uint64, 
 func (l *leader) splitRegion(ctx context.Context, split cluster.Split) ([]uint64, error) {
 	r := split.Region
 	l.mu.RLock()
-	leader, err := l.cluster.Store(split.Leader.StoreID)
+	leaderStore, err := l.cluster.Store(split.Leader.StoreID)
 	l.mu.RUnlock()
 	if err != nil {
 		return nil, fmt.Errorf("the leader of region %d is unknown at present", r.ID)
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	conn, err := dial.GRPC(leader.Store.Address, l.dial...)
+	conn, err := dial.GRPC(leaderStore.Store.Address, l.dial...)
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +196,8 @@ func (l *leader) splitRegion(ctx context.Context, split cluster.Split) ([]uint64
 			RegionEpoch: regionpb.FromEpoch(r.Epoch),
 			Peer:        regionpb.FromPeer(split.Leader),
 		},
-		SplitKeys: split.Keys, IsRawKv: true, // as they are stored
+		SplitKeys: split.Keys,
+		IsRawKv:   true, // the keys are in their stored form, so the store must not encode them
 	})
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-// Splits, with a store that the test plays.
+// Tests of the calls about splits. A fake store, splittingStore, carries out the splits.
 
 package server_test
 
@@ -55,6 +55,8 @@ type splittingStore struct {
 	requests  int
 }
 
+// SplitRegion splits region 2 at the keys, and reports the parts to the scheduler. The new regions
+// get the ids 100, 101, ..., and their peers get the ids 200, 201, ...
 func (s *splittingStore) SplitRegion(
 	ctx context.Context, req *kvrpcpb.SplitRegionRequest,
 ) (*kvrpcpb.SplitRegionResponse, error) {
@@ -68,7 +70,7 @@ func (s *splittingStore) SplitRegion(
 		next.Id = uint64(100 + i)
 		next.Peers[0].Id = uint64(200 + i)
 		next.StartKey = key
-		parts[i].EndKey = key
+		parts[i].EndKey = key // the previous part ends where next begins
 		parts = append(parts, next)
 	}
 	for _, p := range parts {
@@ -81,6 +83,8 @@ func (s *splittingStore) SplitRegion(
 func TestSplitRegionsAsksTheLeadersStore(t *testing.T) {
 	r := run(t, newMember())
 	bootstrap(t, r)
+
+	// Serve the fake store, and register its address for store 1.
 	store := &splittingStore{scheduler: r}
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -107,6 +111,8 @@ func TestSplitRegionsAsksTheLeadersStore(t *testing.T) {
 	assert.Contains(t, res.Header.Error.GetMessage(), "leader")
 	assert.Zero(t, res.FinishedPercentage)
 
+	// Report the leader of region 2. A valid heartbeat gets no response, so an invalid one follows:
+	// its response shows that the server has processed the first.
 	hb, err := r.RegionHeartbeat(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, hb.Send(&pdpb.RegionHeartbeatRequest{
@@ -115,10 +121,11 @@ func TestSplitRegionsAsksTheLeadersStore(t *testing.T) {
 		Leader: firstRegion().Peers[0],
 		Term:   1,
 	}))
-	_ = hb.Send(&pdpb.RegionHeartbeatRequest{Header: header()}) // its answer shows that the first one was processed
+	_ = hb.Send(&pdpb.RegionHeartbeatRequest{Header: header()})
 	_, err = hb.Recv()
 	require.NoError(t, err)
 
+	// The store refuses the first request, and the scheduler's retry succeeds.
 	res = split("p", "g")
 	assert.Nil(t, res.Header.Error)
 	assert.Equal(t, uint64(100), res.FinishedPercentage)

@@ -88,7 +88,7 @@ func (s *Server) IsBootstrapped(
 }
 
 // Bootstrap creates the cluster with its first store and a region that covers all keys. The region
-// may have peers on stores that join later. AllocID never returns the ids that it uses.
+// may have peers on stores that join later. AllocID never returns an id that occurs in the request.
 func (s *Server) Bootstrap(_ context.Context, req *pdpb.BootstrapRequest) (*pdpb.BootstrapResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {
@@ -112,8 +112,9 @@ func (s *Server) Bootstrap(_ context.Context, req *pdpb.BootstrapRequest) (*pdpb
 	return &pdpb.BootstrapResponse{Header: h}, nil
 }
 
-// PutStore adds a store or updates its address. With the state Offline it drains the store, and
-// with Tombstone it removes it permanently; PD has HTTP commands for that.
+// PutStore adds a store or updates its address. If the request has the state Offline, PutStore
+// drains the store. If it has the state Tombstone, PutStore removes the store permanently. PD has
+// HTTP commands for these two changes.
 func (s *Server) PutStore(_ context.Context, req *pdpb.PutStoreRequest) (*pdpb.PutStoreResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {
@@ -121,7 +122,9 @@ func (s *Server) PutStore(_ context.Context, req *pdpb.PutStoreRequest) (*pdpb.P
 	}
 	store := toStore(req.GetStore())
 	err = l.updateMeta(func() (cluster.Change, error) {
-		switch state := req.GetStore().GetState(); state { // store.State has only the lowest byte
+		// Use the state in the request. toStore has cut store.State down to one byte, which can
+		// make an undefined state look valid.
+		switch state := req.GetStore().GetState(); state {
 		case metapb.StoreState_Tombstone:
 			return l.removeStore(store.ID)
 		case metapb.StoreState_Offline:
@@ -143,8 +146,9 @@ func (s *Server) PutStore(_ context.Context, req *pdpb.PutStoreRequest) (*pdpb.P
 	return &pdpb.PutStoreResponse{Header: h}, nil
 }
 
-// removeStore refuses to remove a store that is about to get a replica. No heartbeat shows that
-// replica yet. The caller holds mu.
+// removeStore returns the change that removes a store. It refuses if an operator is about to add a
+// replica to the store: no heartbeat shows that replica yet, so l.cluster doesn't know it. The
+// caller holds mu.
 func (l *leader) removeStore(id uint64) (cluster.Change, error) {
 	for _, o := range l.balancer.Operators() {
 		if slices.Contains(o.Steps, balance.Step{Kind: balance.AddLearner, Store: id}) {
@@ -180,7 +184,8 @@ func (l *leader) checkLabels(s cluster.Store) error {
 	keys := l.balancer.Options().LocationLabels
 	old, _ := l.cluster.Store(s.ID) // without labels if the store is new
 	for _, label := range s.Labels {
-		if len(keys) > 0 && !slices.Contains(keys, label.Key) && !slices.Contains(old.Store.Labels, label) {
+		isAllowed := len(keys) == 0 || slices.Contains(keys, label.Key)
+		if !isAllowed && !slices.Contains(old.Store.Labels, label) {
 			return fmt.Errorf("%w: label %q is not one of the scheduler's location labels %v: correct --labels",
 				cluster.ErrInvalid, label.Key, keys)
 		}
@@ -188,7 +193,9 @@ func (l *leader) checkLabels(s cluster.Store) error {
 	return nil
 }
 
-// updateMeta decides about a change, makes it durable and commits it. Changes exclude each other.
+// updateMeta changes the cluster.Meta in three steps. It calls decide, with mu held for reading, to
+// get the change. It makes the change durable. Then it commits the change to l.cluster. Only one
+// change runs at a time.
 func (l *leader) updateMeta(decide func() (cluster.Change, error)) error {
 	l.metaMu.Lock()
 	defer l.metaMu.Unlock()
@@ -269,10 +276,12 @@ func (s *Server) StoreHeartbeat(
 	stats := toStats(req.GetStats())
 	stats.StoreReport = storeReport(ctx)
 	if stats.ClockMillis != 0 {
-		stats.ClockMillis += lead.Milliseconds() // the view of health compares it with now
+		// The view of health compares the store's clock with now, which is ahead of the wall clock
+		// by lead. Add lead to the store's clock too, so that the two wall clocks are compared.
+		stats.ClockMillis += lead.Milliseconds()
 	}
 	l.mu.Lock()
-	previous, _ := l.cluster.Store(stats.StoreID) // StoreHeartbeat returns the same error
+	previous, _ := l.cluster.Store(stats.StoreID) // for an unknown store, the next line fails too
 	err = l.cluster.StoreHeartbeat(stats, now.UnixMilli())
 	stores := l.cluster.Stores()
 	l.mu.Unlock()

@@ -1,6 +1,8 @@
-// What TiDB and its tools ask of the scheduler besides regions and timestamps. There is one
-// resource group, which has no limit. The calls that would make others are not in the protocol, so
-// gRPC refuses them by name.
+// The calls that TiDB and its tools need besides regions and timestamps.
+//
+// Most are about resource groups, with which TiDB limits the load of its users. TinyKV has one
+// resource group, which has no limit. The calls that would create other groups are left out of the
+// protocol, so gRPC refuses them as unknown methods.
 
 package server
 
@@ -21,7 +23,8 @@ import (
 	"tinykv/scheduler/tso"
 )
 
-// defaultGroup has the settings with which PD starts.
+// defaultGroup is the only resource group. It has the settings with which PD starts: its token
+// bucket fills at the highest rate and has no burst limit.
 var defaultGroup = &rmpb.ResourceGroup{
 	Name: "default", Mode: rmpb.GroupMode_RUMode, Priority: 8,
 	RUSettings: &rmpb.GroupRequestUnitSettings{
@@ -60,7 +63,7 @@ func (*resourceGroups) GetResourceGroup(
 	return &rmpb.GetResourceGroupResponse{Group: defaultGroup}, nil
 }
 
-// AcquireTokenBuckets acknowledges each report.
+// AcquireTokenBuckets acknowledges each report that TiDB sends about a group. It grants no tokens.
 func (g *resourceGroups) AcquireTokenBuckets(
 	stream grpc.BidiStreamingServer[rmpb.TokenBucketsRequest, rmpb.TokenBucketsResponse],
 ) error {
@@ -94,6 +97,7 @@ func (g *resourceGroups) Watch(
 	return nil
 }
 
+// checkGroupKey refuses a key of the MetaStorage service that is not about resource groups.
 func checkGroupKey(key []byte) error {
 	if !bytes.HasPrefix(key, []byte("resource_group/")) {
 		return status.Errorf(codes.Unimplemented,
@@ -118,7 +122,7 @@ func (s *Server) AdvanceTimestamps(ctx context.Context, ts uint64) error {
 	if err != nil {
 		return err
 	}
-	millis := int64(ts / tso.MaxCount)
+	millis := int64(ts / tso.MaxCount) // the physical part of ts
 	if millis > l.now().Add(cluster.MaxAdvance).UnixMilli() {
 		return fmt.Errorf(
 			"%w: timestamp %d is of %s, more than ten years ahead: correct it, or the clock of the scheduler",

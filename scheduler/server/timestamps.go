@@ -19,15 +19,16 @@ import (
 type timestamps struct {
 	records Leadership
 	opts    *Options
-	clock   *steadyClock   // the physical part follows it
+	clock   *steadyClock   // gives the oracle its time
 	persist sync.WaitGroup // the write in flight
 
 	mu      sync.Mutex // guards the fields below; not held while writing
 	oracle  *tso.Oracle
-	nextID  uint64
-	waiting map[uint64]chan<- tso.Effect // by request id
+	nextID  uint64                       // the id of the latest request
+	waiting map[uint64]chan<- tso.Effect // by request id: where its Grant or Reject goes
 }
 
+// newTimestamps continues at saved, the durable bound in milliseconds since 1970.
 func newTimestamps(records Leadership, opts *Options, saved int64) *timestamps {
 	t := &timestamps{
 		records: records,
@@ -81,7 +82,8 @@ func (t *timestamps) get(ctx context.Context, count uint32) (tso.Grant, error) {
 	t.nextID++
 	id := t.nextID
 	t.waiting[id] = answer
-	t.execute(t.oracle.Request(t.clock.now().UnixMilli(), id, count))
+	now := t.clock.now().UnixMilli()
+	t.execute(t.oracle.Request(now, id, count))
 	t.mu.Unlock()
 
 	select {
@@ -90,7 +92,7 @@ func (t *timestamps) get(ctx context.Context, count uint32) (tso.Grant, error) {
 			return tso.Grant{}, refused.Err
 		}
 		if !t.records.Valid() {
-			return tso.Grant{}, ErrNotLeader // the next leader may have issued later ones
+			return tso.Grant{}, ErrNotLeader // the next leader may have issued later timestamps
 		}
 		return e.(tso.Grant), nil
 	case <-ctx.Done():
@@ -113,11 +115,13 @@ func (t *timestamps) execute(effects []tso.Effect) {
 	}
 }
 
+// answer passes a Grant or a Reject to the call of get that made the request. The caller holds mu.
 func (t *timestamps) answer(id uint64, e tso.Effect) {
-	t.waiting[id] <- e // has room for one
+	t.waiting[id] <- e // never blocks: the channel has room for the only answer
 	delete(t.waiting, id)
 }
 
+// save writes the bound upTo, and tells the oracle the outcome. It runs in a goroutine of its own.
 func (t *timestamps) save(upTo int64) {
 	defer t.persist.Done()
 	err := save(t.records, map[string]any{recordTimestamp: boundRecord{uint64(upTo)}})
@@ -128,7 +132,8 @@ func (t *timestamps) save(upTo int64) {
 		t.execute(t.oracle.PersistFailed(err))
 		return
 	}
-	t.execute(t.oracle.Persisted(t.clock.now().UnixMilli()))
+	now := t.clock.now().UnixMilli()
+	t.execute(t.oracle.Persisted(now))
 }
 
 // stop rejects waiting and future requests.
@@ -176,7 +181,9 @@ func handleStream[Req, Res any](
 		err error
 	}
 	messages := make(chan received)
-	go func() { // ends with the stream's context, when the handler has returned
+	// Recv can't be interrupted by ctx, so a goroutine calls it. That goroutine ends with the
+	// stream's context, which gRPC cancels when the handler has returned.
+	go func() {
 		for {
 			req, err := stream.Recv()
 			select {

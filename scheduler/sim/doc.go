@@ -5,14 +5,14 @@
 //	go run ./scheduler/sim --full            1,000 stores, 100,000 regions, two days
 //
 // The stores are in racks of four zones. Sizes and flows of regions vary all the time. One event
-// follows the other: regions get hot, a store dies, a tenth more join, a rack fails, a store is
+// follows the other: regions get hot, a store dies, 10 % more stores join, a rack fails, a store is
 // drained, and a table is deleted. The command fails unless all of this holds:
 //
 //	S1  each order can be executed, and leaves a live majority (package balancetest)
 //	S2  after each event the cluster comes to rest, and each region has three live replicas in three zones
 //	S3  then each store has between 0.9 and 1.1 times the average of bytes
-//	S4  the changes of the stores together take at most 1.2 times the minimal number of moves; at full size, so does
-//	    each one
+//	S4  the events that add or remove stores together take at most 1.2 times the minimal number of replica moves;
+//	    with --full, this limit also holds for each of these events
 //
 // The same seed gives the same run. To save processor time, patrols are rarer than in a real
 // scheduler, and so are the heartbeats of idle regions. A copy of a region takes a few seconds,

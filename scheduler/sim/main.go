@@ -32,7 +32,8 @@ func main() {
 	r.Must("the simulation has failed", err)
 }
 
-// exitOnFailure is the balancetest.Test of the command.
+// exitOnFailure implements balancetest.Test for the command. It drops the log, and ends the process
+// at the first failure.
 type exitOnFailure struct{}
 
 func (exitOnFailure) Logf(string, ...any) {}
@@ -48,13 +49,16 @@ func (exitOnFailure) Must(operation string, err error) {
 	}
 }
 
-// printCosts measures the live heap, which includes the simulation's own records, a heartbeat of
-// each region in random order, and patrols.
+// printCosts measures and prints three costs: the live heap per region, which includes the
+// simulation's own records, the time for one region heartbeat, and the time for one patrol of the
+// balancer.
 func (r *run) printCosts(out io.Writer) {
 	var memory runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&memory)
 	regions := r.Regions()
+
+	// Each region sends one heartbeat, in random order.
 	r.Random.Shuffle(len(regions), func(i, j int) { regions[i], regions[j] = regions[j], regions[i] })
 	begun := time.Now()
 	for _, info := range regions {
@@ -62,12 +66,14 @@ func (r *run) printCosts(out io.Writer) {
 		r.Balancer.Order(r.View, info.Region.ID, r.Now)
 	}
 	heartbeat := time.Since(begun) / time.Duration(len(regions))
+
 	const patrols = 100
 	begun = time.Now()
 	for range patrols {
 		r.Balancer.Patrol(r.View, r.Now)
 	}
 	patrol := (time.Since(begun) / patrols).Round(10 * time.Microsecond)
+
 	regionBytes := memory.HeapAlloc / uint64(len(regions))
 	fmt.Fprintf(out, "\n%d bytes per region, %v per heartbeat, %v per patrol\n", regionBytes, heartbeat, patrol)
 }

@@ -10,13 +10,14 @@ import (
 
 // The layout, in pixels.
 const (
-	left       = 60
-	width      = 720
-	top        = 90
+	left       = 60  // the left edge of the charts
+	width      = 720 // the width of the charts
+	top        = 90  // the top edge of the first chart
 	height     = 100 // the height of one chart
 	chartSpace = 150 // from the top of one chart to the top of the next
 )
 
+// colors has the color of the first and the second curve of a chart: blue and orange.
 var colors = []string{"#0072b2", "#d55e00"}
 
 type curve struct {
@@ -44,16 +45,22 @@ var charts = []chart{
 	}},
 }
 
+// draw returns the picture of the run, as an SVG file.
 func (r *run) draw() []byte {
 	var b bytes.Buffer
 	bottom := top + (len(charts)-1)*chartSpace + height
 	title := fmt.Sprintf("%d stores and %d regions", r.stores, r.regions)
+
+	// The white background and the title.
 	fmt.Fprintf(&b,
 		`<svg xmlns="http://www.w3.org/2000/svg" width="800" viewBox="0 0 800 %d" `+
 			`font-family="sans-serif" font-size="12" fill="#333">
 <title>%s</title>
 <rect width="800" height="%[1]d" fill="#fff"/><text x="%[3]d" y="22" font-size="15" font-weight="bold">%[2]s</text>
 `, bottom+35, title, left)
+
+	// Each event has a column, with its name above and its start time below. Every other column is
+	// grey.
 	for i, e := range events {
 		x := left + i*width/len(events)
 		minutes := i * int(r.phase.Minutes())
@@ -64,6 +71,7 @@ func (r *run) draw() []byte {
 		fmt.Fprintf(&b, `<text x="%d" y="50">%s</text><text x="%d" y="%d" text-anchor="middle">%d:%02d h</text>`+"\n",
 			x+4, e.name, x, bottom+20, minutes/60, minutes%60)
 	}
+
 	for i, c := range charts {
 		r.drawChart(&b, c, top+i*chartSpace)
 	}
@@ -71,7 +79,9 @@ func (r *run) draw() []byte {
 	return b.Bytes()
 }
 
+// drawChart draws one chart, whose top edge is at y.
 func (r *run) drawChart(b *bytes.Buffer, c chart, y int) {
+	// Write the title and the names of the curves, and find the highest value.
 	limit := 1.0
 	fmt.Fprintf(b, `<text x="%d" y="%d"><tspan font-weight="bold">%s</tspan>`, left+4, y-8, c.title)
 	for i, curve := range c.curves {
@@ -82,7 +92,8 @@ func (r *run) drawChart(b *bytes.Buffer, c chart, y int) {
 	}
 	b.WriteString("</text>\n")
 
-	// The axis ends at a round number, and has three lines.
+	// Round the end of the vertical axis up to one significant digit, such as 340 to 400. Draw grid
+	// lines with labels at 0, at half of the axis and at its end.
 	unit := math.Pow10(int(math.Log10(limit)))
 	limit = unit * math.Ceil(limit/unit)
 	for i := range 3 {
@@ -90,6 +101,8 @@ func (r *run) drawChart(b *bytes.Buffer, c chart, y int) {
 		fmt.Fprintf(b, `<path d="M%d %d h%d" stroke="#ddd"/><text x="%d" y="%d" text-anchor="end">%g</text>`+"\n",
 			left, at, width, left-6, at+4, limit*float64(i)/2)
 	}
+
+	// Draw the curves.
 	for i, curve := range c.curves {
 		fmt.Fprintf(b, `<polyline fill="none" stroke="%s" stroke-width="2" points="`, colors[i])
 		for _, s := range r.samples {

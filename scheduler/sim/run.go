@@ -15,29 +15,31 @@ import (
 )
 
 const (
+	// samplesPerPhase is how many samples are taken from one event to the next.
 	samplesPerPhase = 120
 	// maxMoves is the limit of moves, relative to the minimum (S4), and maxDeviation limits how far
 	// a store's bytes may differ from the average (S3).
 	maxMoves, maxDeviation = 1.2, 0.1
 )
 
+// run is one simulation of the scenario.
 type run struct {
 	*balancetest.Simulation
 	size
-	begun      int64
-	zone       map[uint64]int // by store
-	hot        []uint64       // regions
+	begun      int64          // the value of Now at the first event, in milliseconds
+	zone       map[uint64]int // the zone of each store, by store id
+	hot        []uint64       // the ids of the hot regions
 	nextReport []byte         // the key of the next idle region that reports
 	samples    []sample
 }
 
 // sample is the state of the cluster at some time.
 type sample struct {
-	hours                      float64
+	hours                      float64 // since the start
 	emptiest, average, fullest float64 // GiB on the stores that serve
-	stranded                   float64 // replicas on the others
+	stranded                   float64 // replicas on dead or drained stores
 	reads, writes              float64 // MiB/s of the hottest store
-	moves, transfers           float64 // since the start
+	moves, transfers           float64 // moves of replicas and transfers of leaders, since the start
 }
 
 // newRun returns a cluster at rest.
@@ -60,8 +62,9 @@ func (r *run) elapsed() time.Duration { return time.Duration(r.Now-r.begun) * ti
 func (r *run) play(out io.Writer) (violations error) {
 	const row = "%-18s %7v %7v %6v %9v %8v %14v\n"
 	fmt.Fprintf(out, row, "event", "moves", "minimal", "ratio", "transfers", "regions", "GiB per store")
-	var made, needed int // moves for changes of the stores
+	var made, needed int // the actual and the minimal moves, summed over the events with a known minimum
 	for i, e := range events {
+		// Play the event and its phase. Note how much work is done before the last tenth.
 		movesBefore, transfersBefore := r.Moves, r.Transfers
 		end := time.Duration(i+1) * r.phase
 		minimal := e.apply(r)
@@ -71,6 +74,7 @@ func (r *run) play(out io.Writer) (violations error) {
 		moves := r.Moves - movesBefore
 		transfers := r.Transfers - transfersBefore
 
+		// Print the event's row of the table.
 		s := r.sample()
 		least := "-"
 		ratio := "-"
@@ -83,6 +87,7 @@ func (r *run) play(out io.Writer) (violations error) {
 		fmt.Fprintf(out, row, e.name, moves, least, ratio, transfers, r.View.RegionCount(),
 			fmt.Sprintf("%.1f to %.1f", s.emptiest, s.fullest))
 
+		// Check S2 to S4.
 		check := func(ok bool, format string, args ...any) {
 			if !ok {
 				violations = errors.Join(violations, fmt.Errorf("after %s: %s", e.name, fmt.Sprintf(format, args...)))
@@ -94,10 +99,11 @@ func (r *run) play(out io.Writer) (violations error) {
 		check(late <= 2+r.stores/100, "%d moves and transfers in the last tenth of the time (S2)", late)
 		check(misplaced == 0 && s.stranded == 0,
 			"%d regions are not in three zones, and %v replicas are on lost stores (S2)", misplaced, s.stranded)
-		check(max(s.fullest-s.average, s.average-s.emptiest) <= maxDeviation*s.average,
-			"the stores are not equally full (S3)")
-		check(minimal == 0 || r.size != full || float64(moves) <= maxMoves*float64(minimal),
-			"%s times the minimal number of moves (S4)", ratio)
+		deviation := max(s.fullest-s.average, s.average-s.emptiest)
+		check(deviation <= maxDeviation*s.average, "the stores are not equally full (S3)")
+		if minimal != 0 && r.size == full {
+			check(float64(moves) <= maxMoves*float64(minimal), "%s times the minimal number of moves (S4)", ratio)
+		}
 	}
 	if float64(made) > maxMoves*float64(needed) {
 		return errors.Join(violations,
@@ -106,24 +112,27 @@ func (r *run) play(out io.Writer) (violations error) {
 	return violations
 }
 
-// passUntil lets time pass. There is a patrol every ten seconds, and every second while operators
-// run.
+// passUntil lets time pass until end, in periods of ten seconds. The balancer patrols once in each
+// period, and every second while operators run.
 func (r *run) passUntil(end time.Duration) {
 	for r.elapsed() < end {
 		r.reportLoad()
+		// The samples are evenly spaced, and the first is due after one period.
 		nextSample := time.Duration(len(r.samples))*r.phase/samplesPerPhase + 10*time.Second
 		if r.elapsed() >= nextSample {
 			r.samples = append(r.samples, r.sample())
 		}
-		next := r.Now + 10*balancetest.Tick
+
+		periodEnd := r.Now + 10*balancetest.Tick // a Tick is one second
 		r.Step()
-		for r.Now < next && len(r.Balancer.Operators()) > 0 {
+		for r.Now < periodEnd && len(r.Balancer.Operators()) > 0 {
 			r.Step()
 		}
-		r.Now = next
+		r.Now = periodEnd
 	}
 }
 
+// sample measures the cluster now.
 func (r *run) sample() sample {
 	s := sample{
 		hours:     r.elapsed().Hours(),
@@ -131,6 +140,9 @@ func (r *run) sample() sample {
 		moves:     float64(r.Moves),
 		transfers: float64(r.Transfers),
 	}
+
+	// Add up the load of the hot regions by store, in MiB/s. A read goes only to the leader, and a
+	// write goes to every replica.
 	reads := map[uint64]float64{}
 	writes := map[uint64]float64{}
 	for _, h := range r.View.HotRegions() {
@@ -140,6 +152,8 @@ func (r *run) sample() sample {
 			writes[p.StoreID] += float64(h.Write) / (1 << 20)
 		}
 	}
+
+	// Find the extremes and the average among the stores that serve.
 	var total, serving float64
 	for _, info := range r.View.Stores() {
 		id := info.Store.ID

@@ -17,6 +17,7 @@ const (
 	replicas = 3
 )
 
+// size says how large the simulated cluster is, and how long it runs.
 type size struct {
 	stores, storesPerRack, regions int
 	phase                          time.Duration // from one event to the next
@@ -34,6 +35,8 @@ type event struct {
 	apply func(r *run) (minimal int)
 }
 
+// events is the scenario. The store that dies, 2, and the store that is drained, 4, are in
+// different zones, and neither is in the rack that fails.
 var events = []event{
 	{"regions get hot", (*run).heatStore},
 	{"a store dies", func(r *run) int { return r.kill(2) }},
@@ -43,10 +46,12 @@ var events = []event{
 	{"a table is deleted", (*run).deleteTable},
 }
 
-// addStores adds stores to the zones in turn, and fills one rack after the other.
+// addStores adds stores of 1 TiB to the zones in turn, and fills one rack after the other. The
+// first stores of a run get the ids 1, 2, 3, ..., so store number k of zone z, both counted from 0,
+// has the id 1 + z + zones*k.
 func (r *run) addStores(count int) {
 	for range count {
-		i := len(r.zone)
+		i := len(r.zone) // the number of stores so far
 		rack := cluster.Label{Key: "rack", Value: fmt.Sprint(i / zones / r.storesPerRack)}
 		zone := i % zones
 		id := r.Join(fmt.Sprint(zone), 1<<40, rack)
@@ -54,9 +59,11 @@ func (r *run) addStores(count int) {
 	}
 }
 
-// addRegions gives each store the same number of replicas, of random regions.
+// addRegions creates regions that cover all keys. Each region has 64 to 128 MiB, and its replicas
+// are in different zones. The stores of a zone take turns in random order, so each store gets the
+// same number of replicas.
 func (r *run) addRegions() {
-	var next [zones][]int // the stores of each zone that have not had their turn
+	var next [zones][]int // by zone: the numbers, within the zone, of the stores that have not had their turn
 	var start []byte
 	for i := range r.regions {
 		created := region.Region{
@@ -64,7 +71,7 @@ func (r *run) addRegions() {
 			Epoch: region.Epoch{ConfVer: 1, Version: 1},
 			Range: region.Range{Start: start},
 		}
-		if i < r.regions-1 {
+		if i < r.regions-1 { // the last region has no end key
 			created.Range.End = fmt.Appendf(nil, "table-0001-row-%012d", i)
 		}
 		for j := range replicas {
@@ -72,7 +79,7 @@ func (r *run) addRegions() {
 			if len(next[zone]) == 0 {
 				next[zone] = r.Random.Perm(r.stores / zones)
 			}
-			store := uint64(1 + zone + zones*next[zone][0]) // addStores goes through the zones in turn
+			store := uint64(1 + zone + zones*next[zone][0]) // see addStores
 			created.Peers = append(created.Peers, region.Peer{ID: r.NewID(), StoreID: store})
 			next[zone] = next[zone][1:]
 		}
@@ -96,14 +103,15 @@ func (r *run) heatStore() int {
 	return 0
 }
 
-// reportLoad sends the heartbeats that are due in a period of ten seconds. Hot regions are read or
-// written, more by day than by night. Each region reports once an hour, with a size that has
-// changed by up to a percent.
+// reportLoad sends the heartbeats that are due in a period of ten seconds.
 func (r *run) reportLoad() {
+	// Every hot region reports. Half of them are read, and half are written, at about 1 MiB/s. That
+	// rate varies between 50 % and 150 % during a day, and by up to 10 % at random.
 	daily := 1 + math.Sin(2*math.Pi*r.elapsed().Hours()/24)/2
 	for i, id := range r.hot {
 		info, _ := r.View.RegionByID(id)
-		rate := cluster.Rate{Bytes: uint64((1 << 20) * daily * (0.9 + 0.2*r.Random.Float64()))}
+		noise := 0.9 + 0.2*r.Random.Float64()
+		rate := cluster.Rate{Bytes: uint64((1 << 20) * daily * noise)}
 		info.Flow = cluster.Flow{Measured: true}
 		if i%2 == 0 {
 			info.Flow.Read = rate
@@ -112,6 +120,9 @@ func (r *run) reportLoad() {
 		}
 		r.Report(info)
 	}
+
+	// All regions take turns, so that each reports about once an hour. Its size has then grown or
+	// shrunk by up to one percent.
 	const periodsPerHour = 360
 	for _, info := range r.View.ScanRegions(region.Range{Start: r.nextReport}, r.regions/periodsPerHour) {
 		percent := info.ApproximateSize / 100
@@ -137,17 +148,21 @@ func (r *run) drain(store uint64) (leaving int) {
 	return r.replicasOn(store)
 }
 
-// grow adds stores. Each needs an equal share of the replicas.
+// grow adds 10 % more stores. It returns the number of replicas that the new stores need for an
+// equal share.
 func (r *run) grow() int {
 	added := r.stores / 10
 	r.addStores(added)
-	return replicas * r.regions * added / (len(r.zone) - len(r.Dead))
+	liveStores := len(r.zone) - len(r.Dead)
+	return replicas * r.regions * added / liveStores
 }
 
 // failRack kills the first rack of the third zone.
 func (r *run) failRack() (lost int) {
+	const zone = 2
 	for i := range r.storesPerRack {
-		lost += r.kill(uint64(3 + zones*i))
+		store := uint64(1 + zone + zones*i) // see addStores
+		lost += r.kill(store)
 	}
 	return lost
 }

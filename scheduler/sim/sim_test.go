@@ -10,9 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// The small simulation must pass its checks. Its picture and its table must also equal the copies
+// in the documentation, which were made with the same seed.
 func TestSmallClusterConvergesAsTheGuideShows(t *testing.T) {
 	var table strings.Builder
-	r := newRun(exitOnFailure{}, small, 1)
+	const seed = 1
+	r := newRun(exitOnFailure{}, small, seed)
 	require.NoError(t, r.play(&table))
 	picture, err := os.ReadFile("../../doc/pictures/balance.svg")
 	require.NoError(t, err)

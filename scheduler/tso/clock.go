@@ -2,8 +2,9 @@
 
 package tso
 
-// slewDivisor says how much slower a Clock runs while it is ahead of the wall clock: by 1 %. So the
-// three seconds that a restart skips are gone after five minutes, and don't add up.
+// slewDivisor says how much slower a Clock runs while it is ahead of the wall clock: by 1 %. A
+// restart of the scheduler sets the Clock up to three seconds ahead. At this rate the wall clock
+// catches up after five minutes, so the leads of many restarts don't add up.
 const slewDivisor = 100
 
 // Clock is a wall clock that never goes back and never stands still. Locks expire and garbage is
@@ -17,8 +18,9 @@ type Clock struct {
 	setAt int64 // the value of elapsed at that moment
 }
 
-// Now returns the later of two times: wall, and the last time that was set plus the time since.
-// A wall after MaxPhysical is ignored.
+// Now returns the later of two times: wall, and the time to which the Clock was last set plus 99
+// % of the time that has elapsed since. If wall is the later one, Now sets the Clock to wall. A
+// wall after MaxPhysical is ignored.
 func (c *Clock) Now(wall, elapsed int64) int64 {
 	since := elapsed - c.setAt
 	now := c.set + since - since/slewDivisor

@@ -10,9 +10,9 @@ import (
 const (
 	// MaxCount is the maximum count of one request. A grant never spans two milliseconds.
 	MaxCount = MaxLogical + 1
-	// DefaultWindowMillis is how far ahead the bound is saved: under load, one write every 1.5
-	// seconds; after a restart, physical time jumps ahead by at most 3 seconds. PD uses the same
-	// value.
+	// DefaultWindowMillis is how far ahead the bound is saved. PD uses the same value. Under load,
+	// the bound is written every 1.5 seconds. After a restart, physical time jumps ahead by at most
+	// 3 seconds.
 	DefaultWindowMillis = 3000
 	// maxWaiting limits the requests that wait for the disk. Clients batch requests, so a healthy
 	// scheduler doesn't reach it.
@@ -131,11 +131,11 @@ func (o *Oracle) serve() []Effect {
 			return append(effects, o.rejectWaiting(ErrExhausted)...)
 		}
 		if physical >= o.saved {
-			break
+			break // this request and all later ones wait for a higher bound (T2)
 		}
 		last := logical + int64(r.count) - 1
 		o.physical, o.logical = physical, last+1
-		effects = append(effects, Grant{r.id, r.count, Timestamp{physical, last}})
+		effects = append(effects, Grant{ID: r.id, Count: r.count, Last: Timestamp{physical, last}})
 		served++
 	}
 	o.waiting = slices.Delete(o.waiting, 0, served)
@@ -143,7 +143,7 @@ func (o *Oracle) serve() []Effect {
 }
 
 // allocate returns the first timestamp of a grant: in this millisecond, or in the next one if this
-// one has too few left.
+// one has too few left. It doesn't advance the position.
 func (o *Oracle) allocate(count uint32) (physical, logical int64) {
 	if o.logical+int64(count) > MaxCount {
 		return o.physical + 1, 0
@@ -151,14 +151,15 @@ func (o *Oracle) allocate(count uint32) (physical, logical int64) {
 	return o.physical, o.logical
 }
 
-// extend saves a new bound if requests wait for it, or if half of the window is used.
+// extend returns a Persist for a new bound if requests wait for one, or if half of the window is
+// used. It returns nothing while another Persist is in flight.
 func (o *Oracle) extend() []Effect {
 	isNeeded := len(o.waiting) > 0 || o.physical+o.window/2 >= o.saved
 	if o.saving != 0 || !isNeeded {
 		return nil
 	}
-	// At least 2 ahead, so that the next millisecond is below the bound even with the smallest
-	// window.
+	// The bound is at least 2 milliseconds ahead of the position, even with the smallest window. A
+	// request may need the next millisecond, and that millisecond must be below the bound.
 	upTo := min(o.physical+max(o.window, 2), MaxPhysical+1)
 	if upTo <= o.saved {
 		return nil // only near MaxPhysical

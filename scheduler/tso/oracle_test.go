@@ -14,10 +14,21 @@ import (
 	"tinykv/scheduler/tso"
 )
 
-// script runs each line against an Oracle and compares the effects. A line is "event -> effects":
+// script runs each line against an Oracle and compares the effects. A line is "event -> effects".
+// The events are:
 //
-//	request NOW ID COUNT   persisted NOW   failed   stop
-//	persist UPTO   grant ID FIRST..LAST   reject ID busy|count|storage|stopped|exhausted
+//	request NOW ID COUNT   calls Request
+//	persisted NOW          calls Persisted
+//	failed                 calls PersistFailed
+//	stop                   calls Stop
+//
+// The effects are separated by semicolons, and there may be none:
+//
+//	persist UPTO
+//	grant ID FIRST..LAST
+//	reject ID busy|count|storage|stopped|exhausted
+//
+// NOW and UPTO are milliseconds. FIRST and LAST are timestamps, written as PHYSICAL.LOGICAL.
 func script(t *testing.T, o *tso.Oracle, lines string) {
 	t.Helper()
 	for line := range strings.Lines(strings.TrimSpace(lines)) {
@@ -29,6 +40,7 @@ func script(t *testing.T, o *tso.Oracle, lines string) {
 	}
 }
 
+// do applies the event of one script line to the Oracle, and returns the effects.
 func do(t *testing.T, o *tso.Oracle, input string) []tso.Effect {
 	t.Helper()
 	verb, args, _ := strings.Cut(strings.TrimSpace(input), " ")
@@ -53,6 +65,7 @@ func do(t *testing.T, o *tso.Oracle, input string) []tso.Effect {
 	return nil
 }
 
+// show formats effects as a script writes them.
 func show(effects []tso.Effect) string {
 	var words []string
 	for _, e := range effects {
@@ -68,6 +81,7 @@ func show(effects []tso.Effect) string {
 	return strings.Join(words, "; ")
 }
 
+// reason returns the word that a script uses for the error of a Reject.
 func reason(err error) string {
 	for name, target := range map[string]error{
 		"busy": tso.ErrBusy, "count": tso.ErrCount, "storage": tso.ErrStorage,
@@ -131,6 +145,8 @@ func TestClockAfterMaxPhysicalIsIgnored(t *testing.T) {
 		persisted %d  -> grant 1 500.0..500.0`, int64(tso.MaxPhysical)+1, int64(1)<<62))
 }
 
+// One millisecond has 262144 timestamps. A request that doesn't fit in the rest of the millisecond
+// gets timestamps of the next one, although the clock stands still.
 func TestLogicalOverflowAdvancesPhysical(t *testing.T) {
 	script(t, tso.New(0, tso.Options{WindowMillis: 100}), `
 		request 1000 1 262144  -> persist 1100
@@ -141,6 +157,8 @@ func TestLogicalOverflowAdvancesPhysical(t *testing.T) {
 		request 1000 5 262143  -> grant 5 1003.0..1003.262142`)
 }
 
+// The window has two milliseconds, and requests 1 and 2 each take a whole one. So request 3 waits
+// until the next bound is durable.
 func TestUsedWindowWaitsForDisk(t *testing.T) {
 	script(t, tso.New(0, tso.Options{WindowMillis: 2}), `
 		request 1000 1 262144  -> persist 1002
@@ -177,6 +195,8 @@ func TestStopRejectsAllRequests(t *testing.T) {
 		request 1000 2 1  -> reject 2 stopped`)
 }
 
+// Each write takes longer than the window, so the clock has passed each bound when it becomes
+// durable. The waiting requests still get timestamps, from the last millisecond below the bound.
 func TestSlowDiskDelaysGrants(t *testing.T) {
 	script(t, tso.New(0, tso.Options{WindowMillis: 100}), `
 		request 1000 1 1  -> persist 1100
@@ -198,13 +218,16 @@ func TestMaxPhysicalIsNotExceeded(t *testing.T) {
 
 func TestWaitingRequestsAreLimited(t *testing.T) {
 	o := tso.New(0, tso.Options{})
-	for id := range uint64(1 << 16) {
+	const maxWaiting = 1 << 16 // as in oracle.go
+	// No bound becomes durable, so all of these requests wait.
+	for id := range uint64(maxWaiting) {
 		o.Request(1000, id, 1)
 	}
 	script(t, o, `request 1000 99999 1 -> reject 99999 busy`)
 }
 
 func TestIntegerEncodingKeepsOrder(t *testing.T) {
+	// Each timestamp is {Physical, Logical}.
 	ordered := []tso.Timestamp{{0, 0}, {0, 1}, {0, tso.MaxLogical}, {1, 0}, {1700000000000, 5}, {1700000000001, 0},
 		{tso.MaxPhysical, tso.MaxLogical}}
 	for i, ts := range ordered {

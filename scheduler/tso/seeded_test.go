@@ -1,5 +1,5 @@
-// Random faults: clocks that jump, a disk that is slow or fails, crashes and stops. The invariants
-// are checked after every step.
+// A test of the Oracle under random faults: clocks that jump, a disk that is slow or fails, crashes
+// and stops. The invariants T1 to T5, which doc.go lists, are checked after every step.
 
 package tso_test
 
@@ -25,11 +25,12 @@ func TestTimestampsIncreaseUnderRandomFaults(t *testing.T) {
 	}
 	var reached [numEvents]int
 	for seed := first; seed < first+count; seed++ {
-		w := newTestRun(seed, &reached)
-		for range 400 {
-			err := w.step()
+		r := newTestRun(seed, &reached)
+		const stepsPerSeed = 400
+		for range stepsPerSeed {
+			err := r.step()
 			require.NoError(t, err, "seed %d, step %d: %v\nreplay: go test ./scheduler/tso -run %s -seed %d",
-				seed, w.steps, err, t.Name(), seed)
+				seed, r.steps, err, t.Name(), seed)
 		}
 	}
 	if *seedFlag != 0 {
@@ -40,6 +41,7 @@ func TestTimestampsIncreaseUnderRandomFaults(t *testing.T) {
 	}
 }
 
+// The situations that the test counts. Each must occur with at least one seed.
 const (
 	granted = iota
 	refused
@@ -70,152 +72,163 @@ type testRun struct {
 
 	durable  int64 // the bound that a restart loads
 	inFlight int64 // the bound that is being written, or 0
-	lastUpTo int64 // the last bound of this oracle
+	lastUpTo int64 // the bound in the last Persist of this Oracle
 
 	nextID uint64
 	open   map[uint64]uint32 // counts of waiting requests, by id
-	last   tso.Timestamp     // the greatest one granted by any Oracle
+	last   tso.Timestamp     // the greatest timestamp granted by any Oracle
 
-	reached *[numEvents]int
+	reached *[numEvents]int // how often each situation has occurred, over all seeds
 }
 
 func newTestRun(seed uint64, reached *[numEvents]int) *testRun {
-	w := &testRun{rng: rand.New(rand.NewPCG(seed, 0)), now: 1_700_000_000_000, reached: reached}
-	w.restart()
-	return w
+	r := &testRun{rng: rand.New(rand.NewPCG(seed, 0)), now: 1_700_000_000_000, reached: reached}
+	r.restart()
+	return r
 }
 
-func (w *testRun) restart() {
+// restart replaces the Oracle with a new one, which continues at the durable bound and has a random
+// window. The window 0 selects the default.
+func (r *testRun) restart() {
 	windows := []int64{0, 1, 2, 10, 3000}
-	window := windows[w.rng.IntN(len(windows))]
-	w.oracle = tso.New(w.durable, tso.Options{WindowMillis: window})
-	w.open = map[uint64]uint32{}
-	w.inFlight = 0
-	w.lastUpTo = 0
+	window := windows[r.rng.IntN(len(windows))]
+	r.oracle = tso.New(r.durable, tso.Options{WindowMillis: window})
+	r.open = map[uint64]uint32{}
+	r.inFlight = 0
+	r.lastUpTo = 0
 }
 
 // step performs a random event and checks its effects.
-func (w *testRun) step() error {
-	w.steps++
-	switch p := w.rng.IntN(100); {
+func (r *testRun) step() error {
+	r.steps++
+	// The shares: 55 % requests, 20 % answers of the disk, 19 % moves of the clock, 4 % crashes,
+	// and 2 % stops.
+	switch p := r.rng.IntN(100); {
 	case p < 55:
-		w.nextID++
-		count := w.someCount()
-		w.open[w.nextID] = count
-		return w.check(w.oracle.Request(w.now, w.nextID, count))
+		r.nextID++
+		count := r.someCount()
+		r.open[r.nextID] = count
+		return r.check(r.oracle.Request(r.now, r.nextID, count))
 	case p < 75:
-		return w.diskAnswers()
+		return r.diskAnswers()
 	case p < 94:
-		w.moveClock()
+		r.moveClock()
 	case p < 98:
-		w.crash()
+		r.crash()
 	default:
-		if err := w.check(w.oracle.Stop()); err != nil {
+		if err := r.check(r.oracle.Stop()); err != nil {
 			return err
 		}
-		if len(w.open) != 0 {
-			return fmt.Errorf("T4: %d requests without an answer after Stop", len(w.open))
+		if len(r.open) != 0 {
+			return fmt.Errorf("T4: %d requests without an answer after Stop", len(r.open))
 		}
-		w.crash() // a write in flight may still complete before the next leader starts
+		r.crash() // a write in flight may still complete before the next leader starts
 	}
 	return nil
 }
 
-func (w *testRun) someCount() uint32 {
-	switch w.rng.IntN(10) {
+// someCount returns the count for a request. Most counts are small. Some are large, and some are
+// invalid: 0, or MaxCount+1.
+func (r *testRun) someCount() uint32 {
+	switch r.rng.IntN(10) {
 	case 0:
 		return 0
 	case 1:
-		return tso.MaxCount + uint32(w.rng.IntN(2))
+		return tso.MaxCount + uint32(r.rng.IntN(2))
 	case 2:
-		return uint32(w.rng.IntN(tso.MaxCount))
+		return uint32(r.rng.IntN(tso.MaxCount))
 	}
-	return uint32(1 + w.rng.IntN(100))
+	return uint32(1 + r.rng.IntN(100))
 }
 
-func (w *testRun) diskAnswers() error {
-	if w.inFlight == 0 {
-		return w.check(w.oracle.Persisted(w.now)) // changes nothing
+// diskAnswers ends the write in flight, with success or with an error.
+func (r *testRun) diskAnswers() error {
+	if r.inFlight == 0 {
+		return r.check(r.oracle.Persisted(r.now)) // changes nothing
 	}
-	upTo := w.inFlight
-	w.inFlight = 0
-	switch w.rng.IntN(5) {
-	case 0:
-		return w.check(w.oracle.PersistFailed(errors.New("disk full")))
-	case 1:
-		w.durable = upTo
-		w.reached[failedButDurable]++
-		return w.check(w.oracle.PersistFailed(errors.New("timeout")))
+	upTo := r.inFlight
+	r.inFlight = 0
+	switch r.rng.IntN(5) {
+	case 0: // the write fails
+		return r.check(r.oracle.PersistFailed(errors.New("disk full")))
+	case 1: // the write is durable, but reports an error
+		r.durable = upTo
+		r.reached[failedButDurable]++
+		return r.check(r.oracle.PersistFailed(errors.New("timeout")))
 	}
-	w.durable = upTo
-	waited := len(w.open)
-	if err := w.check(w.oracle.Persisted(w.now)); err != nil {
+
+	// The write succeeds.
+	r.durable = upTo
+	waited := len(r.open)
+	if err := r.check(r.oracle.Persisted(r.now)); err != nil {
 		return err
 	}
-	if waited > 0 && len(w.open) == waited {
+	if waited > 0 && len(r.open) == waited {
 		return errors.New("T5: a persisted bound served no request")
 	}
 	return nil
 }
 
-func (w *testRun) moveClock() {
-	switch w.rng.IntN(6) {
+// moveClock lets the clock jump back or ahead by up to about three hours, or advance a little.
+func (r *testRun) moveClock() {
+	switch r.rng.IntN(6) {
 	case 0:
-		w.now -= w.rng.Int64N(10_000_000)
-		w.reached[clockBack]++
+		r.now -= r.rng.Int64N(10_000_000)
+		r.reached[clockBack]++
 	case 1:
-		w.now += w.rng.Int64N(10_000_000)
-		w.reached[clockAhead]++
+		r.now += r.rng.Int64N(10_000_000)
+		r.reached[clockAhead]++
 	case 2:
-		w.now++
+		r.now++
 	default:
-		w.now += w.rng.Int64N(50)
+		r.now += r.rng.Int64N(50)
 	}
 }
 
-func (w *testRun) crash() {
-	if w.inFlight != 0 {
-		w.reached[crashedWhilePersisting]++
-		if w.rng.IntN(2) == 0 {
-			w.durable = w.inFlight
+// crash restarts the Oracle. A write in flight may or may not have become durable.
+func (r *testRun) crash() {
+	if r.inFlight != 0 {
+		r.reached[crashedWhilePersisting]++
+		if r.rng.IntN(2) == 0 {
+			r.durable = r.inFlight
 		}
 	}
-	w.restart()
+	r.restart()
 }
 
 // check checks effects against the invariants.
-func (w *testRun) check(effects []tso.Effect) error {
+func (r *testRun) check(effects []tso.Effect) error {
 	for _, e := range effects {
 		switch e := e.(type) {
 		case tso.Persist:
-			if w.inFlight != 0 {
-				return fmt.Errorf("T3: persist %d while %d is in flight", e.UpTo, w.inFlight)
+			if r.inFlight != 0 {
+				return fmt.Errorf("T3: persist %d while %d is in flight", e.UpTo, r.inFlight)
 			}
-			if e.UpTo < w.lastUpTo || e.UpTo < w.durable {
-				return fmt.Errorf("T3: persist %d after %d, with %d durable", e.UpTo, w.lastUpTo, w.durable)
+			if e.UpTo < r.lastUpTo || e.UpTo < r.durable {
+				return fmt.Errorf("T3: persist %d after %d, with %d durable", e.UpTo, r.lastUpTo, r.durable)
 			}
-			w.inFlight, w.lastUpTo = e.UpTo, e.UpTo
+			r.inFlight, r.lastUpTo = e.UpTo, e.UpTo
 		case tso.Grant:
-			if err := w.checkGrant(e); err != nil {
+			if err := r.checkGrant(e); err != nil {
 				return err
 			}
-			w.reached[granted]++
+			r.reached[granted]++
 		case tso.Reject:
-			if _, ok := w.open[e.ID]; !ok {
+			if _, ok := r.open[e.ID]; !ok {
 				return fmt.Errorf("T4: request %d is rejected, but doesn't wait", e.ID)
 			}
-			delete(w.open, e.ID)
-			w.reached[refused]++
+			delete(r.open, e.ID)
+			r.reached[refused]++
 		}
 	}
-	if len(w.open) > 0 && w.inFlight == 0 {
-		return fmt.Errorf("T4: %d requests wait, but not for the disk", len(w.open))
+	if len(r.open) > 0 && r.inFlight == 0 {
+		return fmt.Errorf("T4: %d requests wait, but not for the disk", len(r.open))
 	}
 	return nil
 }
 
-func (w *testRun) checkGrant(g tso.Grant) error {
-	count, ok := w.open[g.ID]
+func (r *testRun) checkGrant(g tso.Grant) error {
+	count, ok := r.open[g.ID]
 	switch {
 	case !ok:
 		return fmt.Errorf("T4: request %d is granted, but doesn't wait", g.ID)
@@ -223,15 +236,17 @@ func (w *testRun) checkGrant(g tso.Grant) error {
 		return fmt.Errorf("request %d for %d timestamps got %d", g.ID, count, g.Count)
 	case g.First().Logical < 0 || g.Last.Logical > tso.MaxLogical:
 		return fmt.Errorf("grant %v..%v spans two milliseconds", g.First(), g.Last)
-	case g.First().Uint64() <= w.last.Uint64():
-		return fmt.Errorf("T1: %v is granted after %v", g.First(), w.last)
-	case g.Last.Physical >= w.durable:
-		return fmt.Errorf("T2: %v is granted, but only %d is durable", g.Last, w.durable)
+	case g.First().Uint64() <= r.last.Uint64():
+		return fmt.Errorf("T1: %v is granted after %v", g.First(), r.last)
+	case g.Last.Physical >= r.durable:
+		return fmt.Errorf("T2: %v is granted, but only %d is durable", g.Last, r.durable)
 	}
-	if w.last.Logical+int64(g.Count) > tso.MaxLogical && g.Last.Physical == w.last.Physical+1 {
-		w.reached[logicalOverflow]++
+	// Count a grant that didn't fit in the millisecond of the previous grant, and took the next
+	// one.
+	if r.last.Logical+int64(g.Count) > tso.MaxLogical && g.Last.Physical == r.last.Physical+1 {
+		r.reached[logicalOverflow]++
 	}
-	delete(w.open, g.ID)
-	w.last = g.Last
+	delete(r.open, g.ID)
+	r.last = g.Last
 	return nil
 }
