@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/proto/metapb"
 	"tinykv/proto/pdpb"
 	"tinykv/scheduler/server"
@@ -170,4 +171,26 @@ func TestNextLeaderAcceptsAStoreAtTheAddressOfATombstone(t *testing.T) {
 	store, err := run(t, member).GetStore(t.Context(), &pdpb.GetStoreRequest{Header: header(), StoreId: 1})
 	require.NoError(t, err)
 	assert.Equal(t, "kv:7", store.GetStore().GetAddress())
+}
+
+func TestTemporarySettingsOutliveTheExpiryOfAnEarlierLeadership(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		g := runGroup(t)
+		r := g.servers[0]
+		allocID(t, r)
+		bootstrap(t, r)
+		require.NoError(t, r.server.ConfigureFor(server.Settings{"max-replicas": "5"}, time.Minute))
+
+		// The same server leads again, and gets settings that last longer.
+		close(g.term.ended)
+		g.elect(0)
+		allocID(t, r)
+		require.NoError(t, r.server.ConfigureFor(server.Settings{"max-replicas": "7"}, time.Hour))
+
+		time.Sleep(2 * time.Minute)
+		require.NoError(t, r.server.Inspect(func(s server.State) error {
+			assert.Equal(t, 7, s.Balancer.Options().Replicas)
+			return nil
+		}))
+	})
 }

@@ -149,11 +149,28 @@ func (s *Server) ConfigureFor(changes Settings, ttl time.Duration) error {
 	}
 	if ttl > 0 {
 		options, _ = changes.apply(options) // changes were checked above
-		// After ttl, return to the saved settings. That fails only if this server no longer leads.
-		l.settingsExpiry = time.AfterFunc(ttl, func() { _ = s.ConfigureFor(nil, 0) })
+		s.expireSettings(l, ttl)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.balancer.SetOptions(options)
 	return nil
+}
+
+// expireSettings makes leadership l return to its saved settings after ttl. A later leadership is
+// not affected. The caller holds l.metaMu.
+func (s *Server) expireSettings(l *leader, ttl time.Duration) {
+	var expiry *time.Timer
+	expiry = time.AfterFunc(ttl, func() {
+		l.metaMu.Lock()
+		defer l.metaMu.Unlock()
+		if l.settingsExpiry != expiry {
+			return // newer temporary settings came while this function waited for the lock
+		}
+		saved, _ := l.settings.apply(s.opts.Balance)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.balancer.SetOptions(saved)
+	})
+	l.settingsExpiry = expiry
 }
