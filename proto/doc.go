@@ -1,9 +1,9 @@
 // Package proto holds the wire protocol: how clients, stores and the placement driver talk to each
 // other.
 //
-// Except for one file, it is a strict subset of the public protocol of TiKV and PD. Packages,
-// services, messages, fields and numbers are theirs, so a client that was written for TiKV works
-// here unchanged. The comments are our own.
+// Except for storepb.proto, it is a strict subset of the public protocol of TiKV and its placement
+// driver PD. The packages, services, messages, fields and numbers are the same as in TiKV, so a
+// client that was written for TiKV works here unchanged. The comments are our own.
 //
 //	   ┌───────────────────────── pdpb.PD ─────────────────────────┐
 //	   │ where is this key? what time is it?                       │ I am here, I have these regions
@@ -41,8 +41,8 @@
 //  3. Everything is explained in its .proto file; a test checks this.
 //  4. The generated code matches its source; a test regenerates it in memory. After a change run
 //     `make proto`.
-//  5. Only the edges import these packages: servers, clients, transports. All other code uses
-//     region.Region for a region.
+//  5. Only code that talks to the network imports these packages: servers, clients, transports.
+//     All other code uses its own types, such as region.Region for a region.
 //  6. A server embeds the generated Unimplemented server. A method that is not written yet then
 //     answers codes.Unimplemented, which tells clients not to retry.
 //

@@ -15,7 +15,9 @@ func snapshotAt(index, term uint64, conf raft.ConfState) *raft.Snapshot {
 	return &raft.Snapshot{Data: []byte("state"), Metadata: meta}
 }
 
-// A message that no correct node sends returns an error and has no effect.
+// A message that no correct node sends returns an error and has no effect. The receiver is node
+// 1 of the voters 1, 2 and 3. It is in term 1, and has three entries of that term. Most messages
+// have the term 9, so that a node which accepted them would change its hard state.
 func TestBadInputHasNoEffect(t *testing.T) {
 	tests := []struct {
 		name string
@@ -206,12 +208,21 @@ func TestBadInputHasNoEffect(t *testing.T) {
 // An append that conflicts with a committed entry has no effect.
 func TestCommittedEntriesAreNotReplaced(t *testing.T) {
 	p := startPeer(t, 1, logOf(voters(1, 2, 3), 1, 1, 1))
+
+	// The log has three entries of term 1. Node 2, the leader of that term, commits entry 1.
+	// The arguments of app are: sender, term, previous index, previous term, commit index.
 	p.step(app(2, 1, 3, 1, 1))
+
+	// Node 3 sends an entry 1 of term 2. The append begins below the commit index, so the node only
+	// acknowledges its commit index.
 	m := app(3, 2, 0, 0, 0, entries(0, 2)...)
 	m.To = 1
-	p.step(m) // begins below the commit index: only acknowledged
+	p.step(m)
+
+	// Node 3 sends an entry 2 of term 2, which replaces the uncommitted entries 2 and 3.
 	m = app(3, 2, 1, 1, 0, entries(1, 2)...)
-	p.step(m) // replaces uncommitted entries
+	p.step(m)
+
 	got := p.terms()
 	require.Len(t, got, 2)
 	require.Equal(t, uint64(1), got[0])
@@ -221,6 +232,8 @@ func TestCommittedEntriesAreNotReplaced(t *testing.T) {
 // Random messages cause no panic and never lower the term or the commit index.
 func TestRandomMessagesAreSafe(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
+	// small usually returns a number below 6, which fits the ids, terms and indexes of the cluster.
+	// Now and then it returns any number, or a power of two.
 	small := func() uint64 {
 		switch rnd.IntN(12) {
 		case 0:
@@ -239,7 +252,7 @@ func TestRandomMessagesAreSafe(t *testing.T) {
 		before := p.Status().HardState
 		for range 200 {
 			m := raft.Message{
-				Type:    raft.MessageType(rnd.IntN(17)),
+				Type:    raft.MessageType(rnd.IntN(17)), // 1 to 14 are valid
 				Reject:  rnd.IntN(2) == 0,
 				Force:   rnd.IntN(4) == 0,
 				From:    small(),
@@ -253,12 +266,13 @@ func TestRandomMessagesAreSafe(t *testing.T) {
 			}
 			for range rnd.IntN(4) {
 				index := m.Index + 1 + uint64(len(m.Entries))
-				e := raft.Entry{Term: small(), Index: index, Type: raft.EntryType(rnd.IntN(3))}
+				e := raft.Entry{Term: small(), Index: index, Type: raft.EntryType(rnd.IntN(3))} // type 2 is invalid
 				m.Entries = append(m.Entries, e)
 			}
 			if rnd.IntN(3) == 0 {
 				m.Snapshot = snapshotAt(small(), small(), voters(1, 2, 3))
 			}
+
 			_ = p.Step(m)
 			if rnd.IntN(3) == 0 {
 				p.Tick()

@@ -14,12 +14,13 @@ import (
 type trio struct {
 	nodes    [3]*raft.RawNode
 	disks    [3]*raft.MemoryStorage
-	queue    []raft.Message
-	messages int
-	applied  [3]int
-	reads    int
+	queue    []raft.Message // the messages in transit
+	messages int            // counts the sent messages
+	applied  [3]int         // counts the entries that each node has applied
+	reads    int            // counts the answered reads
 }
 
+// newTrio starts three nodes, and makes nodes[0], which has the id 1, their leader.
 func newTrio(tb testing.TB, opts ...option) *trio {
 	tb.Helper()
 	c := &trio{}
@@ -58,6 +59,7 @@ func (c *trio) pump() {
 	}
 }
 
+// do processes one Ready of rn, which is c.nodes[i].
 func (c *trio) do(i int, rn *raft.RawNode) {
 	rd, err := rn.Ready()
 	if err != nil {
@@ -76,18 +78,21 @@ func (c *trio) do(i int, rn *raft.RawNode) {
 	rn.Advance()
 }
 
-// compact limits the logs, as a server does.
+// compact limits the logs, as a server does. Once a node has applied more than 1000 entries and
+// nearly its whole log, it keeps only the last 100 applied entries.
 func (c *trio) compact() {
 	for i, d := range c.disks {
 		last, _ := d.LastIndex()
-		commit := c.nodes[i].Status().Applied
-		if commit > 1000 && last-commit < 10 {
-			_ = d.CreateSnapshot(commit, voters(1, 2, 3), nil)
-			_ = d.Compact(commit - 100)
+		applied := c.nodes[i].Status().Applied
+		if applied > 1000 && last-applied < 10 {
+			_ = d.CreateSnapshot(applied, voters(1, 2, 3), nil)
+			_ = d.Compact(applied - 100)
 		}
 	}
 }
 
+// BenchmarkPropose measures an entry from its proposal until the leader applies it. batch is the
+// number of proposals that share a Ready.
 func BenchmarkPropose(b *testing.B) {
 	for _, size := range []int{16, 256, 4096} {
 		for _, batch := range []int{1, 64} {
@@ -115,12 +120,14 @@ func BenchmarkPropose(b *testing.B) {
 	}
 }
 
+// BenchmarkReadIndex measures a read on the leader. batch is the number of reads that share a
+// Ready.
 func BenchmarkReadIndex(b *testing.B) {
 	for _, mode := range []raft.ReadMode{raft.ReadQuorum, raft.ReadLease} {
 		for _, batch := range []int{1, 64} {
 			b.Run(fmt.Sprintf("mode%d/batch%d", mode, batch), func(b *testing.B) {
 				c := newTrio(b, func(cfg *raft.Config) { cfg.ReadMode = mode })
-				c.nodes[0].Tick()
+				c.nodes[0].Tick() // with ReadLease, this round of heartbeats grants the lease
 				c.pump()
 				c.messages, c.reads = 0, 0
 				b.ReportAllocs()

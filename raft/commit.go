@@ -33,8 +33,9 @@ func (r *raft) maybeCommit() {
 }
 
 // broadcastCommit makes the next Ready send the commit index to all members, in an empty append if
-// necessary. It is used for configuration changes, so that nodes that join or leave, and the
-// successor of a removed leader, needn't wait for a timeout.
+// necessary. The leader uses it when a configuration change is committed. Then the nodes that join
+// or leave, and the successor of a removed leader, learn of the change without waiting for a
+// timeout.
 func (r *raft) broadcastCommit() {
 	for i := range r.leader.progress {
 		r.leader.progress[i].sendCommit = true
@@ -45,8 +46,8 @@ func (r *raft) broadcastCommit() {
 // leader doesn't know which entries are committed (§8).
 func (r *raft) committedInTerm() bool { return r.log.committed >= r.leader.termStart }
 
-// commitTo raises the commit index to index, if that is higher (L1). An index beyond the end of the
-// log breaks an invariant of this package: commitTo panics.
+// commitTo raises the commit index to index, if that is higher (invariant L1 in log.go). An index
+// beyond the end of the log breaks an invariant of this package: commitTo panics.
 func (l *raftLog) commitTo(index uint64) {
 	if index > l.last() {
 		panic(fmt.Sprintf("raft: commit %d beyond the end of the log %d", index, l.last()))

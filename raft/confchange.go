@@ -90,7 +90,9 @@ func DecodeConfChange(b []byte) (ConfChange, error) {
 	}
 	cc := ConfChange{Transition: ConfChangeTransition(b[0])}
 	n, rest, ok := takeUvarint(b[1:])
-	if !ok || cc.Transition > ConfChangeJointExplicit || n > uint64(len(rest)) {
+	unknownTransition := cc.Transition > ConfChangeJointExplicit
+	tooManyChanges := n > uint64(len(rest)) // each of the n changes takes at least one byte
+	if !ok || unknownTransition || tooManyChanges {
 		return ConfChange{}, fmt.Errorf("%w: invalid encoding", ErrBadConfChange)
 	}
 	for range n {
@@ -111,6 +113,7 @@ func DecodeConfChange(b []byte) (ConfChange, error) {
 	return cc, nil
 }
 
+// takeUvarint decodes the number at the start of b, and returns the bytes after it too.
 func takeUvarint(b []byte) (v uint64, rest []byte, ok bool) {
 	v, n := binary.Uvarint(b)
 	if n <= 0 {

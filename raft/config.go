@@ -21,8 +21,8 @@ type Config struct {
 	Rand *rand.Rand
 
 	// Applied is the last index that the application has applied, for a restart. Ready doesn't
-	// return entries up to it again. Zero, or an index before the snapshot, means the snapshot's
-	// index.
+	// return the entries up to this index again. If Applied is zero or below the index of the
+	// snapshot in Storage, the snapshot's index counts instead.
 	Applied uint64
 
 	// ElectionTicks is the minimal election timeout. A follower that hears from no leader campaigns
@@ -48,11 +48,13 @@ type Config struct {
 
 	// MaxUncommittedBytes limits the uncommitted entries of a leader, whose log would otherwise
 	// grow without bound while it reaches no quorum. Further proposals fail with
-	// ErrProposalDropped; a single one is always accepted. Default 64 MiB.
+	// ErrProposalDropped. A leader without uncommitted entries accepts a proposal of any size.
+	// Default 64 MiB.
 	MaxUncommittedBytes uint64
 
-	// MaxApplyBytes limits the committed entries of one Ready; a single entry may exceed it. A node
-	// that has many entries to apply still ticks and responds in between. Default 16 MiB.
+	// MaxApplyBytes limits the committed entries of one Ready; a single entry may exceed it. So a
+	// node that has many entries to apply still ticks and responds between two Readies. Default 16
+	// MiB.
 	MaxApplyBytes uint64
 
 	// ReadMode chooses how ReadIndex confirms that this node is still the leader. Default
@@ -60,9 +62,9 @@ type Config struct {
 	ReadMode ReadMode
 
 	// LeaseTicks is how long a leader's lease lasts, counted from the start of the round of
-	// heartbeats that a quorum answered. It must be less than ElectionTicks by a margin: one tick,
-	// because a tick may come just after that start, plus the drift of the clocks in that time.
-	// Default 8/10 of ElectionTicks.
+	// heartbeats that a quorum answered. It must be less than ElectionTicks by a margin. The margin
+	// needs one tick, because a follower's clock may tick just after the round has started. It must
+	// also cover the drift of the clocks during the lease. Default 8/10 of ElectionTicks.
 	LeaseTicks int
 
 	// DisablePreVote lets a node campaign without a pre-vote. After a partition the node then
@@ -79,8 +81,9 @@ type Config struct {
 	DisableForwarding bool
 
 	// EagerCommit sends each advance of the commit index to all followers at once, in an empty
-	// append if necessary. Otherwise they learn it from the next append or heartbeat, which halves
-	// the messages and delays their apply.
+	// append if necessary. Without EagerCommit the followers learn the commit index from the next
+	// append or heartbeat. That halves the number of messages, but the followers apply entries
+	// later.
 	EagerCommit bool
 
 	// EagerAppend sends an append to every follower for each call of Propose, instead of one append

@@ -20,7 +20,7 @@ func TestEveryElementOfTheProtocolIsExplained(t *testing.T) {
 	files, err := protodesc.NewFiles(&descriptorpb.FileDescriptorSet{File: request.ProtoFile})
 	require.NoError(t, err)
 	seen := 0
-	explained := func(d protoreflect.Descriptor) {
+	checkComment := func(d protoreflect.Descriptor) {
 		seen++
 		location := d.ParentFile().SourceLocations().ByDescriptor(d)
 		assert.NotEmpty(t, strings.TrimSpace(location.LeadingComments),
@@ -29,18 +29,21 @@ func TestEveryElementOfTheProtocolIsExplained(t *testing.T) {
 	files.RangeFiles(func(file protoreflect.FileDescriptor) bool {
 		for i := range file.Services().Len() {
 			service := file.Services().Get(i)
-			explained(service)
+			checkComment(service)
 			for j := range service.Methods().Len() {
-				explained(service.Methods().Get(j))
+				checkComment(service.Methods().Get(j))
 			}
 		}
-		walkEnums(file.Enums(), explained)
-		walkMessages(file.Messages(), explained)
+		walkEnums(file.Enums(), checkComment)
+		walkMessages(file.Messages(), checkComment)
 		return true
 	})
+
+	// The protocol has at least 900 elements. A lower count means that the walk has missed some.
 	assert.GreaterOrEqual(t, seen, 900, "there are more, so the walk is broken")
 }
 
+// walkEnums visits each enum and its values.
 func walkEnums(enums protoreflect.EnumDescriptors, visit func(protoreflect.Descriptor)) {
 	for i := range enums.Len() {
 		visit(enums.Get(i))
@@ -50,6 +53,7 @@ func walkEnums(enums protoreflect.EnumDescriptors, visit func(protoreflect.Descr
 	}
 }
 
+// walkMessages visits each message, its fields, and the enums and messages that are nested in it.
 func walkMessages(messages protoreflect.MessageDescriptors, visit func(protoreflect.Descriptor)) {
 	for i := range messages.Len() {
 		message := messages.Get(i)

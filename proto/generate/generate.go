@@ -1,5 +1,6 @@
-// How descriptors become Go code: the same exchange that protoc has with its plugins, a
-// CodeGeneratorRequest on the standard input and a CodeGeneratorResponse on the standard output.
+// How .proto files become Go code. This file parses them into descriptors, and then runs the
+// plugins as protoc would. A plugin reads a CodeGeneratorRequest from its standard input, and
+// writes a CodeGeneratorResponse to its standard output.
 
 package main
 

@@ -1,6 +1,6 @@
-// The package comment of each generated package. The plugins copy the comment above a source's
-// package line, but detach it from the package clause, so `go doc` would not show it; here it
-// becomes a doc.go.
+// The package comment of each generated package. A .proto file has that comment above its package
+// line. The plugins copy the comment, but detach it from Go's package clause, so `go doc` would not
+// show it. Therefore this file generates a doc.go with the comment.
 
 package main
 
@@ -18,7 +18,8 @@ import (
 // line's comment.
 const packageField = 2
 
-// packagePages writes a doc.go for every source that is to be generated.
+// packagePages returns a doc.go for each .proto file of the request. module is the path of the Go
+// module.
 func packagePages(request *pluginpb.CodeGeneratorRequest, module string) ([]generatedFile, error) {
 	var files []generatedFile
 	for _, file := range request.ProtoFile {

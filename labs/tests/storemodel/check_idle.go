@@ -10,13 +10,18 @@ import (
 	"tinykv/kv/raftstore/store"
 )
 
+// checkIdle checks a store that has handled all its input. The store must have closed its engine
+// snapshots, answered the requests whose answers are known, discarded unused snapshot files, and
+// applied its committed entries.
 func (n *node) checkIdle() {
+	// A Stream is a job that sends a region's snapshot to another store. Each one holds an engine
+	// snapshot of the data, and may hold an iterator.
 	streams := running[store.Stream](n)
-	others := n.Data.OpenIterators + n.LogEngine.OpenIterators + n.LogEngine.OpenSnapshots
-	n.checkInvariant("snapshots-closed", n.Data.OpenSnapshots == streams && others <= streams, "2ba.6 2cc.2",
+	otherOpen := n.Data.OpenIterators + n.LogEngine.OpenIterators + n.LogEngine.OpenSnapshots
+	n.checkInvariant("snapshots-closed", n.Data.OpenSnapshots == streams && otherOpen <= streams, "2ba.6 2cc.2",
 		"only streams keep an engine snapshot or an iterator open")
 	if running[store.Apply](n) > 0 || running[store.SyncLog](n) > 0 {
-		return // the rest may wait for these jobs
+		return // answers, files and entries may still wait for these jobs
 	}
 	for _, r := range n.pending() {
 		if r.node == n {
@@ -32,7 +37,7 @@ func (n *node) checkIdle() {
 // checkMayWait checks that the answer to a waiting request is not known yet.
 func (n *node) checkMayWait(r *request) {
 	v := n.Views[r.regionID]
-	r.waitsIn = cmp.Or(r.waitsIn, v.Term)
+	r.waitsIn = cmp.Or(r.waitsIn, v.Term) // only the first check sets it
 	if r.leaderOnly && !v.Leads() {
 		n.failInvariant("one-answer", "2bc.4", "an answer to %s: the peer doesn't lead", r.Name)
 	}
@@ -51,10 +56,11 @@ func (n *node) checkMayWait(r *request) {
 	}
 }
 
-// checkSnapshotFiles checks that the store discards the files that it doesn't install. A file may
-// wait for its peer's next turn, which a tick brings unless the peer hibernates.
+// checkSnapshotFiles checks that the store discards the snapshot files that it doesn't install.
+// Such a file may stay until its peer's next turn, but not beyond the next tick. A hibernating peer
+// gets no turn from a tick, so the check doesn't apply with hibernation.
 func (n *node) checkSnapshotFiles() {
-	if n.Clock() > n.filesAt {
+	if n.Clock() > n.filesAt { // a tick has passed since the last check
 		n.oldFiles = n.files
 		n.filesAt = n.Clock()
 	}
@@ -69,8 +75,8 @@ func (n *node) checkSnapshotFiles() {
 	}
 }
 
-// checkAllApplied checks that a peer has applied and published its committed entries. Only a
-// CommitMerge may wait, for its source.
+// checkAllApplied checks that a peer has applied its committed entries, and that its view shows
+// them. Only a CommitMerge may stay unapplied, because it waits for the source region of the merge.
 func (n *node) checkAllApplied(id uint64) {
 	r, exists := n.records[id]
 	if !exists || r.Tombstone || n.logs[id].Install != nil {
@@ -80,7 +86,8 @@ func (n *node) checkAllApplied(id uint64) {
 		n.fail("2bc.10 5d.3", "the view of region %d shows the applied index %d", id, r.applied)
 	}
 	if commit := n.logs[id].Hard.Commit; r.applied < commit {
-		next, err := n.Log.Entries(id, r.applied+1, r.applied+2, 1)
+		const maxBytes = 1 // the log returns at least one entry anyway
+		next, err := n.Log.Entries(id, r.applied+1, r.applied+2, maxBytes)
 		n.check(err == nil && command.IsCommitMerge(next[0].Data), "2ba.11 2cc.11 5d.3",
 			"region %d applies the committed entries up to %d", id, commit)
 	}

@@ -1,4 +1,5 @@
-// Checks of messages and of the raft logs: a log keeps what its peer has told others.
+// Checks of messages and of the raft logs. A message can promise a term, a vote or entries. The
+// sender's log must hold these durably before the message leaves, and must keep them afterwards.
 
 package storemodel
 
@@ -36,8 +37,9 @@ func (n *node) checkMessage(m *replica.Message) {
 	}
 	made := regionmodel.PromiseOf(&m.Raft)
 	if made.Term == 0 {
-		return
+		return // the message promises nothing
 	}
+
 	// A destroyed peer may still send what it has promised before its log was removed.
 	log, hasLog := n.durableLogs[m.RegionID]
 	isDestroyed := m.From.ID <= n.gone[m.RegionID]
@@ -50,18 +52,20 @@ func (n *node) checkMessage(m *replica.Message) {
 	n.recordPromise(m, made)
 	n.recordChangesSent(m)
 	n.checkLeaseEnded(h, m)
-	if m.Incarnation != 0 {
+	if m.Incarnation != 0 { // only a leader's last append before hibernation has it
 		n.checkHibernation(h, m.Raft.Term)
 	}
 }
 
+// recordPromise adds the promise of a message to what its sender has promised before. A new peer or
+// a new term begins a new record.
 func (n *node) recordPromise(m *replica.Message, made regionmodel.Promise) {
 	p := n.promised[m.RegionID]
 	if p.peer != m.From || p.Term < made.Term {
 		p = promise{Promise: made, peer: m.From}
 	}
 	if p.Term != made.Term {
-		return
+		return // the message is of an earlier term
 	}
 	p.Vote = max(p.Vote, made.Vote)
 	p.Acked = max(p.Acked, made.Acked)
@@ -72,7 +76,8 @@ func (n *node) recordPromise(m *replica.Message, made regionmodel.Promise) {
 	n.promised[m.RegionID] = p
 }
 
-// recordChangesSent records the entries of a message that may take keys away from its region.
+// recordChangesSent records in n.sent the last split or PrepareMerge in a message. These entries
+// take keys away from the region, so the leader must give up its lease when it sends them.
 func (n *node) recordChangesSent(m *replica.Message) {
 	for _, e := range m.Raft.Entries {
 		last := n.sent[m.RegionID]
@@ -91,8 +96,9 @@ func (n *node) recordChangesSent(m *replica.Message) {
 // checkLeaseEnded checks that the peer has no lease if a message lets another peer change its keys.
 func (n *node) checkLeaseEnded(h *regionmodel.History, m *replica.Message) {
 	v := n.Views[m.RegionID]
-	// A transfer between two voters is exempt: the other one needs this peer's vote. And the same
-	// turn may leave this peer as the only voter.
+	// A TimeoutNow must end the lease only if the region has more than two voters. With two voters,
+	// the target can't win without this peer's vote. Also, a change in the same turn may make this
+	// peer the only voter.
 	transfers := m.Raft.Type == raft.MsgTimeoutNow && len(h.Last().Conf.Voters) > 2
 	mustEnd := transfers || m.Raft.Term > v.Term || n.mayLoseKeys(&v)
 	if mustEnd && v.LeaseUntil > n.Clock() {
@@ -107,9 +113,11 @@ func (n *node) mayLoseKeys(v *replica.View) bool {
 	return sent.Term == v.Term && sent.Index > v.Applied.Index
 }
 
-// checkHibernation checks a leader that sends its last append before it hibernates.
+// checkHibernation checks a leader that sends its last append before it hibernates. The leader must
+// have no work left, and its followers must have its whole log.
 func (n *node) checkHibernation(h *regionmodel.History, term uint64) {
-	s := h.At(max(n.records[h.ID].applied, replica.InitialPosition.Index))
+	applied := max(n.records[h.ID].applied, replica.InitialPosition.Index)
+	s := h.At(applied)
 	last := n.logs[h.ID].Last.Index
 	hasWork := s.Entry.Index != last || s.Merging != nil || s.Conf.AutoLeave
 	n.check(!hasWork, "5e.3", "region %d has work, so it stays awake", h.ID)
@@ -150,7 +158,10 @@ func (n *node) checkLogWrite(synced bool) {
 		old, log := before[id], n.logs[id]
 		mustSync = mustSync || needsSync(&old, &log)
 		maySync = maySync || n.allowsSync(&old, &log)
-		if log.Truncated != old.Truncated && old.Last.Index > 0 && !acceptsSnapshot(&old, &log) {
+		// The start of a log also moves when the log is created, and when it accepts a snapshot.
+		existed := old.Last.Index > 0
+		isCompacted := log.Truncated != old.Truncated && existed && !acceptsSnapshot(&old, &log)
+		if isCompacted {
 			n.checkCompaction(id, old.Truncated, log.Truncated)
 		}
 	}
@@ -162,6 +173,7 @@ func (n *node) checkLogWrite(synced bool) {
 				"the log of region %d stays until its tombstone is durable", h.ID)
 		}
 	}
+
 	needless := synced && !mustSync && !maySync
 	missing := !synced && mustSync && !n.cfg.AsyncLogWrites
 	n.check(!needless && !missing, "2ba.9 2cb.10 2cc.7 3bb.10",
@@ -179,20 +191,23 @@ func acceptsSnapshot(old, log *raftlog.State) bool {
 
 // needsSync reports whether the change of a log must be synced.
 func needsSync(old, log *raftlog.State) bool {
-	votes := log.Hard.Term != old.Hard.Term || log.Hard.Vote != old.Hard.Vote
-	return votes || log.Last != old.Last || acceptsSnapshot(old, log)
+	newTermOrVote := log.Hard.Term != old.Hard.Term || log.Hard.Vote != old.Hard.Vote
+	return newTermOrVote || log.Last != old.Last || acceptsSnapshot(old, log)
 }
 
 // allowsSync reports whether the change of a log may be synced although it promises nothing.
 func (n *node) allowsSync(old, log *raftlog.State) bool {
-	newOwner := log.Last.Index == 0
+	newOwner := log.Last.Index == 0 // the log of a peer that has no data yet
 	installed := old.Install != nil && log.Install == nil
-	// Given code syncs a commit index that may cover a membership change. After a restart, any
-	// entry may be a change, as far as the store can tell.
+	// The store's given code, which the learner doesn't write, syncs a commit index that may cover
+	// a membership change. After a restart, any entry may be a change, as far as the store can
+	// tell.
 	mayCommitChange := log.Hard.Commit > old.Hard.Commit && (n.starts > 1 || n.changesMembers)
 	return newOwner || installed || mayCommitChange
 }
 
+// checkCompaction checks a write that has moved the start of a region's log. The log may drop only
+// entries whose effects are durable in the data store.
 func (n *node) checkCompaction(id uint64, from, to raftlog.Position) {
 	durable := n.durableRecords[id].applied
 	n.checkInvariant("log-kept", from.Index < to.Index && to.Index <= durable, "2cb.9 2cb.11",

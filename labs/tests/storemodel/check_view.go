@@ -1,4 +1,5 @@
-// Checks of views, and of the reads that rely on them.
+// Checks of views, and of the reads that rely on them. A view is the copy of a peer's state that
+// the store publishes for code outside its loop.
 
 package storemodel
 
@@ -12,10 +13,12 @@ import (
 	"tinykv/raft"
 )
 
-// destroyed reports whether a view is the last one of its peer.
+// destroyed reports whether a view is the last one of its peer: the view that says that the peer is
+// destroyed.
 func destroyed(v *replica.View) bool { return v.Removed && v.Term == 0 && v.Applied.Index == 0 }
 
-// checkUnchanged checks View.Unchanged with a new view and the one that it replaces.
+// checkUnchanged tests the method View.Unchanged on a new view and the view that it replaces. The
+// method must report true exactly if the epoch and the number of installations are the same.
 func (n *node) checkUnchanged(v *replica.View) {
 	old := n.Views[v.Region.ID]
 	if !n.has("2bc.11") || len(old.Region.Peers) == 0 || v.Removed {
@@ -61,6 +64,8 @@ func (n *node) checkLastView(h *regionmodel.History, v *replica.View) {
 	n.gone[h.ID] = v.Peer.ID
 }
 
+// checkMayHaveLease checks a view that has a lease. Its peer must be a leader that has applied an
+// entry of its own term, and that has sent no split or PrepareMerge which it has yet to apply.
 func (n *node) checkMayHaveLease(v *replica.View) {
 	id := v.Region.ID
 	serves := v.Leads() && v.Applied.Term == v.Term && !v.Installing && !v.Removed
@@ -75,6 +80,8 @@ func (n *node) checkViewShowsData(v *replica.View) {
 	applied := n.hasApplied(id, v.Applied.Index) && s.Entry.Term == v.Applied.Term
 	n.checkInvariant("published-applied", applied, "2ba.10 2bc.10 5d.1",
 		"the view of region %d shows only entries that the data store has", id)
+
+	// The view of a member shows the region. The view of any other peer says that it was removed.
 	correct := v.Removed
 	if slices.Contains(s.Peers, v.Peer) {
 		correct = s.IsRegion(&v.Region) && slices.Equal(s.Conf.Learners, v.Learners)
@@ -82,10 +89,12 @@ func (n *node) checkViewShowsData(v *replica.View) {
 	n.check(correct, "2bc.10 3ba.2 3bb.2", "the view shows %v, and whether the peer was removed", s)
 }
 
-// versions has a count of writes for each of world.keys.
+// versions has one version for each key in world.keys. The version of a key is the number of writes
+// to that key that a state includes.
 type versions []int
 
-// recordVersions records a write that has taken effect in a state.
+// recordVersions records in w.writesTo which keys a write has changed. b is the batch of the write,
+// and s is the state after it.
 func (w *world) recordVersions(b *engine.Batch, s *regionmodel.State) {
 	for op := range b.Ops() {
 		from, to := w.keysIn(regionmodel.KeysOf(&op))
@@ -101,7 +110,8 @@ func (w *world) version(s *regionmodel.State, k int) int {
 	return included
 }
 
-// see records that a client has seen a state.
+// see records that a client has seen a state. Later reads must not return older versions of its
+// keys.
 func (w *world) see(s *regionmodel.State) {
 	from, to := w.keysIn(s.Range)
 	for k := from; k < to; k++ {
@@ -109,8 +119,9 @@ func (w *world) see(s *regionmodel.State) {
 	}
 }
 
-// checkRead checks a read of the data store as it is now. seen is what clients had seen when the
-// read began.
+// checkRead checks a read of the keys in the range within, from the data store as it is now. seen
+// has the versions that clients had seen when the read began, and the read must find no older
+// version. name describes the read in a failure.
 func (n *node) checkRead(name, rules string, within region.Range, seen versions) {
 	from, to := n.keysIn(within)
 	for k := from; k < to; k++ {
@@ -123,7 +134,7 @@ func (n *node) checkRead(name, rules string, within region.Range, seen versions)
 	}
 }
 
-// checkLeases reads wherever a view allows it.
+// checkLeases simulates a read on every peer whose view has a valid lease, and checks that read.
 func (w *world) checkLeases() {
 	if w.cfg.Raft.ReadMode != raft.ReadLease {
 		return

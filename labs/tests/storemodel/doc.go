@@ -13,10 +13,10 @@
 //     by itself.
 //  2. Every injected message, snapshot or entry is one that Raft permits the sender, however
 //     unlikely it is.
-//  3. A check names the rules that demand it. All checks run in all stages, unless the slow version
-//     of an optimization fails them.
-//  4. A check that kv/sim makes, too, also names its invariant, with the name that it has there.
+//  3. A check names the rules of the handouts that demand it: "2ba.7" stands for INV-2ba.7. All
+//     checks run in all stages, except for checks that the slow version of an optimization fails.
+//  4. If package kv/sim makes the same check, a failure also has the name of that invariant.
 //
-// It leaves out what needs a clock or megabytes: latencies, and limits in bytes. Package kv/sim has
-// the long runs.
+// The package doesn't check latencies or limits in bytes, which need a clock or megabytes of data.
+// Package kv/sim has the long runs.
 package storemodel

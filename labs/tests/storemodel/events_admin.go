@@ -1,4 +1,5 @@
-// The events of operators: transfers, changes of the members, splits and merges.
+// The events of operators: transfers, changes of the members, splits and merges. In an event, "the
+// region" is w.region, and "a store" is usually w.victim (world.go).
 
 package storemodel
 
@@ -28,7 +29,8 @@ func Transfer(w *world) {
 	})
 }
 
-// newPeer returns a peer with an id above all earlier ones. The id ends with the store's id.
+// newPeer returns a peer with an id above all earlier ones. The last decimal digit of the id is the
+// store's id, so that peerWithID can find the store.
 func (w *world) newPeer(storeID uint64) region.Peer {
 	w.serial++
 	return region.Peer{ID: 10*w.serial + storeID, StoreID: storeID}
@@ -40,28 +42,31 @@ func peerWithID(id uint64) region.Peer { return region.Peer{ID: id, StoreID: id 
 // ChangePeer adds, removes, promotes or demotes a peer. The change may be impossible.
 func ChangePeer(w *world) { w.changePeer(w.region) }
 
+// changePeer is ChangePeer for a given region.
 func (w *world) changePeer(h *regionmodel.History) {
 	n := w.asked(h)
 	s := h.Last()
-	on := explain.Pick(w.c, w.victim, explain.Pick(w.c, w.nodes...)).ID
-	peer, member := s.PeerOn(on)
+	storeID := explain.Pick(w.c, w.victim, explain.Pick(w.c, w.nodes...)).ID
+	peer, member := s.PeerOn(storeID)
 	kind := explain.Pick(w.c, raft.ConfChangeAddLearner, raft.ConfChangeAddNode, raft.ConfChangeRemoveNode,
 		raft.ConfChangeRemoveNode)
-	switch odd := w.c.IntN(10); {
-	case odd == 9: // the id may belong to a peer on another store
-		peer = region.Peer{ID: s.Peers[0].ID, StoreID: on}
-	case odd == 8: // the store may have a peer already
-		peer = w.newPeer(on)
+	mayReplaceVoter := len(s.Conf.Learners) > 0 && slices.Contains(s.Conf.Voters, peer.ID)
+	switch variant := w.c.IntN(10); {
+	case variant == 9: // the id may belong to a peer on another store
+		peer = region.Peer{ID: s.Peers[0].ID, StoreID: storeID}
+	case variant == 8: // the store may have a peer already
+		peer = w.newPeer(storeID)
 	case !member:
-		peer = w.newPeer(on)
+		peer = w.newPeer(storeID)
 		kind = explain.Pick(w.c, raft.ConfChangeAddLearner, raft.ConfChangeAddNode)
-	case odd > 4 && len(s.Conf.Learners) > 0 && slices.Contains(s.Conf.Voters, peer.ID):
+	case variant > 4 && mayReplaceVoter:
 		n.replaceVoter(h, peer, peerWithID(s.Conf.Learners[0]))
 		return
 	}
 	n.changePeer(h, kind, peer)
 }
 
+// replaceVoter asks the store to move the vote of a voter to a learner.
 func (n *node) replaceVoter(h *regionmodel.History, voter, learner region.Peer) {
 	n.changesMembers = true
 	rc := n.context(h)
@@ -71,13 +76,17 @@ func (n *node) replaceVoter(h *regionmodel.History, voter, learner region.Peer) 
 	})
 }
 
+// changePeer asks the store for one change of a region's members, and registers the check of the
+// answer.
 func (n *node) changePeer(h *regionmodel.History, kind raft.ConfChangeType, peer region.Peer) *request {
 	n.changesMembers = true
 	rc := n.context(h)
 	q := question{context: rc}
 	if !n.mayChange(h, kind, peer) {
 		q.impossible = refuseWith("3ba.1", raft.ErrBadConfChange)
-	} else if peer != peerWithID(peer.ID) { // the store doesn't know yet that this id is taken
+	} else if peer != peerWithID(peer.ID) {
+		// The id belongs to a peer on another store. This store doesn't know that peer yet, and
+		// could accept the change. So use a new id.
 		peer = n.newPeer(peer.StoreID)
 	}
 	q.name = fmt.Sprintf("%v peer %v of region %d", kind, peer, h.ID)
@@ -99,7 +108,7 @@ func (n *node) changePeer(h *regionmodel.History, kind raft.ConfChangeType, peer
 func (n *node) mayChange(h *regionmodel.History, kind raft.ConfChangeType, peer region.Peer) bool {
 	peers := n.known(h).Peers
 	if peer.StoreID == n.ID {
-		return false
+		return false // a leader doesn't change its own peer
 	}
 	if slices.Contains(peers, peer) {
 		return true
@@ -109,7 +118,10 @@ func (n *node) mayChange(h *regionmodel.History, kind raft.ConfChangeType, peer 
 }
 
 // ReplacePeer removes the region's peer from a store, if it has one, and adds a new one there.
-func ReplacePeer(w *world) { w.replacePeer(w.region, 0, 1, 3) }
+func ReplacePeer(w *world) {
+	waits := []int{0, 1, 3} // in ticks
+	w.replacePeer(w.region, waits...)
+}
 
 // replacePeer is ReplacePeer for a given region. Afterwards some ticks pass: their number is drawn
 // from waits.
@@ -122,7 +134,8 @@ func (w *world) replacePeer(h *regionmodel.History, waits ...int) {
 		n.changePeer(h, raft.ConfChangeRemoveNode, peer)
 		w.run(untilIdle)
 	}
-	n.changePeer(h, explain.Pick(w.c, raft.ConfChangeAddLearner, raft.ConfChangeAddNode), w.newPeer(w.victim.ID))
+	kind := explain.Pick(w.c, raft.ConfChangeAddLearner, raft.ConfChangeAddNode)
+	n.changePeer(h, kind, w.newPeer(w.victim.ID))
 	ticks := explain.Pick(w.c, waits...)
 	w.add("; " + count(ticks, "tick"))
 	w.run(untilIdle)
@@ -156,11 +169,12 @@ func Overtake(w *world) {
 	}
 
 	// The store gets a new peer, but no snapshot for it.
+	const waitTicks = 3 // after a peer is replaced
 	w.leader(h).put(h)
 	isolated := link{store: n.ID, delivery: storetest.Drop}
 	noSnapshots := link{store: n.ID, kind: raft.MsgSnap, delivery: storetest.Drop}
 	w.cut(noSnapshots)
-	w.replacePeer(h, 3)
+	w.replacePeer(h, waitTicks)
 
 	// The region splits, and the new regions reach the store first.
 	beforeSplit := h.Last()
@@ -169,7 +183,9 @@ func Overtake(w *world) {
 		w.cut(isolated)
 	}
 	if at := w.splitKeys(h); len(at) > 0 {
-		w.asked(h).split(h, at[:min(len(at), explain.Pick(w.c, 1, 2, 2, 3))])
+		asked := w.asked(h)
+		maxKeys := explain.Pick(w.c, 1, 2, 2, 3)
+		asked.split(h, at[:min(len(at), maxKeys)])
 	}
 	w.run(untilIdle)
 	w.cut(noSnapshots)
@@ -177,7 +193,7 @@ func Overtake(w *world) {
 	w.tick(1)
 	for _, created := range w.model.All[oldRegions:] {
 		if w.c.OneIn(3) {
-			w.replacePeer(created, 3)
+			w.replacePeer(created, waitTicks)
 		}
 	}
 	if w.c.OneIn(2) {
@@ -195,6 +211,8 @@ func Overtake(w *world) {
 	CatchUp(w)
 	w.add("; then only 1 turn")
 	w.run(1) // the next turn applies the split
+
+	// The requests for votes in the new regions arrive again, just before that turn.
 	for _, m := range w.Sent {
 		forNewRegion := slices.Contains(w.model.All[oldRegions:], w.model.Region(m.RegionID))
 		if m.Raft.Type == raft.MsgVote && m.To.StoreID == n.ID && forNewRegion {
@@ -207,22 +225,27 @@ func Overtake(w *world) {
 // impossible.
 func Split(w *world) { w.split(w.region) }
 
+// split is Split for a given region.
 func (w *world) split(h *regionmodel.History) {
-	from := w.splitKeys(h)
-	if w.c.OneIn(8) || len(from) == 0 {
-		from = w.keys[1:]
+	candidates := w.splitKeys(h)
+	if w.c.OneIn(8) || len(candidates) == 0 {
+		candidates = w.keys[1:] // they may be outside the region
 	}
-	at := []string{explain.Pick(w.c, from...)}
-	second := explain.Pick(w.c, from...)
+	at := []string{explain.Pick(w.c, candidates...)}
+	second := explain.Pick(w.c, candidates...)
 	if w.c.OneIn(3) {
 		at = append(at, second)
 	}
-	if w.size.keys > 0 && len(w.model.All) < 10 && w.c.OneIn(2) {
-		at = from[max(0, len(from)-18):]
+
+	// A case with many keys may split at 18 keys at once, as long as it has few regions.
+	maySplitAtMany := w.size.keys > 0 && len(w.model.All) < 10
+	if maySplitAtMany && w.c.OneIn(2) {
+		at = candidates[max(0, len(candidates)-18):]
 	}
 	w.asked(h).split(h, at)
 }
 
+// split asks the store to split a region at some keys, and registers the check of the answer.
 func (n *node) split(h *regionmodel.History, at []string) *request {
 	var regions []command.NewRegion
 	var impossible *refusal
@@ -232,7 +255,7 @@ func (n *node) split(h *regionmodel.History, at []string) *request {
 		n.serial++
 		r := command.NewRegion{ID: n.serial, Start: []byte(key)}
 		for _, p := range rest.Peers {
-			r.PeerIDs = append(r.PeerIDs, 10*r.ID+p.StoreID)
+			r.PeerIDs = append(r.PeerIDs, 10*r.ID+p.StoreID) // the last digit is the store, as in newPeer
 		}
 		if !rest.Range.Contains(r.Start) || key == string(rest.Range.Start) {
 			impossible = refuseWith("3bb.1", store.ErrBadSplit)
@@ -255,8 +278,8 @@ func (n *node) split(h *regionmodel.History, at []string) *request {
 	return r
 }
 
-// Merge merges the region into another one. Requests for both may arrive in the same turn, and make
-// the merge fail.
+// Merge merges the region, the source, into another region, the target. Other requests for the
+// source or the target may arrive in the same turn, and make the merge fail.
 func Merge(w *world) {
 	h := w.region
 	targets := slices.DeleteFunc(w.live(), func(o *regionmodel.History) bool {
@@ -269,7 +292,7 @@ func Merge(w *world) {
 	target := explain.Pick(w.c, targets...)
 	n.merge(h, target)
 
-	// Disturb the source, and then the target.
+	// Disturb the source, and then the target. The draws 0 and 1 do nothing.
 	switch w.c.IntN(4) {
 	case 2:
 		n.put(h)
@@ -284,6 +307,7 @@ func Merge(w *world) {
 	}
 }
 
+// merge asks the store to merge the region h into target, and registers the check of the answer.
 func (n *node) merge(h, target *regionmodel.History) {
 	rc := n.context(h)
 	q := question{name: fmt.Sprintf("merge region %d into %d", h.ID, target.ID), context: rc}

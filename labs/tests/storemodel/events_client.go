@@ -16,11 +16,12 @@ import (
 	"tinykv/raft"
 )
 
-// write is a request to write. Its first value identifies it.
+// write is a client's request to write. The first value in its batch is unique, so the checks can
+// find the request of a log entry (world.writes).
 type write struct {
 	*request
-	term    uint64
-	epoch   region.Epoch
+	term    uint64       // the only term in which the write may be proposed; 0 allows any
+	epoch   region.Epoch // the only epoch at which the write may be proposed; zero allows any
 	outcome regionmodel.Outcome
 }
 
@@ -30,20 +31,26 @@ func Write(w *world) {
 	h := w.region
 	n := w.asked(h)
 	own := w.ownKeys(h)
-	rc, odd := n.oddContext(h)
+	rc, note := n.oddContext(h)
 	if w.c.OneIn(4) {
 		rc.Epoch = region.Epoch{}
-		odd = ", at any epoch"
+		note = ", at any epoch"
 	}
+
+	// Most writes name no term. The others name the present term, or the first election's term.
 	term := explain.Pick(w.c, 0, 0, 0, 0, n.View(rc.RegionID).Term, storetest.FirstTerm+1)
-	w.repeat(explain.Pick(w.c, 1, 1, 2, 4), func() {
+	times := explain.Pick(w.c, 1, 1, 2, 4)
+	w.repeat(times, func() {
 		n.write(rc, term, w.drawBatch(h, own))
-		w.add(odd)
+		w.add(note)
 	})
 }
 
 // put writes a new value into a region.
-func (n *node) put(h *regionmodel.History) *request { return n.write(n.context(h), 0, n.batchFor(h)) }
+func (n *node) put(h *regionmodel.History) *request {
+	const anyTerm = 0
+	return n.write(n.context(h), anyTerm, n.batchFor(h))
+}
 
 // write requests to write a batch. Unless term is 0, the write is for that term only.
 func (n *node) write(rc store.RequestContext, term uint64, b *engine.Batch) *request {
@@ -74,6 +81,8 @@ func (n *node) write(rc store.RequestContext, term uint64, b *engine.Batch) *req
 	return w.request
 }
 
+// checkAnswer checks the answer to a write. After a refusal, the write must never take effect.
+// After a success, the store that answers must have applied the write.
 func (w *write) checkAnswer(a *replica.Answer) {
 	n := w.node
 	if a.Err != nil {
@@ -92,25 +101,31 @@ func (w *write) checkAnswer(a *replica.Answer) {
 // Read reads the region, usually on its leader.
 func Read(w *world) {
 	n := w.asked(w.region)
-	rc, odd := n.oddContext(w.region)
+	rc, note := n.oddContext(w.region)
 	w.repeat(1, func() {
-		n.readWith(rc, false)
-		w.add(odd)
+		n.readWith(rc, onLeaderOnly)
+		w.add(note)
 	})
 }
 
 // ReplicaRead reads the region on any store.
 func ReplicaRead(w *world) {
 	n := explain.Pick(w.c, w.victim, explain.Pick(w.c, w.nodes...))
-	rc, odd := n.oddContext(w.region)
+	rc, note := n.oddContext(w.region)
 	w.repeat(1, func() {
-		n.readWith(rc, true)
-		w.add(odd)
+		n.readWith(rc, onAnyReplica)
+		w.add(note)
 	})
 }
 
 // read reads a region, if the store leads it.
-func (n *node) read(h *regionmodel.History) *request { return n.readWith(n.context(h), false) }
+func (n *node) read(h *regionmodel.History) *request { return n.readWith(n.context(h), onLeaderOnly) }
+
+// The values of readWith's argument anyReplica.
+const (
+	onLeaderOnly = false
+	onAnyReplica = true
+)
 
 // readWith requests a read. If anyReplica is true, a follower may serve it.
 func (n *node) readWith(rc store.RequestContext, anyReplica bool) *request {
@@ -129,6 +144,8 @@ func (n *node) readWith(rc store.RequestContext, anyReplica bool) *request {
 		if a.Err != nil {
 			return
 		}
+
+		// The read covers the keys that the region has at the epoch of the request.
 		i := slices.IndexFunc(h.States, func(s *regionmodel.State) bool { return s.Epoch == rc.Epoch })
 		n.check(i >= 0, "2bc.6 5c.5", "%s fails: the region never had the epoch %v", r.Name, rc.Epoch)
 		n.checkRead(r.Name, "2bc.1 2cc.9 3bb.7 3bc.2 5c.4 5d.1", h.States[i].Range, seenAtArrival)
@@ -140,12 +157,13 @@ func (n *node) readWith(rc store.RequestContext, anyReplica bool) *request {
 	return r
 }
 
-// confirmedAfter reports whether another store has confirmed a round after old.round. A region that
-// has ever had a single voter may have needed no confirmation.
+// confirmedAfter reports whether another store has confirmed a later round of heartbeats than
+// old.round. It always reports true for a region that has ever had a single voter, because such a
+// region may have needed no confirmation.
 func (n *node) confirmedAfter(h *regionmodel.History, old promise) bool {
 	for _, other := range n.nodes {
 		p := other.promised[h.ID]
-		later := p.Term > old.Term || p.Term == old.Term && p.round > old.round
+		later := p.Term > old.Term || (p.Term == old.Term && p.round > old.round)
 		if later && other != n {
 			return true
 		}
@@ -153,8 +171,9 @@ func (n *node) confirmedAfter(h *regionmodel.History, old promise) bool {
 	return slices.ContainsFunc(h.States, func(s *regionmodel.State) bool { return len(s.Conf.Voters) == 1 })
 }
 
-// Cancel cancels the oldest or the newest request that has no answer. That may be a new one, whose
-// messages are under way, and the client may try again at once.
+// Cancel cancels the oldest or the newest request that has no answer. It may first send a new read
+// or write and run one turn, so that the messages of that request are under way. In that case it
+// may send another such request right after the cancellation.
 func Cancel(w *world) {
 	ask := explain.Pick(w.c, nil, Read, Write)
 	asksAgain := false

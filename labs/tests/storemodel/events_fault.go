@@ -33,7 +33,7 @@ func cut(w *world) {
 		store:    explain.Pick(w.c, w.victim, w.victim, w.asked(w.region)).ID,
 		delivery: explain.Pick(w.c, storetest.Drop, storetest.Hold),
 	}
-	switch w.c.IntN(4) {
+	switch w.c.IntN(4) { // with 0 or 1, the fault affects all messages of the store
 	case 2:
 		l.region = w.region.ID
 	case 3:
@@ -43,6 +43,7 @@ func cut(w *world) {
 	w.cut(l)
 }
 
+// cut makes l the only fault of the network.
 func (w *world) cut(l link) {
 	what := "all messages"
 	switch {
@@ -69,7 +70,8 @@ func heal(w *world) {
 	}
 }
 
-// late delivers an earlier message again. It draws the type first, so that rare types count.
+// late delivers an earlier message again. It draws the type first and then a message of that type,
+// so that a rare type is as likely as a frequent one.
 func late(w *world) {
 	var byType [raft.MsgReadIndexResp + 1][]*replica.Message // each list has the newest first
 	for i := len(w.Sent) - 1; i >= 0; i-- {
@@ -90,12 +92,14 @@ func (w *world) deliverAgain(m *replica.Message) {
 	w.Deliver(*m)
 }
 
-// FirstMessages delivers an old message that can create a peer, for each peer that a store has ever
-// had.
+// FirstMessages delivers old messages to the store w.victim again: for each peer that the store has
+// ever had, the first message that can create that peer.
 func FirstMessages(w *world) {
 	var peers []uint64
 	for _, m := range w.Sent {
-		if m.Range != nil && m.To.StoreID == w.victim.ID && !slices.Contains(peers, m.To.ID) {
+		canCreatePeer := m.Range != nil // other messages have no range
+		isFirstForPeer := m.To.StoreID == w.victim.ID && !slices.Contains(peers, m.To.ID)
+		if canCreatePeer && isFirstForPeer {
 			peers = append(peers, m.To.ID)
 			w.Deliver(m)
 		}
@@ -108,22 +112,22 @@ func FirstMessages(w *world) {
 // crash crashes a store now or during one of its next turns.
 func crash(w *world) {
 	n := explain.Pick(w.c, w.victim, w.asked(w.region))
-	log := explain.Pick(w.c, storetest.Keeps...)
-	data := explain.Pick(w.c, storetest.Keeps...)
+	logKeeps := explain.Pick(w.c, storetest.Keeps...) // which unsynced writes survive
+	dataKeeps := explain.Pick(w.c, storetest.Keeps...)
 	how := w.c.IntN(6)
 	effects := w.c.IntN(12)
 	switch {
 	case how > 2:
 		w.sayf("store %d will crash after %d more effects; it %v, and restarts before the next step",
-			n.ID, effects, log)
-		n.CrashAt(storetest.Crash{Effect: effects, Keep: log})
+			n.ID, effects, logKeeps)
+		n.CrashAt(storetest.Crash{Effect: effects, Keep: logKeeps})
 	case how == 2:
-		w.sayf("store %d crashes and stays down; it %v", n.ID, log)
+		w.sayf("store %d crashes and stays down; it %v", n.ID, logKeeps)
 		n.down = true
-		n.Crash(log)
+		n.Crash(logKeeps)
 	default:
-		w.sayf("store %d restarts; its log %v, its data %v", n.ID, log, data)
-		n.CrashDisks(log, data)
+		w.sayf("store %d restarts; its log %v, its data %v", n.ID, logKeeps, dataKeeps)
+		n.CrashDisks(logKeeps, dataKeeps)
 		n.start()
 	}
 }
@@ -132,7 +136,7 @@ func crash(w *world) {
 // stops the store's loop.
 func Slow(w *world) {
 	n := explain.Pick(w.c, w.victim, w.victim, w.asked(w.region))
-	kinds := []string{"SyncData", "Install", "Install", "Stream"}
+	kinds := []string{"SyncData", "Install", "Install", "Stream"} // a repeated kind is more likely
 	if w.cfg.AsyncApply {
 		kinds = append(kinds, "Apply", "Apply", "Apply", "Apply")
 	}

@@ -17,8 +17,9 @@ import (
 	"tinykv/raft"
 )
 
-// newestLeader returns the leader of the region's last committed entry, unless it is the victim's
-// peer.
+// newestLeader returns the leader and the term of the region's last applied entry. The injected
+// messages name that leader as their sender. ok is false if that leader is unknown or is on the
+// store w.victim, or if w.victim is down.
 func (w *world) newestLeader(h *regionmodel.History) (leader region.Peer, term uint64, ok bool) {
 	term = h.Last().Entry.Term
 	leader, ok = h.Leader(term)
@@ -29,15 +30,19 @@ func (w *world) newestLeader(h *regionmodel.History) (leader region.Peer, term u
 // an earlier one.
 func Snapshot(w *world) {
 	h := explain.Pick(w.c, w.region, explain.Pick(w.c, w.model.All...))
-	w.summarize(1+min(20, w.size.requests), func(int) {
-		w.snapshot(h, explain.Pick(w.c, h.Last(), explain.Pick(w.c, h.States...)))
+	snapshots := 1 + min(20, w.size.requests) // more than one only in a large case
+	w.summarize(snapshots, func(int) {
+		state := explain.Pick(w.c, h.Last(), explain.Pick(w.c, h.States...))
+		w.snapshot(h, state)
 	})
 }
 
+// snapshot gives the store w.victim a snapshot of the state s, if that state has a peer on the
+// store.
 func (w *world) snapshot(h *regionmodel.History, s *regionmodel.State) {
 	from, term, ok := w.newestLeader(h)
 	to, member := s.PeerOn(w.victim.ID)
-	if !ok || !member || s.Merging != nil { // a frozen region sends no snapshot
+	if !ok || !member || s.Merging != nil { // a region that is being merged sends no snapshot
 		return
 	}
 	w.sayf("store %d receives a snapshot at %d/%d of %v", to.StoreID, s.Entry.Index, s.Entry.Term, s)
@@ -78,7 +83,8 @@ func CatchUp(w *world) {
 		v := w.victim.View(h.ID)
 		last := h.Last()
 		from, term, ok := w.newestLeader(h)
-		if !ok || v.Applied.Index == 0 || v.Applied.Index == last.Entry.Index {
+		isBehind := v.Applied.Index != 0 && v.Applied.Index != last.Entry.Index // 0: the peer has no data
+		if !ok || !isBehind {
 			continue
 		}
 		var entries []raft.Entry
@@ -92,8 +98,9 @@ func CatchUp(w *world) {
 }
 
 // Repeat puts an applied command into the region's log again, where it is usually stale. No request
-// can do that, so the leader restarts with the entry, as if it had crashed right after its
-// proposal.
+// can do that. So Repeat writes the entry directly into the leader's log, restarts the leader, and
+// sends the entry to the followers in the leader's name. It is as if the leader had crashed right
+// after proposing the command.
 func Repeat(w *world) {
 	h := w.region
 	candidates := w.drawRepeatable(h)
@@ -113,9 +120,11 @@ func Repeat(w *world) {
 	w.Must("appending an entry", n.Log.Write(&b, engine.Synced))
 	n.Crash(storetest.KeepAll)
 	n.start()
+
 	for _, p := range v.Region.Peers {
 		if p != v.Peer {
-			w.Deliver(raftMessage(&v.Region, v.Peer, p, appendAfter(last, []raft.Entry{e}, v.Term, v.Applied.Index)))
+			app := appendAfter(last, []raft.Entry{e}, v.Term, v.Applied.Index)
+			w.Deliver(raftMessage(&v.Region, v.Peer, p, app))
 		}
 	}
 	w.tick(2 * electionTicks)

@@ -23,11 +23,13 @@ func (w *world) finish() {
 	w.ForgetSteps(0)
 	w.converge()
 	w.tickUntil("liveness", progress, w.refusesWrites) // until transfers have ended
-	w.tickUntil("converge", progress, w.unfinished)
+	w.tickUntil("converge", progress, w.unfinished)    // until all stores have applied those writes
+
+	// Send requests that must succeed without a tick.
 	live := w.live()
 	if w.c.Large() {
 		w.serveAll()
-		live = live[max(0, len(live)-3):]
+		live = live[max(0, len(live)-3):] // probe only the three newest regions
 	}
 	for _, h := range live {
 		w.probeRegion(h)
@@ -38,6 +40,8 @@ func (w *world) finish() {
 	for _, n := range w.nodes {
 		n.checkLogOnDisk()
 	}
+
+	// Old messages must not bring a destroyed peer back.
 	w.ForgetSteps(0)
 	for _, n := range w.nodes {
 		w.victim = n
@@ -46,13 +50,14 @@ func (w *world) finish() {
 	w.run(untilIdle)
 }
 
-// converge ends all faults, and lets time pass until the stores have nothing left to do. Now and
-// then the scheduler helps them to find stale peers.
+// converge ends all faults, and lets time pass until the stores have nothing left to do. Once in
+// each election timeout it plays the scheduler, whose reports help the stores to find their stale
+// peers.
 func (w *world) converge() {
 	w.cuts = nil
 	for _, n := range w.nodes {
 		n.endFaults()
-		n.CrashAt(storetest.Crash{Effect: math.MaxInt}) // never
+		n.CrashAt(storetest.Crash{Effect: math.MaxInt}) // replaces a pending crash by one that never comes
 		if !n.Running() {
 			n.start()
 		}
@@ -96,7 +101,8 @@ func (w *world) holders(keys region.Range) (regions []region.Region) {
 	return regions
 }
 
-// unfinished is a goal. It returns a store that has work left, and what that store must still do.
+// unfinished returns a store that has work left, and what that store must still do. If all work is
+// done, it returns nil and "". It is a goal for tickUntil.
 func (w *world) unfinished() (*node, string) {
 	if n, want := w.lacksLeader(); want != "" {
 		return n, want
@@ -115,7 +121,8 @@ func (w *world) unfinished() (*node, string) {
 	return nil, ""
 }
 
-// unfinishedIn returns what the store still has to do for a region, or "".
+// unfinishedIn returns what the store still has to do for a region, or "". leader is the store that
+// leads the region.
 func (n *node) unfinishedIn(h *regionmodel.History, leader *node) string {
 	s := h.Last()
 	log := n.logs[h.ID]
@@ -129,7 +136,8 @@ func (n *node) unfinishedIn(h *regionmodel.History, leader *node) string {
 		return ""
 	}
 	leaderView := leader.View(h.ID)
-	follows := v.Peer == peer && v.Leader == leaderView.Peer && v.Term == leaderView.Term && v.Term == s.Entry.Term
+	inLeadersTerm := v.Term == leaderView.Term && v.Term == s.Entry.Term
+	follows := v.Peer == peer && v.Leader == leaderView.Peer && inLeadersTerm
 	appliedAll := v.Applied.Index == s.Entry.Index && log.Last.Index == s.Entry.Index && log.Install == nil
 	logTooLong := n.cfg.Limits.CompactEntries > 0 && log.Last.Index-log.Truncated.Index > compactEntries
 	switch {
@@ -143,7 +151,8 @@ func (n *node) unfinishedIn(h *regionmodel.History, leader *node) string {
 	return ""
 }
 
-// refusesWrites is a goal. It writes to each region, and returns the first store that refuses.
+// refusesWrites writes to each region, and returns the first store that refuses. It is a goal for
+// tickUntil.
 func (w *world) refusesWrites() (*node, string) {
 	for _, h := range w.live() {
 		n := w.leader(h)
@@ -162,16 +171,19 @@ func (w *world) probeRegion(h *regionmodel.History) {
 	n := w.leader(h)
 	s := h.Last()
 	w.succeeds("2bc.3", n.read(h))
+
+	// other is a peer on another store than the leader's, if the region has one.
 	other := s.Peers[0]
 	if other.StoreID == n.ID {
 		other = s.Peers[len(s.Peers)-1]
 	}
 	if w.has("5c.1") {
 		follower := w.nodeOf(other)
-		w.probe(follower.readWith(follower.context(h), true))
+		w.probe(follower.readWith(follower.context(h), onAnyReplica))
 	}
 	if w.has("3ba.4") && other.StoreID != n.ID {
-		// This change keeps the peer's role, but records the configuration that Raft really has.
+		// This change gives the peer the role that it already has. But applying it makes the store
+		// record the configuration that Raft really has, which the checks compare with the model.
 		role := raft.ConfChangeAddLearner
 		if slices.Contains(s.Conf.Voters, other.ID) {
 			role = raft.ConfChangeAddNode
@@ -185,8 +197,9 @@ func (w *world) probeRegion(h *regionmodel.History) {
 	}
 }
 
-// probe runs a request in a cluster without faults, where it needs no tick. A request that
-// succeeds is left out of the story.
+// probe runs the stores until they are idle, and checks that the request r has its answer. There
+// are no faults, so the request must need no tick. A request that succeeds is left out of the
+// story.
 func (w *world) probe(r *request) *request {
 	w.run(untilIdle)
 	r.node.check(r.Answered(), "2ba.11 2bb.5 2bc.3 5c.1 5d.3 5e.5", "an answer to %s without a tick", r.Name)
@@ -196,6 +209,7 @@ func (w *world) probe(r *request) *request {
 	return r
 }
 
+// succeeds is like probe, but the answer must be a success.
 func (w *world) succeeds(rules string, r *request) {
 	r.node.check(w.probe(r).OK(), rules, "success, but %v", r.Request)
 }

@@ -1,4 +1,5 @@
-// The end of a case whose regions hibernate.
+// The end of a case whose regions hibernate. A hibernating region sends no messages. Instead, the
+// store of its leader sends one heartbeat in each tick to the stores of its followers.
 
 package storemodel
 
@@ -14,7 +15,9 @@ import (
 	"tinykv/raft"
 )
 
-// checkHibernating lets the regions hibernate, and then disturbs them in one of two ways.
+// checkHibernating lets the regions hibernate, and then disturbs them in one of two ways. It cuts
+// the followers off from their leaders. Or it keeps one region busy, and then crashes the store of
+// that region's leader.
 func (w *world) checkHibernating() {
 	if !w.awaitHibernation() {
 		return
@@ -32,8 +35,9 @@ func (w *world) checkHibernating() {
 // storePair is the sender and the receiver of a heartbeat of stores.
 type storePair struct{ from, to uint64 }
 
-// listen lets a tick pass. It returns a region other than except that has sent a message, or 0, and
-// the stores between which heartbeats have travelled.
+// listen lets a tick pass, and looks at the messages of that tick. talking is the id of a region
+// that has sent a message, or 0 if there is none. The region with the id except doesn't count.
+// heartbeats lists the heartbeats of stores.
 func (w *world) listen(except uint64) (talking uint64, heartbeats []storePair) {
 	sentBefore := len(w.Sent)
 	w.tick(1)
@@ -47,8 +51,9 @@ func (w *world) listen(except uint64) (talking uint64, heartbeats []storePair) {
 	return talking, heartbeats
 }
 
-// awaitHibernation lets time pass until all regions are silent. It returns false for the slow
-// version of the store, which never hibernates.
+// awaitHibernation lets time pass until all regions are silent, and then returns true. It gives up
+// after ten election timeouts. That is a failure, unless no region has ever tried to hibernate: the
+// slow version of the store never does, and then the result is false.
 func (w *world) awaitHibernation() bool {
 	w.sayf("time passes until all regions hibernate")
 	silentTicks := 0
@@ -59,6 +64,7 @@ func (w *world) awaitHibernation() bool {
 			silentTicks = 0
 		}
 		if ticks > 10*electionTicks {
+			// Only the messages of hibernation have an Incarnation.
 			everHibernated := slices.ContainsFunc(w.Sent, func(m replica.Message) bool { return m.Incarnation != 0 })
 			w.victim.check(!everHibernated, "5e.1", "region %d hibernates", talking)
 			return false
@@ -114,12 +120,13 @@ type follower struct {
 	heard  int // the tick of its leader's last sign of life
 }
 
-// silenceLeaders cuts the followers of hibernating regions off from their leaders, and disturbs
-// some of them. Each voter must campaign as if it had ticked since its leader's last sign of life.
-// Heartbeats of stores count as such, but only while the follower hibernates.
+// silenceLeaders cuts the followers of hibernating regions off from their leaders, and wakes
+// some of these followers. Each voter must campaign at most two election timeouts after its
+// leader's last sign of life. A heartbeat of the leader's store counts as a sign of life, but only
+// while the follower hibernates.
 func (w *world) silenceLeaders() {
 	const ticks = 3 * electionTicks
-	heard := 0
+	heard := 0 // the tick of the last sign of life for a follower that is not woken
 	if w.c.OneIn(2) && !w.c.Large() {
 		w.sayf("from now on the network loses all messages but the heartbeats of stores")
 		w.Network = onlyStoreHeartbeats
@@ -157,7 +164,7 @@ func onlyStoreHeartbeats(m *replica.Message) storetest.Delivery {
 	return storetest.Drop
 }
 
-// followers returns all voters that don't lead.
+// followers returns all voters that don't lead, each with this value in the field heard.
 func (w *world) followers(heard int) (list []*follower) {
 	for _, h := range w.live() {
 		for _, p := range h.Last().Peers {
@@ -176,18 +183,19 @@ func (f *follower) campaigns(sent []replica.Message) bool {
 	})
 }
 
-// disturb gives a follower a request or a message that wakes it, and is no sign of life of its
-// leader.
+// disturb wakes a follower with a request or a message that is no sign of life of its leader.
 func (w *world) disturb(h *regionmodel.History, to region.Peer) {
 	n := w.nodeOf(to)
 	s := h.Last()
-	kind := explain.Pick(w.c, 0, raft.MsgPreVote, raft.MsgPreVoteResp, raft.MsgAppResp, raft.MsgHeartbeatResp)
-	if kind == 0 {
+	const noMessage raft.MessageType = 0 // a client's read wakes the follower
+	kind := explain.Pick(w.c, noMessage, raft.MsgPreVote, raft.MsgPreVoteResp, raft.MsgAppResp, raft.MsgHeartbeatResp)
+	if kind == noMessage {
 		n.read(h)
 		return
 	}
 	others := slices.DeleteFunc(slices.Clone(s.Peers), func(p region.Peer) bool { return p == to })
-	m := raftMessage(&s.Region, explain.Pick(w.c, others...), to, raft.Message{Type: kind, Term: n.View(h.ID).Term})
+	from := explain.Pick(w.c, others...)
+	m := raftMessage(&s.Region, from, to, raft.Message{Type: kind, Term: n.View(h.ID).Term})
 	if kind == raft.MsgPreVote {
 		m.Raft.Term++
 		m.Raft.Index = s.Entry.Index

@@ -20,7 +20,8 @@ var (
 	families = [...]engine.CF{engine.Default, engine.ClientCFs[len(engine.ClientCFs)-1]}
 )
 
-// allKeys returns the keys of a case with these regions. Each region has at least one.
+// allKeys returns the sorted keys of the case. They include the start key of each region after the
+// first, so that each region has at least one key.
 func (w *world) allKeys() []string {
 	all := slices.Clone(fewKeys)
 	for i := range w.size.keys {
@@ -49,7 +50,7 @@ func (w *world) ownKeys(h *regionmodel.History) []string {
 	return w.keys[from:to]
 }
 
-// splitKeys returns the keys at which a region can be split.
+// splitKeys returns the keys at which a region can be split: all its keys but the first.
 func (w *world) splitKeys(h *regionmodel.History) []string { return w.ownKeys(h)[1:] }
 
 // batchFor returns a batch that puts a new value into the region's last key.
@@ -59,26 +60,28 @@ func (w *world) batchFor(h *regionmodel.History) *engine.Batch {
 	return storetest.PutBatch(own[len(own)-1], fmt.Sprint(w.serial))
 }
 
-// drawBatch returns a batch that puts a new value, and often does more. It may have keys of other
+// drawBatch returns a batch that puts a new value into one of the keys in own, which belong to the
+// region h. In half of the cases the batch has one more operation, which may touch keys of other
 // regions.
 func (w *world) drawBatch(h *regionmodel.History, own []string) *engine.Batch {
 	w.serial++
 	value := fmt.Sprint(w.serial)
 	b := storetest.PutBatch(explain.Pick(w.c, own...), value)
-	more := min(len(own), w.c.Scale(0, w.size.keys))
+	more := min(len(own), w.c.Scale(0, w.size.keys)) // 0 in a small case
 	for _, key := range own[:more] {
 		b.Put(families[0], []byte(key), []byte(value))
 	}
+
 	key := []byte(explain.Pick(w.c, own...))
 	cf := explain.Pick(w.c, families[:]...)
 	switch w.c.IntN(10) {
-	case 5, 6:
+	case 5, 6: // an empty value
 		b.Put(families[1], key, nil)
 	case 7:
 		b.Delete(cf, key)
-	case 8:
+	case 8: // up to the end of the region, or of all keys
 		b.DeleteRange(cf, key, explain.Pick(w.c, h.Last().Range.End, nil))
-	case 9:
+	case 9: // a key of any region
 		b.Delete(cf, []byte(explain.Pick(w.c, w.keys...)))
 	}
 	return b

@@ -19,14 +19,16 @@ type size struct {
 	turns    int // how many turns follow each other, each with one request
 	keys     int // how many more keys the first region has
 	regions  int // how many regions there are at the start
-	stores   int // the number of stores, if it is not drawn; a single store gets no message that starts a turn
+	stores   int // the number of stores, or 0 to draw it; with one store, no message starts a turn
 	steps    int // the length of the script, if it must be shorter than largeSteps
 }
 
 // largeSteps is the length of a large script, whose steps do much more than small steps.
 const largeSteps = 14
 
-// sizes take turns. The expensive ones are rare.
+// sizes are the sizes that successive large cases get, in turn. The expensive sizes are rare.
+// Numbers such as 70, 270 and 1100 just exceed the powers of two that code might have as a built-in
+// limit.
 var sizes = []size{
 	{requests: 270},
 	{regions: 20, steps: 10},
@@ -45,7 +47,8 @@ var sizes = []size{
 	{regions: 70, stores: 1, steps: 4},
 }
 
-// fill writes all keys of the first region, and sends them to the empty store in large chunks.
+// fill writes all keys of the first region. Then it adds a learner on the empty store, so that this
+// store receives all these keys in a snapshot.
 func (w *world) fill() {
 	h := w.model.Region(1)
 	b := new(engine.Batch)
@@ -54,15 +57,19 @@ func (w *world) fill() {
 		b.Put(families[0], []byte(key), fmt.Append(nil, w.serial))
 	}
 	n := w.leader(h)
-	n.write(n.context(h), 0, b)
+	const anyTerm = 0
+	n.write(n.context(h), anyTerm, b)
 	w.run(untilIdle)
-	w.ChunkBytes = 0
-	n.changePeer(h, raft.ConfChangeAddLearner, w.newPeer(uint64(len(w.nodes))))
+
+	w.ChunkBytes = 0 // a snapshot's chunks have the default size
+	emptyStore := uint64(len(w.nodes))
+	n.changePeer(h, raft.ConfChangeAddLearner, w.newPeer(emptyStore))
 	w.add("; 3 ticks")
 	w.tick(3)
 }
 
-// withLargeEvents returns the events of a large case. Half of them are its own.
+// withLargeEvents returns the events of a large case. It adds the event backlog, or everywhere if
+// the case has many regions, so often that this event is half of the result.
 func (w *world) withLargeEvents(events []Event) []Event {
 	own := Event(backlog)
 	if w.size.regions > 0 {
@@ -73,12 +80,12 @@ func (w *world) withLargeEvents(events []Event) []Event {
 
 // repeat makes n requests, or many more in a large case.
 func (w *world) repeat(n int, request func()) {
-	most := w.size.requests + w.size.turns
-	if most > 0 && !w.c.OneIn(4) {
-		if len(w.requests) > most { // only the first burst is long, so that the case stays fast
-			most = min(w.size.requests, 70) + min(w.size.turns, 20)
+	extra := w.size.requests + w.size.turns
+	if extra > 0 && !w.c.OneIn(4) {
+		if len(w.requests) > extra { // only the first burst is long, so that the case stays fast
+			extra = min(w.size.requests, 70) + min(w.size.turns, 20)
 		}
-		n += most
+		n += extra
 	}
 	w.summarize(n, func(int) {
 		request()
@@ -91,7 +98,7 @@ func (w *world) repeat(n int, request func()) {
 // summarize runs n similar steps. The story has only the first ones.
 func (w *world) summarize(n int, step func(i int)) {
 	const shown = 4
-	end := 0
+	end := 0 // the length of the story after the shown steps
 	for i := range n {
 		step(i)
 		if i == shown-1 {
@@ -102,8 +109,8 @@ func (w *world) summarize(n int, step func(i int)) {
 	}
 }
 
-// backlog lets requests pile up behind a fault, and then ends the fault. Chance would seldom bring
-// the two together in so few cases.
+// backlog lets requests pile up behind a fault, and then ends the fault. There are few large cases,
+// so independent events would seldom combine a burst of requests with a fault.
 func backlog(w *world) {
 	heal(w)
 	w.focus()
@@ -112,12 +119,14 @@ func backlog(w *world) {
 	h := w.region
 	w.repeat(1, func() { leader.put(h) })
 	if w.has("2bc.3") || w.has("5c.1") {
-		explain.Pick(w.c, Read, Read, ReplicaRead)(w)
+		read := explain.Pick(w.c, Read, Read, ReplicaRead)
+		read(w)
 	}
 	w.run(untilIdle)
-	for range w.c.IntN(4) { // the stage's own events meet the backlog
+	for range w.c.IntN(4) { // run up to three of the stage's own events while the requests wait
 		w.focus()
-		explain.Pick(w.c, w.script.Events...)(w)
+		event := explain.Pick(w.c, w.script.Events...)
+		event(w)
 		w.run(untilIdle)
 	}
 	if w.c.OneIn(3) {
@@ -159,7 +168,7 @@ func (w *world) blockProgress(leader *node) {
 	}
 }
 
-// everywhere does the same to all regions, within one turn.
+// everywhere draws one event, and runs it for each region. The stores get no turn in between.
 func everywhere(w *world) {
 	remove := func(w *world) {
 		if peer, member := w.region.Last().PeerOn(w.victim.ID); member {
@@ -181,19 +190,24 @@ func (w *world) serveAll() {
 	w.serveMany((*node).read)
 }
 
+// serveMany sends requests to the leaders of all regions, and checks that all succeed without a
+// tick. The function ask sends one request.
 func (w *world) serveMany(ask func(*node, *regionmodel.History) *request) {
 	live := w.live()
-	each := 1
+	perRegion := 1
 	if len(live) <= 3 {
-		each = min(270, w.size.requests+w.size.turns+1)
+		perRegion = min(270, w.size.requests+w.size.turns+1)
 	}
 	var requests []*request
-	w.summarize(each*len(live), func(i int) {
+	w.summarize(perRegion*len(live), func(i int) {
 		h := live[i%len(live)]
 		n := w.leader(h)
 		requests = append(requests, ask(n, h))
-		if w.size.turns > 0 && n.Turn() { // the responses come after all requests
-			n.FinishTurn()
+		// Only the store that was asked takes a turn, so its followers don't respond yet.
+		if w.size.turns > 0 {
+			if hasEffects := n.Turn(); hasEffects {
+				n.FinishTurn()
+			}
 		}
 	})
 	w.run(untilIdle)

@@ -1,4 +1,6 @@
-// Node: a store and what the test knows about it. The checks before and after each effect.
+// A node is a store and what the test knows about it. An effect is something that the store's loop
+// asks for, such as a write or a message. The cluster calls node.before and node.after around each
+// effect, and these methods call the checks in check_*.go.
 
 package storemodel
 
@@ -23,24 +25,25 @@ type node struct {
 	*world
 	*storetest.Store
 
-	starts       int
-	down, paused bool
-	slow         []string // the kinds of jobs that wait
-	idle         bool     // it has handled all its input, so its views are its state
+	starts int      // how often the store has started
+	down   bool     // the store has crashed, and must not restart yet
+	paused bool     // the store's loop takes no turns
+	slow   []string // the kinds of jobs that wait
+	idle   bool     // the store has handled all its input, so its views show its present state
 
 	// What the disks hold now, what they hold durably, and what the running sync will make durable.
 	// A write replaces these maps and never changes them.
 	logs, durableLogs, syncingLogs          map[uint64]raftlog.State
 	records, durableRecords, syncingRecords map[uint64]record
 
-	owners []*regionmodel.State // for each key, the state that the data store has of it; or nil
+	owners []*regionmodel.State // by position in world.keys: the state of the region that holds the key, or nil
 
 	files    []string // the snapshot files that no job installs, at the time filesAt
 	oldFiles []string // the same, at the tick before
 	filesAt  time.Duration
 
-	promised map[uint64]promise
-	sent     map[uint64]raftlog.Position // the last split or PrepareMerge that it has sent
+	promised map[uint64]promise          // what the store's peer has promised in its messages
+	sent     map[uint64]raftlog.Position // the last split or PrepareMerge that the store has sent
 	gone     map[uint64]uint64           // peers up to this id are destroyed
 }
 
@@ -79,7 +82,7 @@ func (n *node) checkStart() {
 		if r.Tombstone {
 			n.gone[id] = r.Peer.ID
 		} else {
-			n.gone[id] = r.Peer.ID - 1
+			n.gone[id] = r.Peer.ID - 1 // this peer has replaced all peers with lower ids
 		}
 	}
 }
@@ -91,7 +94,8 @@ func (n *node) endFaults() {
 	n.down = false
 }
 
-// stepJobs lets each job take a step, except for some kinds. It reports whether any job has.
+// stepJobs lets each background job take a step, unless its kind is in except. It reports whether
+// any job has taken a step.
 func (n *node) stepJobs(except []string) (busy bool) {
 	for _, j := range slices.Clone(n.Jobs) {
 		if except != nil && slices.Contains(except, simstore.Name(j.Effect)) {
@@ -159,6 +163,7 @@ func (n *node) before(e store.Effect) {
 			n.checkUnchanged(&e.Views[i])
 		}
 	case store.WriteLog:
+		// n.Effects are the remaining effects of the turn, and e is the first of them.
 		writesAgain := slices.ContainsFunc(n.Effects[1:], simstore.Is[store.WriteLog])
 		n.check(!writesAgain, "2ba.9", "one write to the log in a turn")
 	case store.SyncLog:
@@ -175,6 +180,8 @@ func (n *node) before(e store.Effect) {
 	}
 }
 
+// checkStream checks a snapshot that the store is about to send. Its header must describe the
+// region as it was at the snapshot's position.
 func (n *node) checkStream(header *snapshot.Header) {
 	limit := n.cfg.Limits.WithDefaults().MaxSnapshots
 	n.checkInvariant("bounded", running[store.Stream](n) < limit, "2cc.2", "at most MaxSnapshots streams")
@@ -183,6 +190,7 @@ func (n *node) checkStream(header *snapshot.Header) {
 	n.check(describesState, "2cc.1", "a snapshot at %d describes %v", s.Entry.Index, s)
 }
 
+// checkInstall checks a store that is about to install a snapshot.
 func (n *node) checkInstall(e *store.Install) {
 	recorded := n.durableLogs[e.RegionID].Install
 	n.check(recorded != nil && recorded.File == e.File, "2cc.7",
@@ -215,9 +223,12 @@ func (n *node) after(e store.Effect) {
 	}
 }
 
+// checkAnswer checks the answer to a request. If the store's view demanded a refusal when the
+// request was sent, and no tick has passed since, the answer must be that refusal.
 func (n *node) checkAnswer(a *replica.Answer) {
 	r := n.requests[a.ID]
-	if r.refusal != nil && r.at == n.Clock() && !r.refusal.matches(a.Err) {
+	mustRefuse := r.refusal != nil && r.at == n.Clock()
+	if mustRefuse && !r.refusal.matches(a.Err) {
 		want := fmt.Sprintf("%s fails with %s, for the store's present view", r.Name, r.refusal.name)
 		n.failf(r.refusal.rules, want, "%v", r.Request)
 	}

@@ -1,4 +1,5 @@
-// The story of a case, and how a failure is reported.
+// The story of a case, and how a failure is reported. The story has one line for each step, and a
+// failure prints it.
 
 package storemodel
 
@@ -53,19 +54,20 @@ func describeConfig(cfg *store.Config) (text string) {
 	return text
 }
 
-// has reports whether the stage has this rule.
+// has reports whether the stage under test has the rule with this id, such as "2bc.11".
 func (w *world) has(id string) bool {
 	return slices.ContainsFunc(w.script.Rules, func(r explain.Rule) bool { return r.ID[len("INV-"):] == id })
 }
 
-// failf ends the case. rules lists the rules of all stages that demand want. format and args say
-// what holds instead.
+// failf ends the case. want says what should hold, and format and args say what holds instead.
+// rules lists the rules of all stages that demand want, such as "2ba.9 2cb.10".
 func (n *node) failf(rules, want, format string, args ...any) {
 	name := fmt.Sprint("store ", n.ID)
 	n.report(name, rules, name+": "+want, fmt.Sprintf(format, args...))
 }
 
-// fail is failf with the state of the store as what holds instead. The args belong to want.
+// fail is like failf, but prints the state of the store as what holds instead. Here want is a
+// format, and args are its arguments.
 func (n *node) fail(rules, want string, args ...any) {
 	n.failf(rules, fmt.Sprintf(want, args...), "%s", strings.ReplaceAll(n.Store.String(), "; ", "\n    "))
 }
@@ -77,7 +79,8 @@ func (n *node) check(ok bool, rules, want string, args ...any) {
 	}
 }
 
-// named adds the name of an invariant to what must hold. The page of kv/sim lists the names.
+// named adds the name of an invariant to what must hold. The documentation of package kv/sim lists
+// the names.
 func named(invariant, want string) string { return want + " (invariant " + invariant + ")" }
 
 // failInvariant is fail for a check that the simulator makes, too.
@@ -99,10 +102,11 @@ func (n *node) require(v *regionmodel.Violation, rules string) {
 	}
 }
 
-// report ends the case with its story, and with the last effects that mention about.
+// report ends the case. The failure shows the story, and the last effects whose text contains the
+// string about, such as "store 2".
 func (w *world) report(about, rules, want, got string) {
 	steps := slices.Clone(w.story)
-	if w.Cluster != nil {
+	if w.Cluster != nil { // it is nil while the cluster is being created
 		withHeartbeats := strings.Contains(strings.ToLower(want+got), "heartbeat")
 		for _, effect := range w.lastEffects(about, withHeartbeats) {
 			steps = append(steps, "    "+effect)
@@ -111,6 +115,8 @@ func (w *world) report(about, rules, want, got string) {
 	explain.Cite(w.c, w.script.Rules, rules, strings.Join(steps, "\n"), want, got)
 }
 
+// lastEffects returns the last recorded effects whose text contains the string about. It leaves out
+// heartbeats unless withHeartbeats is true.
 func (w *world) lastEffects(about string, withHeartbeats bool) (effects []string) {
 	const shown = 10
 	for _, step := range w.Recorded() {
@@ -122,7 +128,9 @@ func (w *world) lastEffects(about string, withHeartbeats bool) (effects []string
 	return effects[max(0, len(effects)-shown):]
 }
 
-// reporter reports the failures that package storetest finds by itself.
+// reporter implements storetest.Rule. It reports the failures that package storetest finds by
+// itself. They concern no particular store and cite no rule, so it passes two empty strings to
+// report.
 type reporter struct{ *world }
 
 func (r reporter) Broken(_ testing.TB, _, want, got string, _ ...string) { r.report("", "", want, got) }

@@ -22,9 +22,9 @@ type request struct {
 	node     *node
 	starts   int // node.starts when the request was sent, or -1 if the store was down
 	regionID uint64
-	refusal  *refusal      // the error that is due if the answer comes before the next tick; or nil
-	at       time.Duration // the store's clock when the request was sent
-	answered func(a *replica.Answer)
+	refusal  *refusal                // the error that is due if the answer comes before the next tick; or nil
+	at       time.Duration           // the store's clock when the request was sent
+	answered func(a *replica.Answer) // checks the answer
 
 	write      *write // nil for other requests
 	leaderOnly bool   // it is a read that only a leader serves
@@ -32,7 +32,8 @@ type request struct {
 	waitsIn    uint64 // the peer's term when its store was first idle after the request
 }
 
-// pending returns the requests that wait for an answer, oldest first. A restart drops them.
+// pending returns the requests that wait for an answer, oldest first. A request no longer waits
+// once its store has restarted.
 func (w *world) pending() []*request {
 	w.open = slices.DeleteFunc(w.open, func(r *request) bool { return r.Answered() || r.starts != r.node.starts })
 	return slices.Clone(w.open)
@@ -45,7 +46,7 @@ func (r *request) cancel() {
 
 // refusal is the error that a contract demands.
 type refusal struct {
-	rules, name string
+	rules, name string // the rules that demand the error, and the error's name for a report
 	matches     func(error) bool
 }
 
@@ -101,12 +102,12 @@ func (n *node) request(q question, event func(id uint64) store.Event) *request {
 
 // dueRefusal returns the refusal that the store's view demands for a request, or nil.
 func (n *node) dueRefusal(q question) *refusal {
-	const wrongPeer = "2bb.1 2bc.6 5c.5"
+	const wrongPeer = "2bb.1 2bc.6 5c.5" // the rules for a request that names a wrong peer or epoch
 	rc := q.context
 	v := n.View(rc.RegionID)
 	switch {
 	case v.Peer.ID == 0 || destroyed(&v):
-		return nil
+		return nil // the store has no peer of the region, and the model demands no particular error
 	case n.records[rc.RegionID].Merging != nil && !v.Installing:
 		return refuseAs[*region.BusyError]("3bc.2")
 	case len(v.Region.Peers) == 0 || v.Removed:
@@ -125,10 +126,11 @@ func (n *node) dueRefusal(q question) *refusal {
 	return q.impossible
 }
 
-// isUndetermined reports whether an answer leaves open if the request takes effect.
+// isUndetermined reports whether an error leaves it open whether the request takes effect.
 func isUndetermined(err error) bool { return errors.As(err, new(*region.UndeterminedError)) }
 
-// known returns the region as the store knows it, or else as it is.
+// known returns the region as the store's view shows it. If the store has no data of the region,
+// known returns the model's newest state.
 func (n *node) known(h *regionmodel.History) region.Region {
 	if r := n.View(h.ID).Region; len(r.Peers) > 0 {
 		return r
@@ -151,8 +153,9 @@ func (w *world) asked(h *regionmodel.History) *node {
 	return w.victim
 }
 
-// oddContext draws a context that may name another epoch or peer. It also returns the difference in
-// words.
+// oddContext draws the context of a request. In one third of the cases the context may be wrong: it
+// names a random peer, an earlier epoch, or a future epoch. The second result describes that for
+// the story, and is empty for the usual context.
 func (n *node) oddContext(h *regionmodel.History) (store.RequestContext, string) {
 	rc := n.context(h)
 	switch n.c.IntN(12) {

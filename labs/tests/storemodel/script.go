@@ -14,8 +14,7 @@ import (
 // Script says what the generated test of a stage is about.
 type Script struct {
 	Stage string
-	// Rules are the rules of the stage. A failure cites the one that its check names, or else the
-	// last one.
+	// Rules are the rules of the stage. A failure cites the one that its check names, if any.
 	Rules []explain.Rule
 	// Events are added to writes, ticks, crashes and faults of the network. Repeat one to make it
 	// more likely.
@@ -30,15 +29,19 @@ type Event func(*world)
 
 const (
 	electionTicks  = 4
-	compactEntries = 3
-	untilIdle      = 300 // turns of each store
+	compactEntries = 3 // Limits.CompactEntries in the cases with short logs
+
+	// untilIdle, as a number of turns of each store, means "until the stores are idle". It is also
+	// the limit for these turns. A large case gets a higher limit: see world.run.
+	untilIdle = 300
 )
 
 // Run runs generated scripts.
 func (s Script) Run(t *testing.T) {
 	t.Helper()
-	// After the first failure, the cases that run are attempts to shrink it. They are many, so they
-	// end as early as that failure did. Only they record their effects, which takes time.
+	// After the first failure, all further cases are attempts to shrink that failure. Two things
+	// save time. If the first failure came before w.finish, the attempts skip w.finish. And only
+	// the attempts record the stores' effects for the report.
 	shrinking := false
 	needsFinish := true
 	explain.Generate(t, s.Stage, explain.Cases(267), func(c *explain.Case) {
@@ -50,7 +53,8 @@ func (s Script) Run(t *testing.T) {
 				needsFinish = scriptEnded
 			}
 		}()
-		w := newWorld(c, s, !shrinking)
+		quiet := !shrinking
+		w := newWorld(c, s, quiet)
 		w.runSteps()
 		scriptEnded = true
 		if needsFinish {
@@ -72,10 +76,10 @@ func (w *world) runSteps() {
 		w.ForgetSteps(0)
 		turns := explain.Pick(w.c, untilIdle, untilIdle, untilIdle, untilIdle, untilIdle, 0, 0, 1, 2, 3)
 		w.focus()
-		said := len(w.story)
+		linesBefore := len(w.story)
 		event := explain.Pick(w.c, events...)
 		event(w)
-		if turns != untilIdle && len(w.story) > said {
+		if turns != untilIdle && len(w.story) > linesBefore {
 			w.add("; then only " + count(turns, "turn"))
 		}
 		w.run(turns)

@@ -1,4 +1,5 @@
-// World: the cluster of one case, and how its stores take turns.
+// A world is the cluster of one case. This file creates it and runs its stores. A turn is one
+// round of a store's loop.
 
 package storemodel
 
@@ -24,26 +25,28 @@ type world struct {
 	size   size
 	keys   []string // the keys of all writes and splits, ascending
 	nodes  []*node
-	cuts   []link
-	serial uint64 // numbers values, starts, regions and peers
-	story  []string
+	cuts   []link   // the present faults of the network
+	serial uint64   // a counter that gives values, starts, regions and peers their numbers
+	story  []string // one line for each step, for the report of a failure
 
 	changesMembers bool // a membership change has been requested
 
-	// Most events concern the same store and the same region as the last one, so that they add up.
+	// Most events concern the store victim and this region. The two change only now and then (see
+	// focus), so that several faults and requests hit the same place.
 	victim *node
 	region *regionmodel.History
 
 	model    *regionmodel.Model
-	writes   map[string]*write // by value
-	requests map[uint64]*request
-	open     []*request // see pending
-	writesTo [][]int    // for each key, the numbers of its writes (regionmodel.State.LastWrite)
-	seen     versions   // clients have seen these, so no read may return older ones
+	writes   map[string]*write   // by the unique value that each write puts
+	requests map[uint64]*request // by id
+	open     []*request          // the requests that may still wait for an answer: see pending
+	writesTo [][]int             // for each key, the numbers of its writes (regionmodel.State.LastWrite)
+	seen     versions            // the newest versions that clients have seen; no read may return older ones
 }
 
-// link is a fault of the network. It affects the messages from and to one store: of one region and
-// type, or of all if these are 0.
+// link is a fault of the network. It affects the messages from and to one store. If region is not
+// 0, it affects only the messages of that region. If kind is not 0, it affects only the messages of
+// that type.
 type link struct {
 	store, region uint64
 	kind          raft.MessageType
@@ -63,9 +66,10 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 
 	w.Cluster = storetest.New(c, options)
 	w.Network = w.deliver
-	w.ChunkBytes = explain.Pick(c, 0, 20)
+	w.ChunkBytes = explain.Pick(c, 0, 20) // the default size of a snapshot's chunks, or a tiny size
 	w.Before = func(s *storetest.Store, e store.Effect) { w.nodes[s.ID-1].before(e) }
 	w.After = func(s *storetest.Store, e store.Effect) { w.nodes[s.ID-1].after(e) }
+
 	w.keys = w.allKeys()
 	w.writesTo = make([][]int, len(w.keys))
 	w.seen = make(versions, len(w.keys))
@@ -89,10 +93,10 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 // drawConfig draws the configuration that all stores share.
 func (w *world) drawConfig() {
 	w.cfg.Raft.ElectionTicks = electionTicks
-	if w.c.OneIn(2) && w.size.turns == 0 { // with a lease, no batches of reads pile up
+	if w.c.OneIn(2) && w.size.turns == 0 { // a lease would keep reads from piling up over many turns
 		w.cfg.Raft.ReadMode = raft.ReadLease
 	}
-	if w.c.IntN(4) > 0 {
+	if w.c.IntN(4) > 0 { // short logs, so that snapshots are frequent
 		w.cfg.Limits = replica.Limits{
 			CompactEntries: compactEntries,
 			MaxLagEntries:  compactEntries,
@@ -106,6 +110,7 @@ func (w *world) drawConfig() {
 	}
 }
 
+// drawOptions draws the size of the cluster, which always has one more store that is empty.
 func (w *world) drawOptions() storetest.Options {
 	stores := explain.Pick(w.c, 3, 3, 3, 2, 1)
 	if w.c.Large() {
@@ -115,7 +120,7 @@ func (w *world) drawOptions() storetest.Options {
 		Stores:     stores,
 		Spares:     1,
 		Regions:    cmp.Or(w.size.regions, explain.Pick(w.c, 1, 2, 2, 3)),
-		CacheBytes: explain.Pick[uint64](w.c, 0, 1, 150),
+		CacheBytes: explain.Pick[uint64](w.c, 0, 1, 150), // the default, next to no cache, or a few entries
 		Rule:       reporter{w},
 		Config:     w.configure,
 	}
@@ -132,7 +137,8 @@ func (w *world) configure(cfg *store.Config) {
 	cfg.AsyncLogWrites = w.cfg.AsyncLogWrites
 }
 
-// focus restarts the stores that have just crashed, and may turn to another store or region.
+// focus restarts the stores that have crashed and needn't stay down. Then it may choose another
+// w.victim or w.region.
 func (w *world) focus() {
 	for _, n := range w.nodes {
 		if !n.Running() && !n.down {
@@ -188,7 +194,7 @@ func (w *world) deliver(m *replica.Message) storetest.Delivery {
 	return storetest.Deliver
 }
 
-// run gives each store some turns, or runs them until they are idle. No time passes.
+// run gives each store some turns, or runs the stores until they are idle. No time passes.
 func (w *world) run(turns int) {
 	for _, n := range w.nodes {
 		n.idle = false
@@ -198,7 +204,8 @@ func (w *world) run(turns int) {
 		limit += 3 * (len(w.keys) + len(w.requests))
 	}
 	for range limit {
-		if !w.takeTurns() {
+		busy := w.takeTurns()
+		if !busy {
 			w.checkAllIdle()
 			return
 		}
@@ -210,11 +217,13 @@ func (w *world) run(turns int) {
 // takeTurns gives each store one turn, and each job one step. It reports whether any had work.
 func (w *world) takeTurns() (busy bool) {
 	for _, n := range w.nodes {
-		if !n.paused && n.Turn() {
-			n.FinishTurn()
-			busy = true
+		if !n.paused {
+			if hasEffects := n.Turn(); hasEffects {
+				n.FinishTurn()
+				busy = true
+			}
 		}
-		if n.stepJobs(n.slow) {
+		if stepped := n.stepJobs(n.slow); stepped {
 			busy = true
 		}
 	}
@@ -230,7 +239,8 @@ func (w *world) checkAllIdle() {
 	}
 }
 
-// tick lets time pass on all stores, as leases require.
+// tick lets time pass. All stores tick together, because leases need clocks that run at the same
+// speed.
 func (w *world) tick(ticks int) {
 	for range ticks {
 		for _, n := range w.nodes {
@@ -244,7 +254,8 @@ func (w *world) tick(ticks int) {
 // empty if nothing is missing.
 type goal func() (*node, string)
 
-// tickUntil lets time pass until a goal is reached. Otherwise the invariant is broken.
+// tickUntil lets time pass until a goal is reached. After 50 election timeouts it fails the case,
+// with this invariant and these rules.
 func (w *world) tickUntil(invariant, rules string, missing goal) {
 	for ticks := 1; ; ticks++ {
 		w.tick(1)
@@ -256,6 +267,7 @@ func (w *world) tickUntil(invariant, rules string, missing goal) {
 	}
 }
 
+// lacksLeader is the goal that each region has a leader.
 func (w *world) lacksLeader() (*node, string) {
 	for _, h := range w.live() {
 		if w.leader(h) == nil {

@@ -1,4 +1,6 @@
-// A generated case, and its commands that write.
+// A generated case, and its commands that write. Each of the methods prewrite, lock, unlock,
+// commit, rollback, resolve and status draws the arguments of one command, and runs it. draw.go has
+// the helpers that draw, and contracts.go computes the expected results.
 
 package txnmodel
 
@@ -15,7 +17,9 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// second is a timestamp. Locks live for one second.
+// second is the timestamp at one second: a timestamp has its milliseconds above the lowest 18 bits.
+// Transactions start at timestamps far below it, and their locks have a TTL of about a second. So a
+// lock is alive at the timestamp 999, and has expired at 2*second.
 const second = 1000 << 18
 
 var keys = []string{"a", "b", "ab"}
@@ -23,11 +27,13 @@ var keys = []string{"a", "b", "ab"}
 // Run runs one generated case on an empty store.
 func Run(c *explain.Case, rules Rules) {
 	s := newStore(c, rules)
-	// A case with one key reaches long histories, and a case with many async commits reaches their
-	// rare states (swarm testing, Groce et al. 2012).
+	// Cases differ in their mix (swarm testing, Groce et al. 2012). With a single key, that key
+	// gets a long history. With many async commits, the rare states of async commit occur.
 	s.names = keys[:explain.Pick(c, 1, 1, 2, 3)]
 	s.asyncOneIn = explain.Pick(c, 8, 2, 1)
 	s.fill()
+
+	// A stage gets more commands the more rules it has. A repeated command is more likely.
 	commands := []func(){s.prewrite, s.prewrite, s.prewrite, s.commit, s.commit, s.rollback, s.lock}
 	if rules.Get.ID != "" {
 		commands = append(commands, s.get, s.get, s.get, s.prewrite, s.commit, s.rollback, s.invalid)
@@ -56,7 +62,7 @@ func (s *store) prewrite() {
 	pessimistic := s.c.OneIn(5)
 	for i, name := range names {
 		var m txn.Mutation
-		if s.followsFirstKey(l, i, name) {
+		if s.followsFirstKey(l, i, name) { // only in a large case
 			m = req.Mutations[0]
 			m.Key = explain.Input(name)
 		} else {
@@ -64,7 +70,7 @@ func (s *store) prewrite() {
 		}
 		req.Mutations = append(req.Mutations, m)
 	}
-	if s.c.OneIn(4) {
+	if s.c.OneIn(4) { // the primary is none of the keys of the request
 		req.Primary = explain.Input("p")
 		l.text += " --primary=p"
 	}
@@ -86,10 +92,11 @@ func (s *store) prewrite() {
 	s.run(s.rules.Prewrite, l.text, req, prewrite, func(got outcome) { s.checkPrewrite(got, req) })
 }
 
-// opSigns has what precedes the key of a mutation in a line.
+// opSigns has the sign that precedes the key of a mutation in the text of a command. A put has
+// none.
 var opSigns = map[txn.Op]string{txn.OpDelete: "-", txn.OpLock: "=", txn.OpInsert: "+", txn.OpCheckNotExists: "!"}
 
-// mutation draws a mutation of a key.
+// mutation draws a mutation of a key, and adds it to the text of the command.
 func (l *line) mutation(key string, startTS uint64, pessimistic bool) txn.Mutation {
 	op := explain.Pick(l.Case,
 		txn.OpPut, txn.OpPut, txn.OpPut, txn.OpDelete, txn.OpLock, txn.OpInsert, txn.OpCheckNotExists)
@@ -102,6 +109,9 @@ func (l *line) mutation(key string, startTS uint64, pessimistic bool) txn.Mutati
 	if op != txn.OpPut && op != txn.OpInsert {
 		return m
 	}
+
+	// The usual value names its transaction: transaction 20 writes "2". scripttest.Value expands
+	// the other names. 255 bytes is the longest value that fits into a lock (mvcc.MaxShortValue).
 	digit := fmt.Sprint(startTS / 10)
 	value := explain.Pick(l.Case, digit, "", "long", digit, "255-bytes", "256-bytes")
 	if !isBulk(key) && l.Large() && l.OneIn(4) {
@@ -116,6 +126,7 @@ func (l *line) mutation(key string, startTS uint64, pessimistic bool) txn.Mutati
 
 // invalid sends a request with one invalid argument.
 func (s *store) invalid() {
+	const commitTS = 55
 	start := uint64(50)
 	key := []byte("a")
 	want := txn.ErrBadTimestamp
@@ -124,7 +135,7 @@ func (s *store) invalid() {
 	case flaw == 0:
 		key = []byte{}
 		want = txn.ErrEmptyKey
-	case flaw == 1 || name == "get":
+	case flaw == 1 || name == "get": // the bad timestamps below are only for writes
 		key = bytes.Repeat([]byte("k"), txn.MaxKeySize+1)
 		want = txn.ErrKeyTooLarge
 	default:
@@ -139,17 +150,19 @@ func (s *store) invalid() {
 			req := txn.PrewriteRequest{StartTS: start, Primary: []byte("p"), Mutations: mutations}
 			_, batch, err = txn.Prewrite(snap, req)
 		default:
-			batch, err = txn.Commit(snap, [][]byte{key}, start, 55)
+			batch, err = txn.Commit(snap, [][]byte{key}, start, commitTS)
 		}
 		return nil, batch, err
 	}
 	l := s.line("%s %d %s", name, start, explain.Bytes(key))
-	s.run(s.rules.Reported, l.text, nil, command, func(got outcome) { s.expect(got, []error{want}, nil, nil) })
+	mustFail := func(got outcome) { s.expect(got, []error{want}, nil, nil) }
+	s.run(s.rules.Reported, l.text, nil, command, mustFail)
 }
 
 func (s *store) lock() {
 	names := s.keys()
 	start := s.start(names[0])
+	// The alternatives lie before, at and after the start, and around the key's newest record.
 	forUpdateTS := explain.Pick(s.c, start, start+12, start+25, start-6, s.latest(names[0])+1, s.after(names[0], 1))
 	req := txn.LockRequest{Primary: explain.Input(names[0]), StartTS: start, ForUpdateTS: forUpdateTS}
 	l := s.line("lock %d %d", start, forUpdateTS)
@@ -182,6 +195,8 @@ func (s *store) lock() {
 func (s *store) unlock() {
 	names := s.someKeys()
 	start := s.start(names[0])
+	// Many locks have the for-update timestamp start+12. So 11 just misses them, and 12 reaches
+	// them.
 	forUpdateTS := start + explain.Pick[uint64](s.c, 99, 0, 11, 12)
 	s.runOnEachKey(s.rules.Unlock, names, keysCommand{
 		text: fmt.Sprintf("unlock %d %d", start, forUpdateTS),
@@ -196,7 +211,7 @@ func (s *store) commit() {
 	names := s.someKeys()
 	start := s.start(names[0])
 	commitTS := s.after(names[0], start)
-	if s.c.OneIn(20) {
+	if s.c.OneIn(20) { // an invalid timestamp
 		commitTS = explain.Pick[uint64](s.c, start-1, 0, txn.MaxTimestamp+1, txn.Latest)
 	}
 	s.runOnEachKey(s.rules.Commit, names, keysCommand{
@@ -233,15 +248,16 @@ func (s *store) resolve() {
 	})
 }
 
-// endedTransactions draws commit timestamps by start timestamp, for transactions on the keys. It
-// also returns them as text.
+// endedTransactions draws the outcomes of transactions on the keys, for txn.Resolve. ended maps a
+// start timestamp to a commit timestamp, or to 0 for a rollback. text is the same for the report.
 func (s *store) endedTransactions(names []string) (ended map[uint64]uint64, text string) {
 	ended = map[uint64]uint64{}
 	var pairs []string
 	for i, key := range names {
 		if isBulk(key) && i > 0 {
-			// The other additional keys draw nothing: transactions with an even start timestamp are
-			// rolled back, and the rest are committed.
+			// Of the additional keys of a large case, only the first one draws an outcome. On the
+			// others, a transaction with an even start timestamp is rolled back, and a transaction
+			// with an odd one is committed.
 			lock := s.now[key].Lock
 			if lock == nil || s.now[names[0]].lockedBy(lock.StartTS) {
 				continue

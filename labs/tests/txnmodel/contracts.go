@@ -1,5 +1,8 @@
-// What the contracts demand, given the records before a command. The records after it only settle
-// the choices that a contract leaves.
+// The model: what the contracts of package txn demand of each command. A method of outcome that has
+// the name of a command computes the expected result and the expected state of a key. It uses the
+// records before the command (o.before). It looks at the real records after the command (o.after)
+// only where a contract leaves a choice. An argument named start is the start timestamp of a
+// transaction, and identifies that transaction.
 
 package txnmodel
 
@@ -35,7 +38,8 @@ func (k keyState) withoutValue(start uint64) keyState {
 	return k
 }
 
-// with returns the state with another record at a timestamp.
+// with returns a copy of the state that has the record w at a timestamp, in place of any record
+// there.
 func (k keyState) with(ts uint64, w mvcc.Write) keyState {
 	k.Records = slices.DeleteFunc(slices.Clone(k.Records), func(v mvcc.Version) bool { return v.CommitTS == ts })
 	k.Records = append(k.Records, mvcc.Version{CommitTS: ts, Write: w})
@@ -45,6 +49,9 @@ func (k keyState) with(ts uint64, w mvcc.Write) keyState {
 
 func (k keyState) lockedBy(start uint64) bool { return k.Lock != nil && k.Lock.StartTS == start }
 
+// rolledBack reports whether the key records the rollback of a transaction. That is a rollback
+// record at its start timestamp, or a flag in another transaction's commit record at that
+// timestamp.
 func (k keyState) rolledBack(start uint64) bool {
 	return k.at(start).Kind == mvcc.KindRollback || k.at(start).OverlappedRollback
 }
@@ -65,6 +72,7 @@ func (o outcome) read(key string, read txn.Read) (value []byte, locked error) {
 		value, _, _ = o.reader.Get(mvcc.NewKey([]byte(key)), read.TS)
 	case !slices.Contains(read.Committed, l.StartTS):
 		locked = &txn.KeyIsLockedError{Key: []byte(key), Lock: *l}
+	// In the remaining cases the client knows that the lock is committed, and reads its value.
 	case l.Kind == mvcc.KindPut && l.ShortValue == nil:
 		value, _ = o.reader.LongValue(mvcc.NewKey([]byte(key)), l.StartTS)
 	default:
@@ -83,10 +91,13 @@ func matters(l *mvcc.Lock, key string, read txn.Read) bool {
 	case max(l.StartTS, l.MinCommitTS) > read.TS:
 		return false
 	}
-	// A read of the latest value passes a primary lock: that transaction is not committed.
-	return read.TS != txn.Latest || l.AsyncCommit || string(l.Primary) != key
+	// While the primary key of a two-phase commit is locked, the transaction is not committed. So a
+	// read of the latest value may ignore that lock.
+	surelyUncommitted := !l.AsyncCommit && string(l.Primary) == key
+	return read.TS != txn.Latest || !surelyUncommitted
 }
 
+// scan returns the pairs that a scan must return. A locked key is a pair with an error.
 func (o outcome) scan(options txn.ScanOptions, read txn.Read) (pairs []txn.Pair) {
 	order := slices.Sorted(maps.Keys(o.before))
 	lower := string(options.Start)
@@ -110,12 +121,12 @@ func (o outcome) scan(options txn.ScanOptions, read txn.Read) (pairs []txn.Pair)
 	return pairs
 }
 
-// obstacle returns why a prewrite can't lock a key on which its transaction is not committed, or
-// nil.
+// obstacle returns the error that keeps a prewrite from locking the key of m, or nil. It assumes
+// that the prewrite's transaction is not committed on that key.
 func (o outcome) obstacle(req txn.PrewriteRequest, m txn.Mutation) error {
 	k := o.before[string(m.Key)]
 	pessimistic := req.ForUpdateTS > 0
-	newest := k.newest(func(v mvcc.Version) bool { return v.CommitTS > req.StartTS })
+	newest := k.newest(func(v mvcc.Version) bool { return v.CommitTS > req.StartTS }) // or a zero record
 	conflict := &txn.WriteConflictError{StartTS: req.StartTS, Key: m.Key, Primary: req.Primary, Reason: txn.Optimistic,
 		ConflictStartTS: newest.StartTS, ConflictCommitTS: newest.CommitTS}
 	value, _ := o.read(string(m.Key), txn.Read{TS: txn.Latest, IgnoreLocks: true})
@@ -172,8 +183,9 @@ func (o outcome) obstacles(req txn.PrewriteRequest) (found obstacles) {
 	return found
 }
 
-// latePrewrite returns the result of a prewrite whose transaction is committed. A wrong client has
-// committed at several timestamps, and got may have any of them.
+// latePrewrite returns the expected result of a prewrite whose transaction is already committed.
+// commits has the commit timestamps on the keys of the request. They differ only if an incorrect
+// client has committed at several timestamps. Then the real result, got, may have any of them.
 func latePrewrite(req txn.PrewriteRequest, commits []uint64, got txn.Prewritten) txn.Prewritten {
 	ts := got.OnePCCommitTS + got.MinCommitTS // a correct result sets at most one of them
 	if !slices.Contains(commits, ts) {
@@ -188,6 +200,7 @@ func latePrewrite(req txn.PrewriteRequest, commits []uint64, got txn.Prewritten)
 	return txn.Prewritten{}
 }
 
+// checkPrewrite compares the outcome of a prewrite with its contract.
 func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 	result := got.result.(txn.Prewritten)
 	found := got.obstacles(req)
@@ -200,6 +213,8 @@ func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 		want = latePrewrite(req, found.commits, result)
 		failure = nil
 	}
+
+	// Choose the rule that a failure cites. The default is s.rules.Prewrite.
 	conflict, _ := errors.AsType[*txn.WriteConflictError](failure)
 	rolledBack := conflict != nil && conflict.Reason == txn.SelfRolledBack
 	switch {
@@ -210,7 +225,9 @@ func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 	case failure == nil && got.err == nil:
 		s.Rule = s.rules.AllOrNone
 	}
-	if committed || failure != nil || want.Locked != nil {
+
+	writesNothing := committed || failure != nil || want.Locked != nil
+	if writesNothing {
 		byKey := func(a, b *txn.KeyIsLockedError) int { return bytes.Compare(a.Key, b.Key) }
 		slices.SortFunc(want.Locked, byKey)
 		slices.SortFunc(result.Locked, byKey)
@@ -218,7 +235,8 @@ func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 		return
 	}
 
-	// Given code chooses the timestamps of fast commits.
+	// The prewrite succeeds. The learner doesn't write the code that chooses the timestamps of
+	// async commit and one-phase commit, so the model takes them from the real result.
 	want = txn.Prewritten{MinCommitTS: result.MinCommitTS, OnePCCommitTS: result.OnePCCommitTS}
 	after := maps.Clone(got.before)
 	for _, m := range req.Mutations {
@@ -234,8 +252,16 @@ func (o outcome) prewrite(req txn.PrewriteRequest, m txn.Mutation, result txn.Pr
 	if m.Op == txn.OpCheckNotExists || prewritten {
 		return k
 	}
-	l := mvcc.Lock{Kind: mvcc.KindPut, Primary: req.Primary, StartTS: req.StartTS, TTL: req.TTL, TxnSize: req.TxnSize,
-		ForUpdateTS: req.ForUpdateTS, MinCommitTS: req.MinCommitTS}
+
+	l := mvcc.Lock{
+		Kind:        mvcc.KindPut,
+		Primary:     req.Primary,
+		StartTS:     req.StartTS,
+		TTL:         req.TTL,
+		TxnSize:     req.TxnSize,
+		ForUpdateTS: req.ForUpdateTS,
+		MinCommitTS: req.MinCommitTS,
+	}
 	switch {
 	case m.Op == txn.OpDelete:
 		l.Kind = mvcc.KindDelete
@@ -244,16 +270,16 @@ func (o outcome) prewrite(req txn.PrewriteRequest, m txn.Mutation, result txn.Pr
 		l.LastChange, _ = o.reader.LastChange(mvcc.NewKey(m.Key), txn.Latest)
 	case len(m.Value) <= mvcc.MaxShortValue:
 		l.ShortValue = append([]byte{}, m.Value...)
-	default:
+	default: // a long value is stored outside the lock
 		k = k.withoutValue(req.StartTS)
 		k.Values = append(k.Values, longValue{req.StartTS, m.Value})
 		slices.SortFunc(k.Values, func(a, b longValue) int { return cmp.Compare(b.StartTS, a.StartTS) })
 	}
-	if k.Lock != nil {
+	if k.Lock != nil { // the new lock replaces the transaction's pessimistic lock
 		l.TTL = max(l.TTL, k.Lock.TTL)
 		l.MinCommitTS = max(l.MinCommitTS, k.Lock.MinCommitTS)
 	}
-	if result.MinCommitTS > 0 {
+	if result.MinCommitTS > 0 { // the store has accepted an async commit
 		l.AsyncCommit = true
 		l.MinCommitTS = result.MinCommitTS
 		if bytes.Equal(m.Key, req.Primary) {
@@ -264,11 +290,14 @@ func (o outcome) prewrite(req txn.PrewriteRequest, m txn.Mutation, result txn.Pr
 		k.Lock = &l
 		return k
 	}
+
+	// A one-phase commit leaves a commit record and no lock.
 	k.Lock = nil
 	w := mvcc.Write{Kind: l.Kind, StartTS: l.StartTS, ShortValue: l.ShortValue, LastChange: l.LastChange}
 	return k.with(result.OnePCCommitTS, w)
 }
 
+// commit returns the state of a key after a commit, or the error with which the commit must fail.
 func (o outcome) commit(key string, start, commitTS uint64) (keyState, error) {
 	k := o.before[key]
 	l := k.Lock
@@ -276,7 +305,7 @@ func (o outcome) commit(key string, start, commitTS uint64) (keyState, error) {
 	case commitTS <= start || commitTS > txn.MaxTimestamp:
 		return k, txn.ErrBadTimestamp
 	case !k.lockedBy(start) && k.committedAt(start) > 0:
-		return k, nil
+		return k, nil // the request is a repetition
 	case !k.lockedBy(start):
 		return k, &txn.TxnLockNotFoundError{StartTS: start, Key: []byte(key)}
 	case commitTS < l.MinCommitTS:
@@ -298,6 +327,8 @@ func (o outcome) commit(key string, start, commitTS uint64) (keyState, error) {
 	return k.with(commitTS, w), nil
 }
 
+// rollback returns the state of a key after a rollback, or the error with which the rollback must
+// fail.
 func (o outcome) rollback(key string, start uint64) (keyState, error) {
 	k := o.before[key]
 	own := k.lockedBy(start)
@@ -310,13 +341,15 @@ func (o outcome) rollback(key string, start uint64) (keyState, error) {
 		}
 		k.Lock = nil
 	}
-	// A rollback of an own lock may leave out the last change.
+
+	// Record the rollback at the start timestamp. If the transaction had the lock, the contract
+	// allows a record without a LastChange, so the real record decides.
 	omitsLastChange := own && o.after[key].at(start).LastChange.Records == 0
 	w := k.at(start)
 	switch {
 	case k.rolledBack(start):
-	// The record stays as it is.
-	case w.Kind != 0:
+		// The record stays as it is.
+	case w.Kind != 0: // another transaction has committed at this timestamp
 		w.OverlappedRollback = true
 	case k.Lock != nil || omitsLastChange:
 		w = mvcc.Write{Kind: mvcc.KindRollback, StartTS: start}
@@ -327,6 +360,8 @@ func (o outcome) rollback(key string, start uint64) (keyState, error) {
 	return k.with(start, w), nil
 }
 
+// resolve returns the state of a key after Resolve. ended maps a start timestamp to a commit
+// timestamp, or to 0 for a rollback.
 func (o outcome) resolve(key string, ended map[uint64]uint64) (keyState, error) {
 	k := o.before[key]
 	for start, commitTS := range ended {
@@ -336,7 +371,7 @@ func (o outcome) resolve(key string, ended map[uint64]uint64) (keyState, error) 
 		case commitTS == 0:
 			return o.rollback(key, start)
 		case k.Lock.Kind == mvcc.KindPessimistic && start < commitTS && commitTS <= txn.MaxTimestamp:
-			k.Lock = nil
+			k.Lock = nil // the transaction has committed without a prewrite of this key
 		default:
 			return o.commit(key, start, commitTS)
 		}
@@ -344,6 +379,7 @@ func (o outcome) resolve(key string, ended map[uint64]uint64) (keyState, error) 
 	return k, nil
 }
 
+// unlock returns the state of a key after UnlockKeys.
 func (o outcome) unlock(key string, start, forUpdateTS uint64) keyState {
 	k := o.before[key]
 	if k.lockedBy(start) && k.Lock.Kind == mvcc.KindPessimistic && k.Lock.ForUpdateTS <= forUpdateTS {
@@ -352,6 +388,7 @@ func (o outcome) unlock(key string, start, forUpdateTS uint64) keyState {
 	return k
 }
 
+// status returns the expected result of CheckStatus, and the state of the primary key afterwards.
 func (o outcome) status(req txn.StatusRequest) (txn.Status, keyState, error) {
 	key := string(req.Primary)
 	k := o.before[key]
@@ -361,7 +398,7 @@ func (o outcome) status(req txn.StatusRequest) (txn.Status, keyState, error) {
 	l := k.Lock
 	pessimistic := l.Kind == mvcc.KindPessimistic
 	mismatch := req.VerifyIsPrimary && string(l.Primary) != key
-	expired := req.CurrentTS > second
+	expired := req.CurrentTS > second // all generated locks expire between second and 2*second
 	caller := req.CallerStartTS
 	mayPush := caller == txn.Latest || (caller > 0 && l.MinCommitTS > 0)
 	switch {
@@ -385,7 +422,8 @@ func (o outcome) status(req txn.StatusRequest) (txn.Status, keyState, error) {
 	return txn.Status{Action: txn.MinCommitTSPushed, Lock: k.Lock}, k, nil
 }
 
-// statusWithoutLock is status for a transaction that has no lock which counts.
+// statusWithoutLock is status for a transaction that has no lock on the key, or whose pessimistic
+// lock there names another primary.
 func (o outcome) statusWithoutLock(req txn.StatusRequest) (txn.Status, keyState, error) {
 	key := string(req.Primary)
 	k := o.before[key]
@@ -401,8 +439,9 @@ func (o outcome) statusWithoutLock(req txn.StatusRequest) (txn.Status, keyState,
 	return txn.Status{Action: txn.LockNotExistRollback}, k, err
 }
 
-// pushed returns a lock whose MinCommitTS is above the caller. The command may choose a timestamp
-// up to the present. A higher one would keep the transaction waiting for its commit timestamp.
+// pushed returns the lock l with a MinCommitTS above req.CallerStartTS. The contract allows any
+// value from lowest to highest, so pushed takes the real value if that is in this range. A higher
+// value would keep the transaction waiting for its commit timestamp.
 func (o outcome) pushed(l mvcc.Lock, req txn.StatusRequest) *mvcc.Lock {
 	lowest := req.CallerStartTS + 1
 	highest := max(req.CallerStartTS, req.CurrentTS) + 1
@@ -414,6 +453,7 @@ func (o outcome) pushed(l mvcc.Lock, req txn.StatusRequest) *mvcc.Lock {
 	return &l
 }
 
+// checkLock compares the outcome of LockKeys with its contract.
 func (s *store) checkLock(got outcome, req txn.LockRequest) {
 	var results []txn.LockedKey
 	var errs []error
@@ -427,11 +467,12 @@ func (s *store) checkLock(got outcome, req txn.LockRequest) {
 	s.expect(got, errs, results, after)
 }
 
+// lock returns the expected result of LockKeys for one key, and the state of that key afterwards.
 func (o outcome) lock(req txn.LockRequest, key txn.LockKey) (result txn.LockedKey, k keyState, err error) {
 	k = o.before[string(key.Key)]
 	held := k.Lock
 	newest := k.newest(anyVersion)
-	asOf := req.ForUpdateTS
+	asOf := req.ForUpdateTS // the timestamp of the lock and of its read; req.Force may raise it
 	conflict := &txn.WriteConflictError{
 		StartTS:          req.StartTS,
 		Key:              key.Key,
@@ -440,6 +481,8 @@ func (o outcome) lock(req txn.LockRequest, key txn.LockKey) (result txn.LockedKe
 		ConflictStartTS:  newest.StartTS,
 		ConflictCommitTS: newest.CommitTS,
 	}
+
+	// Look for other locks and for conflicts.
 	switch {
 	case held != nil && held.StartTS != req.StartTS:
 		return result, k, &txn.KeyIsLockedError{Key: key.Key, Lock: *held}
@@ -458,21 +501,26 @@ func (o outcome) lock(req txn.LockRequest, key txn.LockKey) (result txn.LockedKe
 		result.ConflictTS = held.ForUpdateTS
 		asOf = held.ForUpdateTS
 	}
+
+	// Read the value, and test the request's conditions on it.
 	value, _ := o.read(string(key.Key), txn.Read{TS: asOf, IgnoreLocks: true})
 	result.Found = value != nil
 	if req.ReturnValues || result.ConflictTS > 0 {
 		result.Value = value
 	}
-	exists := result.Found && key.NotExists
+	wronglyExists := result.Found && key.NotExists
 	missing := !result.Found && req.OnlyIfExists
+	forcedPastConflict := held == nil && result.ConflictTS > 0
+	alreadyLocked := held != nil && held.ForUpdateTS >= asOf
 	switch {
-	case held == nil && result.ConflictTS > 0 && (exists || missing):
+	case forcedPastConflict && (wronglyExists || missing):
 		return result, k, conflict
-	case exists:
+	case wronglyExists:
 		return result, k, &txn.AlreadyExistError{Key: key.Key}
-	case missing, held != nil && held.ForUpdateTS >= asOf:
+	case missing, alreadyLocked:
 		return result, k, nil
 	}
+
 	k.Lock = &mvcc.Lock{
 		Kind:        mvcc.KindPessimistic,
 		Primary:     req.Primary,

@@ -10,7 +10,7 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// keys draws different keys.
+// keys draws one to three different keys. A large case may add many more.
 func (s *store) keys() []string {
 	left := slices.Clone(s.names)
 	var drawn []string
@@ -22,7 +22,8 @@ func (s *store) keys() []string {
 	return s.withBulk(drawn)
 }
 
-// someKeys draws keys for a command that ends a transaction. Now and then one is there twice.
+// someKeys draws keys for a command that ends a transaction. Now and then the first key occurs
+// twice.
 func (s *store) someKeys() []string {
 	names := s.keys()
 	if s.c.OneIn(10) && !isBulk(names[0]) {
@@ -31,8 +32,8 @@ func (s *store) someKeys() []string {
 	return names
 }
 
-// start draws a transaction, often one that has left a trace on the key, or that is younger than
-// all transactions on the key.
+// start draws the start timestamp of a transaction. The result often belongs to the lock or to a
+// record of the key, or is higher than all timestamps on the key.
 func (s *store) start(key string) uint64 {
 	start := explain.Pick[uint64](s.c, 10, 20, 30, 40)
 	k := s.now[key]
@@ -56,17 +57,20 @@ func (s *store) latest(key string) (ts uint64) {
 	return max(ts, s.now[key].newest(anyVersion).CommitTS)
 }
 
-// after draws a commit timestamp, which is seldom at or below start. Often the key has a record
-// there.
+// after draws a commit timestamp for the transaction start. The result is often the timestamp of
+// the key's newest record. Now and then it equals start, which is invalid.
 func (s *store) after(key string, start uint64) uint64 {
 	records := s.now[key].Records
 	if s.c.OneIn(2) && len(records) > 0 && records[0].CommitTS > start {
 		return records[0].CommitTS
 	}
+	// Start timestamps are mostly multiples of ten. So 10 and 20 hit the start of another
+	// transaction.
 	return start + explain.Pick[uint64](s.c, 5, 10, 1, 5, 10, 11, 20, 15, 0)
 }
 
-// line is a command in the notation of package scripttest.
+// line is the text of a command, in the notation of package scripttest. Its methods draw an
+// option of the command, and add that option to the text.
 type line struct {
 	*explain.Case
 	text string
@@ -85,7 +89,7 @@ func (l *line) flag(name string, n int) bool {
 	return set
 }
 
-// ts draws an option that is 0 or a timestamp.
+// ts draws an option that is a timestamp. The value 0 means that the option is not set.
 func (l *line) ts(name string, alternatives ...uint64) uint64 {
 	ts := explain.Pick(l.Case, alternatives...)
 	if ts > 0 {
@@ -94,6 +98,7 @@ func (l *line) ts(name string, alternatives ...uint64) uint64 {
 	return ts
 }
 
+// tsText formats a timestamp as "latest", as whole seconds such as "2s", or as a number.
 func tsText(ts uint64) string {
 	switch {
 	case ts == txn.Latest:

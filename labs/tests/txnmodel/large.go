@@ -16,13 +16,16 @@ import (
 // size says what a large case begins with: more keys, or records on each of the usual keys.
 type size struct{ keys, records int }
 
+// sizes are the sizes that successive large cases get, in turn. The numbers just exceed the
+// powers of two that code might have as a built-in limit.
 var sizes = []size{
 	{keys: 70}, {records: 70}, {keys: 270}, {records: 270}, {keys: 70}, {keys: 20}, {keys: 270},
 	{keys: 1100}, {records: 1100}, {keys: 70}, {records: 20},
 }
 
 // bulkPrefix begins the additional keys of a large case. They sort between a and ab. A command has
-// all of them or none, and treats them alike. Otherwise one of them would always make it fail.
+// all of these keys or none, and does the same to each. If each key drew its own operation, some
+// key would nearly always make the command fail.
 const bulkPrefix = "a-"
 
 func isBulk(key string) bool { return strings.HasPrefix(key, bulkPrefix) }
@@ -42,6 +45,8 @@ func (s *store) fill() {
 	}
 }
 
+// fillKeys creates n additional keys. Either transaction 7 has put or deleted all of them, and has
+// committed at 8. Or each key is locked by a different transaction: 7, 8, 9 and so on.
 func (s *store) fillKeys(batch *engine.Batch, n int) {
 	has := explain.Pick(s.c, "a value", "a value", "a delete", "the lock of its own transaction")
 	for i := range n {
@@ -64,6 +69,9 @@ func (s *store) fillKeys(batch *engine.Batch, n int) {
 	s.Logf("# each of the keys %s has %s", list(s.bulk), has)
 }
 
+// fillRecords gives each usual key n records, of the transactions 10, 20, 30 and so on. The first
+// record is a put. The others have one drawn kind, except that the second is a rollback if that
+// kind is KindLock.
 func (s *store) fillRecords(batch *engine.Batch, n int) {
 	kind := explain.Pick(s.c, mvcc.KindRollback, mvcc.KindPut, mvcc.KindLock)
 	for _, name := range s.names {
@@ -75,7 +83,7 @@ func (s *store) fillRecords(batch *engine.Batch, n int) {
 			} else if i == 1 {
 				w.Kind = mvcc.KindRollback
 			}
-			commitTS := w.StartTS
+			commitTS := w.StartTS // a rollback record lies at its start timestamp
 			if w.Kind != mvcc.KindRollback {
 				commitTS += 5
 			}
@@ -95,7 +103,8 @@ func (s *store) withBulk(names []string) []string {
 }
 
 // followsFirstKey reports whether a command treats its i-th key like its first one, because both
-// are additional keys. The line names only the last of those keys.
+// are additional keys. For the last additional key it also adds "… key" to l, so that the text
+// shows only the first and the last of these keys.
 func (s *store) followsFirstKey(l *line, i int, name string) bool {
 	if i == 0 || !isBulk(name) {
 		return false

@@ -14,19 +14,27 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// read draws the options of a read.
+// read draws the options of a read. It also returns the text of the command, which begins with the
+// argument command, the timestamp and the keys.
 func (s *store) read(command string, keys ...string) (txn.Read, *line) {
+	// The timestamp lies around the start or the commit of a transaction, or far above them.
 	near := s.start(explain.Pick(s.c, s.names...))
 	ts := explain.Pick(s.c, near+5, near, near+1, near-1, near+9, near+10,
 		999, 999, txn.Latest, txn.Latest, txn.MaxTimestamp)
 	read := txn.Read{TS: ts}
-	l := s.line("%s", strings.Join(append([]string{command, tsText(read.TS)}, keys...), " "))
+	words := append([]string{command, tsText(read.TS)}, keys...)
+	l := s.line("%s", strings.Join(words, " "))
+
+	// In a large case, the read may ignore the locks of the first n additional keys.
 	if n := s.c.Scale(0, len(s.bulk)); n > 0 {
-		l.text += fmt.Sprintf(" --resolved=7…%d", n+6)
+		const firstTS = 7 // fillKeys lets the transactions 7, 8, 9 and so on lock these keys
+		l.text += fmt.Sprintf(" --resolved=%d…%d", firstTS, firstTS+n-1)
 		for i := range uint64(n) {
-			read.Resolved = append(read.Resolved, 7+i)
+			read.Resolved = append(read.Resolved, firstTS+i)
 		}
 	}
+
+	// The read may know the outcomes of some more transactions.
 	for range explain.Pick(s.c, 0, 0, 1, 2, 4) {
 		start := s.start(explain.Pick(s.c, s.names...))
 		switch {
@@ -75,7 +83,7 @@ func (s *store) scan() {
 	if s.bulk != nil && s.c.OneIn(2) {
 		options.Limit = uint32(len(s.bulk) - 1)
 	}
-	if options.Limit != 100 {
+	if options.Limit != 100 { // 100 is the default of package scripttest
 		l.text += fmt.Sprint(" --limit=", options.Limit)
 	}
 	scan := txn.Scan
@@ -100,7 +108,8 @@ func (l *line) bound(name string) []byte {
 	return explain.Input(key)
 }
 
-// firstPairs is txn.Scan by means of a txn.Iterator, which must not look at the limit.
+// firstPairs does what txn.Scan does, but with a txn.Iterator. It counts the pairs itself, and
+// passes the limit 0 to the iterator, which must ignore the limit.
 func firstPairs(snap engine.Snapshot, options txn.ScanOptions, read txn.Read) (pairs []txn.Pair, err error) {
 	limit := int(options.Limit)
 	options.Limit = 0

@@ -27,8 +27,9 @@ import (
 type Rules struct {
 	Get, Prewrite, Commit, Scan, Rollback, Status, Resolve, Lock, Unlock explain.Rule
 
-	// A prewrite breaks one of these if it meets no conflict: it is late, it inserts a key that has
-	// a value, or only locks decide it.
+	// In three situations a wrong prewrite breaks one of these rules, and not the rule Prewrite.
+	// Late: its transaction is already committed or rolled back. Insert: it inserts a key that has
+	// a value. AllOrNone: it returns no error, and none is due.
 	Late, Insert, AllOrNone explain.Rule
 
 	Reported explain.Rule // errors of the storage, and all that commands have in common
@@ -41,6 +42,7 @@ type keyState struct {
 	Values  []longValue    // the newest first
 }
 
+// longValue is a value that is too long for a lock or a record, and so is stored separately.
 type longValue struct {
 	StartTS uint64
 	Value   []byte
@@ -60,7 +62,7 @@ type store struct {
 
 	names      []string // the keys of this case
 	bulk       []string // see bulkPrefix
-	asyncOneIn int
+	asyncOneIn int      // one prewrite in this many asks for async commit
 }
 
 // outcome is what a command has done.
@@ -120,8 +122,9 @@ func (st state) change(key mvcc.Key, f func(*keyState)) error {
 	return err
 }
 
-// run runs a command and writes its batch. If the command has a rule, it passes the outcome to
-// check. input has the arguments.
+// run runs a command and writes its batch. line is the text of the command for the report. input
+// holds the command's arguments, which the command must not modify. If rule is not the zero Rule,
+// one read of the disk may fail, and run passes the outcome to check.
 func (s *store) run(
 	rule explain.Rule,
 	line string,
@@ -154,8 +157,8 @@ func (s *store) run(
 	}
 }
 
-// expect checks that a command has failed with one of errs. If there are none, it must have this
-// result and leave these records.
+// expect checks that a command has failed with one of errs. Elements of errs that are nil don't
+// count. If no error is left, the command must return result, and must leave the state after.
 func (s *store) expect(got outcome, errs []error, result any, after state) {
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	if got.diskFailed {
@@ -177,12 +180,16 @@ func (s *store) expect(got outcome, errs []error, result any, after state) {
 		s.Check(text(got.result) == "", "no result beside the error", "%s", text(got.result))
 		return
 	}
+
+	// The texts decide whether two values are equal, because they leave out what doesn't matter.
+	// DeepEqual only saves the work of building them.
 	if got.err != nil || !reflect.DeepEqual(result, got.result) {
 		want := cmp.Or(text(result), "no error, and an empty result")
 		s.Check(got.err == nil, want, "%s", errorText(got.err))
 		s.Check(text(got.result) == text(result), want, "%s", cmp.Or(text(got.result), "an empty result"))
 	}
-	for _, key := range slices.Sorted(maps.Keys(union(after, got.after))) {
+	both := union(after, got.after)
+	for _, key := range slices.Sorted(maps.Keys(both)) {
 		if !reflect.DeepEqual(after[key], got.after[key]) {
 			want := after[key].lines(key)
 			has := got.after[key].lines(key)
@@ -191,6 +198,7 @@ func (s *store) expect(got outcome, errs []error, result any, after state) {
 	}
 }
 
+// union returns the keys of both states. For a key that both have, it takes the value from b.
 func union(a, b state) state {
 	both := maps.Clone(a)
 	maps.Copy(both, b)
@@ -215,7 +223,8 @@ func (k keyState) lines(key string) string {
 	return strings.Join(lines, "\n  ")
 }
 
-// errorText returns an error of the contracts with all of its fields. It may be wrapped.
+// errorText formats an error. If err wraps an error that the contracts name, the text shows only
+// that error, with all its fields.
 func errorText(err error) string {
 	if err == nil {
 		return "no error"
@@ -234,8 +243,8 @@ func errorText(err error) string {
 	return explain.Error(err)
 }
 
-// text returns a value without its fields that are zero. Of a LastChange it leaves out the
-// estimate.
+// text formats a value, and leaves out the fields that are zero. It also leaves out
+// LastChange.Records, which is only an estimate.
 func text(value any) string {
 	switch v := value.(type) {
 	case nil:

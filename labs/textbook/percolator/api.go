@@ -7,12 +7,13 @@ import "errors"
 // Transaction is a transaction under snapshot isolation. Keys and values are UTF-8 text, and can
 // contain any character. A key is never empty, but a value can be empty.
 //
-// Only one goroutine calls the methods. It calls no method after Commit, and no method after a
-// method has returned an error.
+// You may assume that only one goroutine calls the methods. That goroutine calls no method after
+// Commit, and no method after a method has returned an error.
 type Transaction interface {
 	// Get returns the value of the key. If this transaction has called Set or Delete for the key,
 	// the last such call decides. Otherwise the newest commit of the key with a commit
-	// timestamp <= startTS decides.
+	// timestamp <= startTS decides. found is false if a delete decides, or if there is neither
+	// such a call nor such a commit.
 	Get(key string) (value string, found bool, err error)
 
 	// Set writes a value. Before Commit, the write has no effect on other transactions.
@@ -27,8 +28,8 @@ type Transaction interface {
 	//
 	// If the transaction has no writes, Commit succeeds, and commitTS can be any number.
 	//
-	// If Commit returns an error that doesn't wrap ErrUndetermined, the transaction must never
-	// commit, neither now nor later.
+	// An error that wraps ErrUndetermined means that the outcome is unknown. Any other error means
+	// that the transaction is not committed, and it must not commit later either.
 	Commit() (commitTS uint64, err error)
 }
 

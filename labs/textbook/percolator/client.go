@@ -10,11 +10,18 @@ import (
 	"slices"
 )
 
-// Begin returns a transaction that reads the snapshot at startTS. Begin itself makes no call to
-// cluster.
+// Begin returns a new transaction with the start timestamp startTS. The transaction reads the data
+// as they were at startTS, and reaches the stores only through cluster. Begin itself makes no call
+// to cluster.
 //
-// You may assume that each transaction that writes has a unique startTS, from Cluster.Timestamp. A
-// transaction that only reads can have any past timestamp as its startTS.
+// The result is a value of your own type. The interface Transaction in api.go says what its methods
+// must do.
+//
+// You may assume:
+//   - If the transaction writes, startTS comes from Cluster.Timestamp, and no other transaction
+//     that writes has the same startTS.
+//   - If the transaction only reads, startTS can be any timestamp of the past. So it can equal a
+//     timestamp of another transaction.
 func Begin(cluster Cluster, startTS uint64) Transaction {
 	return &transaction{cluster: cluster, startTS: startTS, writes: map[string]*string{}}
 }
@@ -23,7 +30,7 @@ func Begin(cluster Cluster, startTS uint64) Transaction {
 type transaction struct {
 	cluster Cluster
 	startTS uint64
-	writes  map[string]*string // nil deletes
+	writes  map[string]*string // the buffered writes, by key; nil stands for a delete
 }
 
 var errAborted = errors.New("the transaction has lost a conflict: begin it again")
@@ -50,7 +57,7 @@ func (t *transaction) Get(key string) (string, bool, error) {
 	return *value, true, nil
 }
 
-// Commit implements Transaction (figure 6).
+// Commit implements Transaction (figure 6 of the paper).
 func (t *transaction) Commit() (uint64, error) {
 	keys := slices.Sorted(maps.Keys(t.writes)) // all clients lock in one order, so their waits can't form a cycle
 	if len(keys) == 0 {
@@ -73,8 +80,9 @@ func (t *transaction) Commit() (uint64, error) {
 			return 0, err
 		}
 	}
-	// All keys are locked. A reader that has missed a lock began before now, so its snapshot is
-	// below this timestamp.
+	// All keys are locked. A reader that has read a key without seeing its lock got its start
+	// timestamp before now. So that timestamp is below commitTS, and the reader was right not to
+	// see these writes.
 	commitTS := t.cluster.Timestamp()
 	res, err := t.send(command{Op: opCommit, Key: primary, StartTS: t.startTS, CommitTS: commitTS})
 	if err != nil {
@@ -106,7 +114,8 @@ func (t *transaction) release(key string, startTS, commitTS uint64) error {
 	return err
 }
 
-// sendPastLocks repeats a command until no lock of another transaction is in its way.
+// sendPastLocks repeats a command until no lock of another transaction is in its way. It waits for
+// a lock that is alive, and resolves a lock that has expired.
 func (t *transaction) sendPastLocks(c command) (result, error) {
 	for {
 		res, err := t.send(c)
@@ -124,9 +133,10 @@ func (t *transaction) sendPastLocks(c command) (result, error) {
 	}
 }
 
-// resolve removes an expired lock. The lock's owner may be slow and not dead, so it could still
-// commit after a mere look at its primary key. Therefore resolve tries to roll the primary back.
-// Either that succeeds, or the reply has the commit timestamp. Then key gets the same outcome.
+// resolve removes the expired lock l from key. The lock's owner may be slow and not dead. If
+// resolve only read the primary key, the owner could still commit afterwards. Therefore resolve
+// tries to roll the primary back. Either that succeeds, or the reply has the commit timestamp. Then
+// key gets the same outcome.
 func (t *transaction) resolve(key string, l lock) error {
 	res, err := t.send(command{Op: opRollback, Key: l.Primary, StartTS: l.StartTS})
 	if err != nil || key == l.Primary {

@@ -12,19 +12,21 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Execute runs one request on a store. The argument request is what a transaction has passed to
-// Cluster.Send. The argument snapshot is a snapshot of the store's engine. Execute returns the
-// reply for the transaction, and a batch of writes for the engine. The batch can be nil.
+// Execute runs one request on a store. You choose the format of requests and replies.
+//   - snapshot is a snapshot of the store's engine.
+//   - request has the bytes that your transaction has passed to Cluster.Send.
+//   - reply has the bytes that Cluster.Send returns to your transaction.
+//   - writes is a batch that the store writes to its engine. The batch can be nil.
 //
 // You may assume:
-//   - The store writes the batch atomically and durably, before it sends the reply and before it
-//     executes the next request.
+//   - The store writes the batch atomically and durably. Only then does it send the reply, or
+//     execute the next request.
 //   - The engine is empty at first, and you can use all of its column families.
 //
 // The engine is the store's only memory: Execute must keep no state anywhere else.
 //
-// If a read of the snapshot fails, Execute returns that error. The store then writes nothing and
-// doesn't reply.
+// If a read of the snapshot or of one of its iterators fails, Execute must return that error. The
+// store then writes nothing and doesn't reply.
 func Execute(snapshot engine.Snapshot, request []byte) (reply []byte, writes *engine.Batch, err error) {
 	r := row{snapshot: snapshot, writes: &engine.Batch{}}
 	if err := json.Unmarshal(request, &r.command); err != nil {
@@ -55,7 +57,7 @@ type command struct {
 	Key      string
 	StartTS  uint64
 	Primary  string  `json:",omitzero"` // only in a prewrite
-	Value    *string `json:",omitzero"` // only in a prewrite; nil deletes
+	Value    *string `json:",omitzero"` // only in a prewrite; nil stands for a delete
 	CommitTS uint64  `json:",omitzero"` // only in a commit
 }
 
@@ -91,8 +93,9 @@ type (
 	}
 )
 
-// versionKey encodes a key and a timestamp so that the versions of a key sort together, the newest
-// first. The key's length comes first, so that the versions of a longer key can't fall in between.
+// versionKey encodes a key and a timestamp so that the versions of a key sort together. The
+// timestamp is inverted (^ts), so that the newest version comes first. The encoding begins with the
+// key's length, so that the versions of a longer key can't fall in between.
 func versionKey(key string, ts uint64) []byte {
 	encoded := binary.AppendUvarint(nil, uint64(len(key)))
 	encoded = append(encoded, key...)
@@ -108,8 +111,9 @@ type row struct {
 	records  []record // the newest first
 }
 
-// get returns the newest value that was committed at or before r.StartTS. If an older transaction
-// has locked the key, get returns that lock: its owner may still commit below r.StartTS.
+// get returns the newest value that was committed at or before r.StartTS. A commit record without a
+// value in engine.Default is a delete. If an older transaction has locked the key, get returns that
+// lock: its owner may still commit below r.StartTS.
 func (r *row) get() (result, error) {
 	if r.lock != nil && r.lock.StartTS <= r.StartTS {
 		return result{Lock: r.lock}, nil
@@ -126,8 +130,8 @@ func (r *row) get() (result, error) {
 	return result{}, nil
 }
 
-// prewrite locks the key and stores the value. The first committer wins: a commit that this
-// transaction hasn't seen aborts it.
+// prewrite locks the key and stores the value. The first committer wins: if another transaction has
+// committed the key after r.StartTS, this transaction is aborted.
 func (r *row) prewrite() result {
 	if r.outcome() != nil { // the request is late, and must not revive the lock
 		return result{Aborted: true}
@@ -159,8 +163,9 @@ func (r *row) commit() result {
 	return result{}
 }
 
-// rollback ends the transaction on this key, unless it has ended. On the primary it competes with
-// commit, and only one can win.
+// rollback rolls the transaction back on this key. If the transaction has committed there, rollback
+// changes nothing and returns the commit timestamp. On the primary, rollback competes with commit,
+// and only one of the two can win.
 func (r *row) rollback() result {
 	if w := r.outcome(); w != nil && !w.Rollback {
 		return result{CommitTS: w.TS}

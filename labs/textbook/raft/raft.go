@@ -37,20 +37,23 @@ type node struct {
 	Config
 	durable
 
-	role            role
-	commit, applied int // the last index that is known to be committed, and the last that the state machine has
-	timer           int // ticks until the next election or, on the leader, the next heartbeat
+	role    role
+	commit  int // the last index that is known to be committed
+	applied int // the last index that the state machine has
+	timer   int // ticks until the next election or, on the leader, the next heartbeat
 
 	votes map[int]bool // on a candidate: the nodes that have voted for it in this term
-	// on a leader, by node: the first index to send, and the last that is known to be replicated
-	next, match []int
+
+	// Only a leader uses these two. They are indexed by the ID of a node, so element 0 is unused.
+	next  []int // the first index to send to that node
+	match []int // the last index that the node is known to have
 }
 
 // durable is what survives a crash. It is saved before any message that depends on it is sent
 // (figure 2).
 type durable struct {
 	Term     uint64
-	Vote     int      // in Term; 0 is none
+	Vote     int      // the node that this node has voted for in Term; 0 is none
 	Snapshot snapshot `json:",omitzero"`
 	Log      []entry  // the entries after the snapshot; the very first has index 1
 }
@@ -78,11 +81,13 @@ const (
 // message is one of the paper's three requests, or a reply.
 type message struct {
 	Kind string
-	Term uint64 // the sender's
+	Term uint64 // the sender's term
 
-	// Index and LogTerm name an entry: a candidate's last one, or the one before Entries. In an
-	// appendReply, Index is the last entry that matches the leader's if OK is set, and otherwise
-	// the last one that might.
+	// The meaning of Index and LogTerm depends on Kind:
+	//   - requestVote: they name the candidate's last entry.
+	//   - appendEntries: they name the entry before Entries.
+	//   - appendReply with OK: the follower's log matches the leader's up to Index.
+	//   - appendReply without OK: the two logs can match at most up to Index.
 	Index    int      `json:",omitzero"`
 	LogTerm  uint64   `json:",omitzero"`
 	Entries  []entry  `json:",omitempty"`
@@ -179,8 +184,8 @@ func (n *node) campaign() {
 }
 
 // onRequestVote grants one vote in a term, to a candidate whose log is at least as up to date as
-// this one. A committed entry is on a majority, and that overlaps with the winner's voters. So the
-// winner has the entry (§5.4.1).
+// this node's log. A majority has each committed entry, and a majority votes for the winner. So
+// some voter has the entry, and therefore the winner has it too (§5.4.1).
 func (n *node) onRequestVote(from int, m message) {
 	lastTerm := n.termAt(n.last())
 	upToDate := m.LogTerm > lastTerm || m.LogTerm == lastTerm && m.Index >= n.last()
@@ -266,8 +271,8 @@ func (n *node) onAppendEntries(from int, m message) {
 	n.send(from, message{Kind: appendReply, OK: true, Index: matched})
 }
 
-// onAppendReply updates what the leader knows about a follower's log. Replies may be late, so the
-// match never goes back.
+// onAppendReply updates what the leader knows about a follower's log. Replies may be late, so
+// n.match never falls.
 func (n *node) onAppendReply(from int, m message) {
 	if m.OK {
 		n.match[from] = max(n.match[from], m.Index)
@@ -330,6 +335,7 @@ func (n *node) onInstallSnapshot(from int, s snapshot) {
 	n.send(from, message{Kind: appendReply, OK: true, Index: s.Index})
 }
 
+// restore makes n.Snapshot the state of the state machine.
 func (n *node) restore() {
 	n.commit, n.applied = n.Snapshot.Index, n.Snapshot.Index
 	n.Host.Restore(n.Snapshot.Data)

@@ -14,7 +14,8 @@ import (
 	"time"
 )
 
-// Client is the addresses of all servers. Its methods may be called from any goroutine.
+// Client is a client of the service. It consists of the addresses of all servers, in the order of
+// their ids. Its methods may be called from any goroutine.
 type Client []string
 
 // ErrUndetermined says that a put got no answer. It may have been executed, or be executed later.
@@ -47,8 +48,11 @@ func (c Client) execute(ctx context.Context, method, key, value string) (string,
 		server := i % len(c)
 		target := "http://" + c[server] + "/kv?key=" + url.QueryEscape(key)
 		status, text, err := request(ctx, method, target, value)
-		network, _ := errors.AsType[*net.OpError](err)
-		notConnected := network != nil && network.Op == "dial"
+
+		// A server has certainly not proposed the request if the client couldn't connect, or if the
+		// server has answered that it is not the leader.
+		netErr, _ := errors.AsType[*net.OpError](err)
+		notConnected := netErr != nil && netErr.Op == "dial"
 		notProposed := notConnected || status == http.StatusMisdirectedRequest
 		switch {
 		case status == http.StatusOK:
@@ -64,7 +68,7 @@ func (c Client) execute(ctx context.Context, method, key, value string) (string,
 	return "", fmt.Errorf("no leader answers: is a majority of the servers running? %w", ctx.Err())
 }
 
-// direct uses no proxy.
+// direct is an HTTP client that uses no proxy, whatever the environment says.
 var direct = &http.Client{Transport: &http.Transport{}}
 
 // request returns the status and the body of the response, or status 0 and an error.

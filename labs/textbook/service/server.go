@@ -32,25 +32,25 @@ import (
 const (
 	tick           = 30 * time.Millisecond // longer than a message and a sync take
 	requestTimeout = 2 * time.Second
-	snapshotEvery  = 20 // commands; few, so that a short session has snapshots
+	snapshotEvery  = 20 // in commands; a low number, so that even a short session has snapshots
 )
 
 // server implements raft.Host.
 type server struct {
-	file     string
-	outboxes []chan []byte // by id-1
+	file     string        // holds the node's durable state
+	outboxes []chan []byte // outboxes[id-1] has the messages that wait to be sent to server id
 
 	mu       sync.Mutex // guards the node, and what its calls of the host change
 	node     raft.Node
 	pairs    map[string]string
-	commands int                    // applied since the last snapshot
-	waiting  map[string]chan string // by command.ID
+	commands int                    // the number of commands applied since the last snapshot
+	waiting  map[string]chan string // by command.ID: where Apply sends the result for a waiting request
 }
 
 // command is an entry of the log.
 type command struct {
 	ID         string // identifies the request that waits for this command
-	Put        bool
+	Put        bool   // false for a get
 	Key, Value string
 }
 
@@ -60,7 +60,9 @@ func Serve(id int, addrs []string, dir string) error {
 	if id < 1 || id > len(addrs) {
 		return fmt.Errorf("there is no server %d: use 1 to %d", id, len(addrs))
 	}
-	lis, err := net.Listen("tcp", addrs[id-1]) // first, so that a second server with this id never touches the file
+
+	// Listen first. A second server with this id then fails before it touches the file.
+	lis, err := net.Listen("tcp", addrs[id-1])
 	if err != nil {
 		return err
 	}
@@ -76,6 +78,8 @@ func Serve(id int, addrs []string, dir string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
+	// Start one sender for each server, then the node, and then its clock.
 	for _, addr := range addrs {
 		outbox := make(chan []byte, 64)
 		s.outboxes = append(s.outboxes, outbox)
@@ -88,6 +92,7 @@ func Serve(id int, addrs []string, dir string) error {
 			s.call(s.node.Tick)
 		}
 	}()
+
 	host, _, _ := net.SplitHostPort(addrs[id-1]) // Listen has checked it
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /raft", s.step)
@@ -116,6 +121,7 @@ func (s *server) call(method func()) {
 	<-done
 }
 
+// step handles POST /raft: it passes a message from another server to the node.
 func (s *server) step(w http.ResponseWriter, r *http.Request) {
 	from, _ := strconv.Atoi(r.URL.Query().Get("from"))
 	message, err := io.ReadAll(r.Body)
@@ -126,6 +132,8 @@ func (s *server) step(w http.ResponseWriter, r *http.Request) {
 	s.call(func() { s.node.Step(from, message) })
 }
 
+// execute handles GET /kv and PUT /kv. It proposes the request as a command, and answers when Apply
+// has executed that command.
 func (s *server) execute(w http.ResponseWriter, r *http.Request) {
 	value, err := io.ReadAll(r.Body)
 	c := command{ID: rand.Text(), Put: r.Method == http.MethodPut, Key: r.URL.Query().Get("key"), Value: string(value)}
@@ -170,7 +178,8 @@ func (s *server) Save(state []byte) {
 	}
 }
 
-// Send implements raft.Host. It never waits: Raft repeats what is lost.
+// Send implements raft.Host. It never waits. If the outbox is full, it drops the message: Raft
+// repeats what is lost.
 func (s *server) Send(to int, message []byte) {
 	select {
 	case s.outboxes[to-1] <- bytes.Clone(message):
@@ -178,6 +187,7 @@ func (s *server) Send(to int, message []byte) {
 	}
 }
 
+// transmit posts the messages of an outbox to one server, one after the other.
 func transmit(outbox <-chan []byte, url string) {
 	for message := range outbox {
 		_, _, _ = request(context.Background(), http.MethodPost, url, string(message)) // an error is a lost message
