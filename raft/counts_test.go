@@ -14,6 +14,8 @@ import (
 // The cost of an entry and of a read in messages and allocations. These numbers don't depend on the
 // machine, so tests can check them.
 
+// propose proposes batch entries at the leader, and then runs the group until it is idle. The type
+// trio is in bench_test.go.
 func (c *trio) propose(tb testing.TB, batch int, data []byte) {
 	for range batch {
 		require.NoError(tb, c.nodes[0].Propose(data))
@@ -29,10 +31,17 @@ func TestMessagesPerEntry(t *testing.T) {
 		opt   option
 		want  int // messages per batch
 	}{
-		{"one", 1, func(*raft.Config) {}, 4},
-		{"sixty-four", 64, func(*raft.Config) {}, 4},
-		{"one, eager commit", 1, func(c *raft.Config) { c.EagerCommit = true }, 8},
-		{"sixty-four, eager append", 64, func(c *raft.Config) { c.EagerAppend = true }, 2*64 + 2},
+		{name: "one", batch: 1, opt: func(*raft.Config) {}, want: 4},
+		{name: "sixty-four", batch: 64, opt: func(*raft.Config) {}, want: 4},
+		// The commit index needs a second append and acknowledgement for each follower.
+		{name: "one, eager commit", batch: 1, opt: func(c *raft.Config) { c.EagerCommit = true }, want: 8},
+		// Each of the two followers gets 64 appends, and answers them with one acknowledgement.
+		{
+			name:  "sixty-four, eager append",
+			batch: 64,
+			opt:   func(c *raft.Config) { c.EagerAppend = true },
+			want:  2*64 + 2,
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -46,16 +55,16 @@ func TestMessagesPerEntry(t *testing.T) {
 	}
 }
 
-// Allocations of all three nodes, including storage.
+// An entry needs few allocations. The count includes all three nodes and their storage.
 func TestAllocationsPerEntry(t *testing.T) {
 	for _, tt := range []struct {
 		batch int
 		max   float64 // per entry
-	}{{1, 4}, {64, 0.25}} {
+	}{{batch: 1, max: 4}, {batch: 64, max: 0.25}} {
 		t.Run(fmt.Sprint(tt.batch), func(t *testing.T) {
 			c := newTrio(t)
 			data := make([]byte, 16)
-			for range 100 {
+			for range 100 { // warm up
 				c.propose(t, tt.batch, data)
 			}
 			perBatch := testing.AllocsPerRun(200, func() { c.propose(t, tt.batch, data) })
@@ -85,7 +94,7 @@ func TestMessagesPerRead(t *testing.T) {
 		want int
 	}{{raft.ReadQuorum, 4}, {raft.ReadLease, 0}} {
 		c := newTrio(t, func(cfg *raft.Config) { cfg.ReadMode = tt.mode })
-		c.nodes[0].Tick()
+		c.nodes[0].Tick() // with ReadLease, this round of heartbeats grants the lease
 		c.pump()
 		c.messages, c.reads = 0, 0
 		for id := range uint64(64) {
@@ -107,7 +116,7 @@ func TestIdleGroup(t *testing.T) {
 		}
 		c.pump()
 	}
-	assert.Equal(t, 50*4, c.messages)
+	assert.Equal(t, 50*4, c.messages) // 50 rounds, each with two heartbeats and two responses
 }
 
 // Fail-over takes little more than one election timeout, because the priority among pre-candidates
@@ -118,14 +127,15 @@ func TestFailOverTicks(t *testing.T) {
 		ticks = append(ticks, failOver(t, seed))
 	}
 	slices.Sort(ticks)
-	p50, p99 := ticks[150], ticks[297]
+	p50, p99 := ticks[150], ticks[297] // the median and the 99th percentile of 300 runs
 	t.Logf("p50 %d, p99 %d, max %d ticks", p50, p99, ticks[299])
 	assert.LessOrEqual(t, p50, 15)
 	assert.LessOrEqual(t, p99, 25)
 }
 
-// failOver returns the number of ticks from the leader's failure to the next leader. Messages
-// arrive within a tick.
+// failOver returns the number of ticks from the leader's failure to the next leader. The leader is
+// nodes[0], with the id 1. It fails by getting no more ticks or messages. The messages between the
+// other two nodes arrive within a tick.
 func failOver(t *testing.T, seed uint64) int {
 	c := newTrio(t, seeded(seed))
 	for n := 1; n < 1000; n++ {

@@ -41,7 +41,7 @@
 // # What must be durable before what is sent
 //
 // After a crash a node knows only what was durable. It must still keep every promise that it made
-// to other nodes. That takes six rules:
+// to other nodes. So the caller must follow six rules:
 //
 //  1. The Snapshot, HardState and Entries of a Ready are one atomic write, and writes keep the
 //     order of Readies. A write with MustSync counts as done when it is durable. (A store that
@@ -58,7 +58,8 @@
 //     sync, because the log is the redo log. The log may be compacted only up to the index whose
 //     effects are durable in the application.
 //  5. A ReadState is answered from a state that includes all entries up to its Index.
-//  6. Advance is called after 1 and 4 are done, and before the next Ready.
+//  6. Advance is called after the write (rule 1) and after applying (rule 4), and before the next
+//     Ready.
 //
 // With Config.AsyncStorage the loop doesn't wait for the disk. Advance then only means that the
 // caller has accepted the Ready, and the next one may be taken at once. The caller reports progress
@@ -70,7 +71,7 @@
 //
 // # Ownership
 //
-// Values that cross the border of this package are immutable from then on, for both sides. Propose
+// Once a value is passed to this package or returned by it, neither side may change it. Propose
 // takes ownership of its bytes. Step takes the message's slices, which the sender may still hold in
 // the same process. Slices from Storage and in a Ready or a Message are shared. When the log
 // truncates, it continues in a new array. So nothing is copied, and a message in a queue never

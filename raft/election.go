@@ -31,9 +31,11 @@ func (r *raft) resetElectionTimer() {
 	r.electionTimeout = r.cfg.ElectionTicks + r.cfg.Rand.IntN(r.cfg.ElectionTicks)
 }
 
-// promotable reports whether this node may campaign. It must be a voter, or a removed voter that is
-// still needed. It must not have a committed configuration change to apply, because its
-// configuration is outdated then, nor a snapshot to install.
+// promotable reports whether this node may campaign. All these conditions must hold:
+//   - The node is a voter, or a removed voter that is still needed.
+//   - The node has no committed configuration change to apply. Otherwise its configuration would be
+//     outdated.
+//   - The node has no snapshot to install.
 func (r *raft) promotable() bool {
 	confPending := r.log.lastConfIndex > r.log.applied && r.log.applied < r.log.committed
 	eligible := r.members.isVoter(r.id) || r.neededAfterRemoval()
@@ -41,11 +43,14 @@ func (r *raft) promotable() bool {
 }
 
 // neededAfterRemoval reports whether this node must campaign although it has lost its vote
-// (dissertation §4.2.2). It has applied the change that removed it. Other nodes may not know that
-// the change is committed: they still need its vote, and don't get it if their logs are shorter.
-// Without this exception no leader might ever be elected. As a candidate, this node doesn't count
-// its own vote. As a leader, it replicates its log and transfers leadership. If a quorum rejects
-// it, it isn't needed.
+// (dissertation §4.2.2).
+//
+// The node has applied the change that removed it. Other nodes may not know that the change is
+// committed, so they still need this node's vote. This node refuses its vote if their logs are
+// shorter than its own. If it didn't campaign either, no leader might ever be elected.
+//
+// As a candidate, this node doesn't count its own vote. As a leader, it replicates its log and
+// transfers leadership. If a quorum rejects its campaign, the node isn't needed (loseElection).
 func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.log.committed }
 
 // campaign begins a new election. The responses to an earlier campaign no longer count.
@@ -94,8 +99,8 @@ func (r *raft) becomeCandidate() {
 	r.candidate = &candidate{}
 }
 
-// requestVotes asks every other voter for a vote or a pre-vote (t) in the given term, and counts
-// this node's own.
+// requestVotes asks every other voter for a vote in the given term, and counts this node's own
+// vote. t is MsgVote or MsgPreVote.
 func (r *raft) requestVotes(t MessageType, term uint64, force bool) {
 	for _, id := range r.members.members() {
 		if id == r.id || !r.members.isVoter(id) {
@@ -112,9 +117,11 @@ func (r *raft) requestVotes(t MessageType, term uint64, force bool) {
 func (r *raft) heardFromLeader() bool { return r.role == StateLeader || r.now < r.noVoteBefore }
 
 // sticksToLeader reports whether this node ignores vote requests because a leader is alive.
-// Otherwise a node that was partitioned or removed could depose a working leader
-// (dissertation §4.2.3). A leader ignores them too; the quorum check makes it step down when its
-// quorum is gone. Without that check stickiness could keep a dead leader in office, so
+// Otherwise a node that was partitioned or removed could depose a working leader (dissertation
+// §4.2.3).
+//
+// A leader ignores vote requests too, and relies on the quorum check to step down when its quorum
+// is gone. Without that check, a leader that can't commit anything could stay in office forever. So
 // DisableCheckQuorum turns stickiness off too.
 func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.heardFromLeader() }
 
@@ -259,8 +266,9 @@ func (r *raft) countVotes() {
 	}
 }
 
-// loseElection makes a candidate a follower that waits for its next timeout. A removed voter has
-// learned that it isn't needed.
+// loseElection makes a candidate a follower that waits for its next timeout. If the node is a
+// removed voter, the defeat shows that the other nodes don't need it, so it stops campaigning
+// (neededAfterRemoval).
 func (r *raft) loseElection() {
 	r.removed = false
 	r.becomeFollower(r.term, None)
@@ -355,8 +363,8 @@ func (r *raft) becomeLeader() {
 }
 
 // initLeader creates r.leader for a term whose first entry will be the next one of the log. The
-// progress of each member is new, because what an earlier leader knew may be wrong. Reads that
-// waited for a leader are now this node's to serve.
+// progress of each member is new, because what this node knew in an earlier term may be wrong now.
+// The node also takes over its own reads that were waiting for a leader.
 func (r *raft) initLeader() {
 	r.leader = &leader{
 		termStart:        r.log.last() + 1,
@@ -367,7 +375,8 @@ func (r *raft) initLeader() {
 }
 
 // newProgress returns the initial progress of a member. It assumes that the member has the whole
-// log, which the first append verifies.
+// log, and the first append tests that assumption. The leader's own progress begins with match at
+// its last durable entry.
 func (r *raft) newProgress(id uint64) progress {
 	p := progress{id: id, next: r.log.last() + 1, active: true, sendIfEmpty: true}
 	p.inflights.maxCount = r.cfg.MaxInflightMessages
@@ -379,7 +388,8 @@ func (r *raft) newProgress(id uint64) progress {
 	return p
 }
 
-// checkQuorum reports whether a quorum has responded since the last call.
+// checkQuorum reports whether a quorum has responded since the last call. It also clears the field
+// active of each progress, for the next call.
 func (r *raft) checkQuorum() bool {
 	list := r.leader.progress
 	ok := r.members.hasQuorum(func(id uint64) bool {
@@ -392,7 +402,8 @@ func (r *raft) checkQuorum() bool {
 	return ok
 }
 
-// campaignNow implements RawNode.Campaign. It fails while a leader may rely on its lease.
+// campaignNow implements RawNode.Campaign. With ReadLease it fails if this node has recently heard
+// from a leader, because that leader may still rely on its lease.
 func (r *raft) campaignNow() error {
 	if r.role == StateLeader {
 		return nil

@@ -4,13 +4,18 @@ import "fmt"
 
 // Elections spread the commit index, as in TiKV.
 //
-// A node uses a configuration once it knows that the change is committed, and normally the leader
-// tells it. If the leader fails first, the nodes disagree about who votes. A promoted learner may
-// have the longest log: it refuses its vote to all others, and doesn't know that it may campaign.
-// Then no leader is ever elected, although a majority runs (etcd's issue 12359).
+// A node uses a new configuration only once it knows that the change is committed. Normally the
+// leader tells the node. If the leader fails first, the nodes disagree about which nodes are
+// voters.
+//
+// For example, a learner has been promoted but doesn't know it, and has the longest log. It rejects
+// all candidates because of their shorter logs. It doesn't campaign, because it still believes that
+// it is a learner. Then no leader is ever elected, although a majority runs (etcd's issue 12359).
+// The commit index in a candidate's request tells such a node that the change is committed.
 
-// addCommit adds this node's commit index, and the term of that entry, to a message of an election.
-// The message is useful without them, so an error of Storage only leaves them out.
+// addCommit adds this node's commit index (m.Commit), and the term of that entry (m.Hint), to a
+// message of an election. The message is useful without them, so an error of Storage only leaves
+// them out.
 func (r *raft) addCommit(m *Message) {
 	if !m.Type.ofElection() {
 		return
@@ -33,7 +38,7 @@ func (r *raft) learnCommit(m *Message) error {
 	if err != nil {
 		return fmt.Errorf("raft: term of entry %d: %w", m.Commit, err)
 	}
-	if has && m.Hint != 0 {
+	if has && m.Hint != 0 { // no entry has the term 0
 		r.log.commitTo(m.Commit)
 	}
 	return nil
@@ -41,7 +46,8 @@ func (r *raft) learnCommit(m *Message) error {
 
 // LastConfIndex returns an upper bound for the index of the last configuration change in the log.
 //
-// Ready.MustSync is false if only the commit index has changed. An application that deletes removed
-// members must still sync a commit index that passes a configuration change. Otherwise a restart
-// brings back a configuration whose members no longer exist.
+// It tells an application when to sync the commit index. Ready.MustSync is false if only the commit
+// index has changed. But an application that deletes removed members must still sync a commit index
+// that passes a configuration change. Otherwise a restart brings back a configuration whose members
+// no longer exist.
 func (rn *RawNode) LastConfIndex() uint64 { return rn.r.log.lastConfIndex }

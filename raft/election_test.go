@@ -35,9 +35,13 @@ func TestCheckQuorum(t *testing.T) {
 	c := newCluster(t, 3)
 	p := c.elect(1)
 	c.isolate(1)
+	// Only node 1 ticks. Its check after 10 ticks still counts the responses from before the
+	// isolation, and its check after 20 ticks fails.
 	c.tick(21, 1)
 	assert.NotEqual(t, raft.StateLeader, p.role())
 	assert.Equal(t, uint64(1), p.Term())
+
+	// Without the quorum check, the isolated leader stays in office.
 	c = newCluster(t, 3, noCheckQuorum)
 	p = c.elect(1)
 	c.isolate(1)
@@ -71,7 +75,7 @@ func TestSimultaneousPreCandidatesDoNotSplit(t *testing.T) {
 	c.peers[1].must(c.peers[1].Campaign())
 	c.peers[2].must(c.peers[2].Campaign())
 	c.settle()
-	require.Equal(t, raft.StateLeader, c.peers[2].role())
+	require.Equal(t, raft.StateLeader, c.peers[2].role()) // node 3, which has the larger id
 	assert.Equal(t, uint64(1), c.peers[2].Term())
 }
 
@@ -88,6 +92,8 @@ func TestPriorityOfPreCandidateEnds(t *testing.T) {
 		c.settle()
 		require.NotEqual(t, raft.StateLeader, c.peer(id).role(), "node %d", id)
 	}
+
+	// The priority lasts for HeartbeatTicks, which is 1. Let the nodes 2 and 3 tick twice.
 	c.tick(2, 2, 3)
 	c.elect(1)
 }

@@ -37,7 +37,8 @@ func Example() {
 	}
 	check(node.Propose([]byte("x=1")))
 	work()
-	check(node.ReadIndex(7))
+	const requestID = 7 // any number; the ReadState returns it
+	check(node.ReadIndex(requestID))
 	work()
 	// Output:
 	// apply 2 of term 2: ""
@@ -46,7 +47,7 @@ func Example() {
 }
 
 // Three nodes elect a leader and replicate a command. The loop keeps the order that the package's
-// page requires.
+// documentation requires.
 func Example_group() {
 	ids := []uint64{1, 2, 3}
 	nodes := map[uint64]*raft.RawNode{}

@@ -1,3 +1,6 @@
+// The helpers of this package's tests: a single node (peer), and nodes with a network (cluster).
+// Unless a test sets other values, ElectionTicks is 10, HeartbeatTicks is 1, and LeaseTicks is 8.
+
 package raft_test
 
 import (
@@ -18,11 +21,12 @@ type peer struct {
 	t     testing.TB
 	cfg   raft.Config
 	disk  *raft.MemoryStorage
-	done  []raft.Entry // applied
-	reads []raft.ReadState
-	last  raft.Ready
+	done  []raft.Entry     // the entries applied since the last snapshot
+	reads []raft.ReadState // the answers to ReadIndex so far
+	last  raft.Ready       // the last Ready, for the message of a failure
 }
 
+// option changes the configuration of a node.
 type option func(*raft.Config)
 
 func voters(ids ...uint64) raft.ConfState { return raft.ConfState{Voters: ids} }
@@ -32,6 +36,7 @@ func seeded(seed uint64) option {
 	return func(c *raft.Config) { c.Rand = rand.New(rand.NewPCG(seed, c.ID)) }
 }
 
+// newPeer starts a node with an empty log.
 func newPeer(t testing.TB, id uint64, conf raft.ConfState, opts ...option) *peer {
 	t.Helper()
 	disk := raft.NewMemoryStorage()
@@ -100,7 +105,8 @@ func (p *peer) drain() []raft.Message {
 	return out
 }
 
-// step delivers messages to this node, whatever their receiver is, and returns the node's messages.
+// step delivers messages to this node, whatever their field To says. It then processes all Readies,
+// and returns the messages that the node sends.
 func (p *peer) step(ms ...raft.Message) []raft.Message {
 	p.t.Helper()
 	for _, m := range ms {
@@ -117,7 +123,7 @@ func (p *peer) must(err error) {
 
 func (p *peer) role() raft.StateType { return p.Status().SoftState.State }
 
-// terms returns the terms of the durable log from index 1 on.
+// terms returns the term of each entry in the durable log.
 func (p *peer) terms() []uint64 {
 	first, _ := p.disk.FirstIndex()
 	last, _ := p.disk.LastIndex()
@@ -163,6 +169,8 @@ func one(t testing.TB, ms []raft.Message, typ raft.MessageType) raft.Message {
 	return got[0]
 }
 
+// brief formats messages for a failure. The letters stand for term, index, log term, number of
+// entries, and commit index.
 func brief(ms []raft.Message) []string {
 	var out []string
 	for _, m := range ms {
@@ -175,10 +183,11 @@ func brief(ms []raft.Message) []string {
 // cluster delivers messages between peers immediately and in order, unless cut drops them.
 type cluster struct {
 	t     testing.TB
-	peers []*peer
-	cut   func(m raft.Message) bool // true: lost
+	peers []*peer                   // peers[i] has the id i+1
+	cut   func(m raft.Message) bool // reports whether the network loses a message; may be nil
 }
 
+// newCluster starts the voters 1 to n, with empty logs and without a leader.
 func newCluster(t testing.TB, n int, opts ...option) *cluster {
 	t.Helper()
 	c := &cluster{t: t}
@@ -214,7 +223,8 @@ func (c *cluster) settle() {
 		}
 		for _, m := range ms {
 			to := c.peer(m.To)
-			if to == nil || c.cut != nil && c.cut(m) {
+			lost := to == nil || (c.cut != nil && c.cut(m))
+			if lost {
 				continue
 			}
 			_ = to.Step(m) // a node may reject the message
@@ -223,6 +233,8 @@ func (c *cluster) settle() {
 	c.t.Fatal("the cluster does not settle")
 }
 
+// elect lets a node campaign, and requires that it wins. In a new cluster it then leads term 1, and
+// has committed its empty entry at index 1.
 func (c *cluster) elect(id uint64) *peer {
 	c.t.Helper()
 	p := c.peer(id)
@@ -232,7 +244,8 @@ func (c *cluster) elect(id uint64) *peer {
 	return p
 }
 
-// tick ticks all nodes, or the given ones, and delivers all messages after each tick.
+// tick ticks n times, and delivers all messages after each tick. It ticks the nodes with the given
+// ids, or all nodes if there are no ids.
 func (c *cluster) tick(n int, ids ...uint64) {
 	c.t.Helper()
 	for range n {

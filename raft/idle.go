@@ -5,10 +5,12 @@ package raft
 // time has passed.
 
 // SkipTicks advances the clock of a node by the ticks that it didn't get while its group was idle.
-// A lease and the promise not to vote (noVoteBefore) end as if the node had ticked. A leader checks
-// its quorum after a whole election timeout from now on. On a follower the skipped ticks count
-// towards the election timeout, so it may campaign at the next tick. A caller that knows when the
-// leader was last alive passes only the ticks since then.
+//   - A lease and the promise not to vote (noVoteBefore) end as if the node had ticked.
+//   - A leader checks its quorum after a whole election timeout from now on.
+//   - On a follower the skipped ticks count towards the election timeout, so the follower may
+//     campaign at the next tick.
+//
+// If the caller knows when the leader was last alive, it passes only the ticks since then.
 func (rn *RawNode) SkipTicks(ticks int) { rn.r.skipTicks(ticks) }
 
 func (r *raft) skipTicks(ticks int) {
@@ -18,5 +20,5 @@ func (r *raft) skipTicks(ticks int) {
 		return
 	}
 	r.electionElapsed = 0
-	r.checkQuorum() // forgets who was active before
+	r.checkQuorum() // only to mark all members as inactive; the result doesn't matter
 }

@@ -16,8 +16,10 @@ func TestLeaderSkipsTicks(t *testing.T) {
 	p := c.elect(1)
 	c.tick(2)
 	require.True(t, p.InLease())
-	p.SkipTicks(8)
+	p.SkipTicks(8) // the length of a lease
 	assert.False(t, p.InLease())
+
+	// However long the pause was, the quorum check comes 10 ticks after it. Only node 1 ticks.
 	p.SkipTicks(1000)
 	c.isolate(1)
 	c.tick(9, 1)
@@ -33,11 +35,12 @@ func TestFollowerSkipsTicks(t *testing.T) {
 	c.elect(1)
 	p := c.peer(2)
 	vote := raft.Message{Type: raft.MsgVote, From: 3, Term: 9, Index: 9, LogTerm: 8}
-	p.SkipTicks(9)
+	p.SkipTicks(9) // one less than ElectionTicks
 	assert.Empty(t, p.step(vote))
 	p.SkipTicks(1)
 	assert.False(t, one(t, p.step(vote), raft.MsgVoteResp).Reject)
-	p.SkipTicks(19)
+
+	p.SkipTicks(19) // the longest election timeout
 	p.Tick()
 	assert.Equal(t, raft.StatePreCandidate, p.role())
 }

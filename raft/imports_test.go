@@ -25,7 +25,7 @@ func TestImports(t *testing.T) {
 		require.NoError(t, err)
 		for _, imp := range f.Imports {
 			path := strings.Trim(imp.Path.Value, `"`)
-			assert.NotContains(t, path, ".", file)
+			assert.NotContains(t, path, ".", file) // a path outside the standard library begins with a host name
 			assert.False(t, strings.HasPrefix(path, "tinykv"), file)
 			for _, name := range forbidden {
 				assert.NotEqual(t, name, path, file)

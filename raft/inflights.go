@@ -50,6 +50,8 @@ func (w *inflights) add(last, bytes uint64) {
 	w.bytes += bytes
 }
 
+// grow doubles the ring, to at least 4 elements and at most w.maxCount. In any case it makes room
+// for one more append. The oldest append moves to position 0.
 func (w *inflights) grow() {
 	doubled := max(2*len(w.ring), 4)
 	limit := max(w.maxCount, w.count+1)

@@ -9,9 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The highest match index that a quorum has reached (§5.3, figure 2; joint: §6).
+// quorumValue returns the highest match index that a quorum has reached (§5.3, figure 2; for joint
+// configurations, §6).
 func TestQuorumValue(t *testing.T) {
-	match := map[uint64]uint64{1: 10, 2: 5, 3: 7, 4: 2, 5: 9}
+	match := map[uint64]uint64{1: 10, 2: 5, 3: 7, 4: 2, 5: 9} // by node id; all other nodes have 0
 	tests := []struct {
 		voters, outgoing []uint64
 		want             uint64
@@ -33,7 +34,8 @@ func TestQuorumValue(t *testing.T) {
 	}
 }
 
-// The result of an election (§5.2; joint: §6).
+// tally decides whether an election is won, lost or still open (§5.2; for joint configurations,
+// §6).
 func TestTally(t *testing.T) {
 	yes := func(id uint64) ballot { return ballot{id, true} }
 	no := func(id uint64) ballot { return ballot{id, false} }
@@ -60,7 +62,8 @@ func TestTally(t *testing.T) {
 	}
 }
 
-// inflights behaves like a plain list.
+// inflights behaves like a plain list. The test applies the same random operations to both, and
+// compares them after each operation.
 func TestInflights(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for range 200 {
@@ -98,7 +101,9 @@ func TestInflights(t *testing.T) {
 	}
 }
 
-// Transitions of a follower's progress.
+// An acknowledgement or a rejection changes a follower's progress. Each row has the progress before
+// the response as fresh(state, match, next), the response, and then the expected match, next and
+// state.
 func TestProgress(t *testing.T) {
 	fresh := func(s ProgressState, match, next uint64) *progress {
 		p := &progress{state: s, match: match, next: next}
@@ -136,6 +141,8 @@ func TestProgress(t *testing.T) {
 		assert.Equal(t, tt.next, tt.p.next, tt.name)
 		assert.Equal(t, tt.state, tt.p.state, tt.name)
 	}
+
+	// A snapshot at index 8 is pending. Only an acknowledgement that reaches 8 ends that state.
 	p := fresh(ProgressSnapshot, 0, 1)
 	p.pendingSnapshot = 8
 	p.acked(5)
@@ -151,28 +158,30 @@ func TestUnstableEntriesAreImmutable(t *testing.T) {
 	for range 300 {
 		u := unstable{offset: 1}
 		var plain []Entry // the whole log
+		// handed is a slice that takeEntries has returned, and a copy from that time.
 		type handed struct{ slice, copy []Entry }
 		var out []handed
 		for step := range uint64(200) {
 			switch rnd.IntN(6) {
-			case 0, 1, 2:
+			case 0, 1, 2: // append an entry; its term is unique
 				e := Entry{Index: u.last() + 1, Term: step, Data: make([]byte, rnd.IntN(3000))}
 				u.push(e)
 				plain = append(plain, e)
-			case 3:
+			case 3: // remove the entries from a random index on
 				if u.last() == 0 {
 					continue
 				}
 				i := 1 + rnd.Uint64N(u.last())
 				u.truncate(i)
 				plain = plain[: i-1 : i-1]
-			case 4:
+			case 4: // a Ready takes the new entries
 				if e := u.takeEntries(); len(e) > 0 {
 					out = append(out, handed{e, slices.Clone(e)})
 				}
-			case 5:
+			case 5: // some of the entries that are being written become durable
 				if u.inProgress >= u.offset {
-					u.stableTo(u.offset + rnd.Uint64N(u.inProgress-u.offset+1))
+					beingWritten := u.inProgress - u.offset + 1
+					u.stableTo(u.offset + rnd.Uint64N(beingWritten))
 				}
 			}
 			checkUnstable(t, &u, plain)
@@ -185,6 +194,7 @@ func TestUnstableEntriesAreImmutable(t *testing.T) {
 
 func sameEntry(a, b Entry) bool { return a.Index == b.Index && a.Term == b.Term }
 
+// checkUnstable checks the bounds of u, and that u has the end of the whole log plain.
 func checkUnstable(t *testing.T, u *unstable, plain []Entry) {
 	t.Helper()
 	require.Equal(t, uint64(len(plain)), u.last())
@@ -194,10 +204,12 @@ func checkUnstable(t *testing.T, u *unstable, plain []Entry) {
 		"entries %v, want %v", u.entries, plain[u.offset-1:])
 }
 
-// The last place up to which two logs can match (end of §5.3).
+// findConflictByTerm finds the last index up to which two logs can match (end of §5.3). In each
+// row, from and term are the arguments. index is the expected index, and there is the term of that
+// entry.
 func TestFindConflictByTerm(t *testing.T) {
 	s := NewMemoryStorage()
-	terms := []uint64{1, 1, 2, 2, 5, 5, 7}
+	terms := []uint64{1, 1, 2, 2, 5, 5, 7} // the entries 1 to 7
 	for i, term := range terms {
 		require.NoError(t, s.Append([]Entry{{Index: uint64(i) + 1, Term: term}}))
 	}
@@ -225,14 +237,20 @@ func TestMemoryStorage(t *testing.T) {
 		t.Helper()
 		require.NoError(t, err)
 	}
+
+	// Replacing entry 3 doesn't change a slice that Entries has returned before.
 	must(s.Append([]Entry{{Index: 1, Term: 1}, {Index: 2, Term: 1}, {Index: 3, Term: 1}}))
 	held, err := s.Entries(2, 4, ^uint64(0))
 	must(err)
 	must(s.Append([]Entry{{Index: 3, Term: 2}}))
 	assert.Equal(t, uint64(1), held[1].Term, "returned entries have changed")
+
+	// An empty entry counts as 16 bytes, so only one fits into 20. An append must leave no gap.
 	got, _ := s.Entries(1, 4, 20)
 	assert.Len(t, got, 1)
 	assert.ErrorIs(t, s.Append([]Entry{{Index: 9, Term: 2}}), ErrUnavailable)
+
+	// After a compaction up to 2, the log has only entry 3, and the term of entry 2.
 	must(s.CreateSnapshot(2, ConfState{Voters: []uint64{1}}, nil))
 	must(s.Compact(2))
 	term, err := s.Term(2)
@@ -245,6 +263,8 @@ func TestMemoryStorage(t *testing.T) {
 	_, err = s.Entries(3, 5, 1)
 	assert.Equal(t, ErrUnavailable, err)
 	assert.Error(t, s.Compact(3), "compacted entries that no snapshot covers")
+
+	// Append skips the compacted entries, and replaces entry 3.
 	must(s.Append([]Entry{{Index: 1, Term: 1}, {Index: 2, Term: 1}, {Index: 3, Term: 3}}))
 	term, _ = s.Term(3)
 	assert.Equal(t, uint64(3), term)

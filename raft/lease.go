@@ -22,7 +22,8 @@ func (r *raft) inLease() bool {
 	return q.hasLease && unexpired && !q.leaseRevoked && r.leader.transferee == None
 }
 
-// renewLease counts the lease from the start of the newest confirmed round.
+// renewLease lets the lease count from the start of the newest confirmed round. It removes the
+// confirmed rounds from the list begun.
 func (r *raft) renewLease() {
 	q := &r.leader.reads
 	n := 0
@@ -34,7 +35,8 @@ func (r *raft) renewLease() {
 	q.begun = append(q.begun[:0], q.begun[n:]...)
 }
 
-// dropLease drops the lease, because another configuration's quorum granted it.
+// dropLease ends the lease, and forgets the rounds that could renew it. The leader calls it after a
+// configuration change, because a quorum of the old configuration granted the lease.
 func (q *readRounds) dropLease() {
 	q.begun = q.begun[:0]
 	q.hasLease = false

@@ -15,7 +15,7 @@ type raftLog struct {
 	storage Storage
 	unstable
 
-	committed   uint64 // known to be on a quorum
+	committed   uint64 // the entries up to here are known to be committed
 	applying    uint64 // a Ready has returned the entries up to here to be applied
 	applied     uint64 // the application has applied the entries up to here
 	applyPaused bool   // see RawNode.PauseApply

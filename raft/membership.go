@@ -12,7 +12,8 @@ import (
 // node with every majority of the new one, so a term can't have two leaders (dissertation §4.1).
 // Larger changes use joint consensus: a joint configuration needs both majorities (§6).
 
-// membership is a configuration.
+// membership is a configuration. ConfState in types.go explains the fields; outgoing is its
+// VotersOutgoing.
 //
 // Invariants:
 //
@@ -42,10 +43,13 @@ func newMembership(c ConfState) (membership, error) {
 	return m, m.check()
 }
 
+// check returns an error that wraps ErrBadConfChange if the configuration has no voter, or violates
+// M2 or M3.
 func (c *membership) check() error {
 	for _, ids := range [][]uint64{c.voters, c.outgoing, c.learners, c.learnersNext} {
 		for i, id := range ids {
-			if id == None || i > 0 && ids[i-1] >= id {
+			outOfOrder := i > 0 && ids[i-1] >= id
+			if id == None || outOfOrder {
 				return fmt.Errorf("%w: ids %v are not sorted, distinct and positive", ErrBadConfChange, ids)
 			}
 		}
@@ -85,6 +89,7 @@ func (c *membership) confState() ConfState {
 	return shared.clone()
 }
 
+// contains reports whether a sorted list has an id.
 func contains(ids []uint64, id uint64) bool {
 	_, found := slices.BinarySearch(ids, id)
 	return found
@@ -308,8 +313,8 @@ func (r *raft) switchToConfig(next membership) {
 	}
 }
 
-// noteRemoval updates removed: it is set when this node loses its vote, and reset when it becomes a
-// voter again.
+// noteRemoval updates r.removed before the node switches to the configuration next. The field
+// becomes true when this node loses its vote, and false when the node is a voter in next.
 func (r *raft) noteRemoval(next *membership) {
 	if next.isVoter(r.id) {
 		r.removed = false

@@ -36,7 +36,16 @@ func TestConfChangeEncoding(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, cc, got)
 	}
-	for _, b := range [][]byte{{9}, {0}, {0, 5, 1}, {0, 1, 1}, {0, 1, 1, 0x80}, {0, 0xff, 0xff, 0xff}} {
+
+	// An encoding has the transition, the number of changes, and a type and a node id for each.
+	for _, b := range [][]byte{
+		{9},                   // an unknown transition, and no number of changes
+		{0},                   // no number of changes
+		{0, 5, 1},             // five changes in one byte
+		{0, 1, 1},             // a change without a node id
+		{0, 1, 1, 0x80},       // the node id is cut off
+		{0, 0xff, 0xff, 0xff}, // the number of changes is cut off
+	} {
 		_, err := raft.DecodeConfChange(b)
 		assert.ErrorIs(t, err, raft.ErrBadConfChange, "%v", b)
 	}
@@ -59,6 +68,8 @@ func TestRemovedNodeCampaigns(t *testing.T) {
 	c := newCluster(t, 2)
 	removed := c.elect(1)
 	survivor := c.peers[1]
+
+	// The leader's log has its empty entry at index 1, its own removal at 2, and "tail" at 3.
 	removed.must(removed.ProposeConfChange(change(removal(1))))
 	removed.must(removed.Propose([]byte("tail")))
 
@@ -73,7 +84,7 @@ func TestRemovedNodeCampaigns(t *testing.T) {
 	changeOnly.Entries = changeOnly.Entries[:1]
 	ack := one(t, survivor.step(changeOnly), raft.MsgAppResp)
 	removed.step(ack)
-	c.tick(21) // no leader remains
+	c.tick(21) // two election timeouts, after which no leader remains
 	require.NotEqual(t, raft.StateLeader, removed.role())
 	require.Equal(t, uint64(1), survivor.Status().HardState.Commit)
 

@@ -20,9 +20,9 @@ func NewMemoryStorage() *MemoryStorage {
 }
 
 // Bootstrap initializes a founding member of a cluster. Every founding member needs the same
-// configuration before its first start. It is stored in a snapshot at index 1 of term 1, before the
-// first entry, so that nodes that join later receive it too; the log alone doesn't contain it.
-// (TiKV does the same with index 5 and term 5.)
+// configuration before its first start. No log entry contains that configuration. Bootstrap stores
+// it in a snapshot at index 1 of term 1, before the first entry. So a node that joins later needs a
+// snapshot, and learns the configuration from it. (TiKV does the same with index 5 and term 5.)
 func (s *MemoryStorage) Bootstrap(c ConfState) {
 	s.snap = Snapshot{Metadata: SnapshotMetadata{Index: 1, Term: 1, ConfState: c.clone()}}
 	s.ents = []Entry{{Index: 1, Term: 1}}
@@ -92,12 +92,12 @@ func (s *MemoryStorage) Append(entries []Entry) error {
 	if len(entries) == 0 {
 		return nil
 	}
-	at := entries[0].Index - base
+	at := entries[0].Index - base // the position of the first new entry in s.ents
 	if at > uint64(len(s.ents)) {
 		return fmt.Errorf("append at %d after %d: %w", entries[0].Index, s.last(), ErrUnavailable)
 	}
 	if at < uint64(len(s.ents)) {
-		s.ents = s.ents[:at:at] // copy on truncate: readers may hold the entries that follow
+		s.ents = s.ents[:at:at] // without spare capacity, append copies: readers may hold the old entries
 	}
 	s.ents = append(s.ents, entries...)
 	return nil

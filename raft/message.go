@@ -8,8 +8,8 @@ import "fmt"
 // MessageType is the type of a message.
 type MessageType uint8
 
-// The message types and the fields that each one uses. Any node may forward the three requests
-// without a term to the leader that it knows.
+// The message types. The table shows the fields that each type uses, and what the message means.
+// The three types that are marked "no term" are requests that a node forwards to its leader.
 //
 //	MsgProp           Entries               propose these types and payloads                      no term
 //	MsgApp            Index LogTerm         append Entries after the entry (Index, LogTerm) (§5.3)
@@ -117,7 +117,7 @@ func (m *Message) check() error {
 		return fmt.Errorf("%w: unknown type %d", ErrBadMessage, m.Type)
 	case m.From == None:
 		return fmt.Errorf("%w: %v without a sender", ErrBadMessage, m.Type)
-	case m.Type.isTermless() != (m.Term == 0):
+	case m.Type.isTermless() != (m.Term == 0): // the termless types must have the term 0, and no other type may
 		return fmt.Errorf("%w: %v of term %d", ErrBadMessage, m.Type, m.Term)
 	case (m.Type == MsgVote || m.Type == MsgPreVote) && m.LogTerm > m.Term:
 		return fmt.Errorf("%w: %v of term %d, but the log ends in term %d", ErrBadMessage, m.Type, m.Term, m.LogTerm)
@@ -135,12 +135,14 @@ func (m *Message) check() error {
 // the message's.
 func (m *Message) checkEntries() error {
 	index, term := m.Index, m.LogTerm
-	if (index == 0) != (term == 0) {
+	if (index == 0) != (term == 0) { // only index 0, before the first entry, has the term 0
 		return fmt.Errorf("%w: append after entry %d of term %d", ErrBadMessage, index, term)
 	}
 	for i := range m.Entries {
 		e := &m.Entries[i]
-		if e.Index == 0 || e.Index-1 != index || e.Term < term || e.Term == 0 {
+		indexFollows := e.Index != 0 && e.Index-1 == index // index+1 could overflow
+		termFollows := e.Term != 0 && e.Term >= term
+		if !indexFollows || !termFollows {
 			return fmt.Errorf("%w: entry %d/%d after entry %d/%d", ErrBadMessage, e.Term, e.Index, term, index)
 		}
 		index, term = e.Index, e.Term

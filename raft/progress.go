@@ -48,15 +48,15 @@ type progress struct {
 	next  uint64 // index of the next entry to send
 	state ProgressState
 
-	probeSent   bool // probe: an append is in flight
-	sendIfEmpty bool // an append is due even without entries, to detect lost ones
+	probeSent   bool // in ProgressProbe: an append is in flight
+	sendIfEmpty bool // an append is due even without entries, to detect lost appends
 	sendCommit  bool // an append is due to send the commit index
-	active      bool // responded since the last quorum check
+	active      bool // the member has responded since the last quorum check
 
 	snapshotRequested bool // a snapshot is due, because the member has asked for one
 
-	pendingSnapshot uint64 // snapshot: the index of the pending snapshot
-	ackedRound      uint64 // the newest round of heartbeats to which it has responded
+	pendingSnapshot uint64 // in ProgressSnapshot: the index of the pending snapshot
+	ackedRound      uint64 // the newest round of heartbeats to which the member has responded
 	inflights       inflights
 }
 
@@ -79,7 +79,8 @@ func (p *progress) paused() bool {
 	return true
 }
 
-// due reports whether an append must be sent now. last is the last index of the leader's log.
+// due reports whether an append or a requested snapshot must be sent now. last is the last index of
+// the leader's log.
 func (p *progress) due(last uint64) bool {
 	if p.snapshotRequested {
 		return true
@@ -97,8 +98,8 @@ func totalBytes(entries []Entry) uint64 {
 	return sum
 }
 
-// findProgress returns the progress of a member, or nil. The list is short and sorted, so that its
-// order is deterministic.
+// findProgress returns the progress of a member, or nil. The leader keeps a sorted list and not a
+// map, so that the order of its messages is deterministic. The list is short.
 func findProgress(list []progress, id uint64) *progress {
 	for i := range list {
 		if list[i].id == id {
@@ -108,7 +109,8 @@ func findProgress(list []progress, id uint64) *progress {
 	return nil
 }
 
-// insertSorted returns a new list with id added to a sorted list of distinct ids.
+// insertSorted returns a sorted list of distinct ids with id added. It never changes the argument:
+// the result is a new list, or the argument itself if that has id already.
 func insertSorted(ids []uint64, id uint64) []uint64 {
 	i, found := slices.BinarySearch(ids, id)
 	if found {
@@ -117,7 +119,8 @@ func insertSorted(ids []uint64, id uint64) []uint64 {
 	return slices.Concat(ids[:i], []uint64{id}, ids[i:])
 }
 
-// remove returns a new list without id.
+// remove returns a sorted list without id. It never changes the argument: the result is a new list,
+// or the argument itself if that doesn't have id.
 func remove(ids []uint64, id uint64) []uint64 {
 	i, found := slices.BinarySearch(ids, id)
 	if !found {

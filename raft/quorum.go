@@ -41,7 +41,7 @@ func (c *membership) quorumValue(value func(id uint64) uint64) uint64 {
 	return min(majorityValue(scratch[:0], c.voters, value), majorityValue(scratch[:0], c.outgoing, value))
 }
 
-// hasQuorum reports whether yes holds for a quorum.
+// hasQuorum reports whether the nodes for which the function yes returns true are a quorum.
 func (c *membership) hasQuorum(yes func(id uint64) bool) bool {
 	oneIfYes := func(id uint64) uint64 {
 		if yes(id) {

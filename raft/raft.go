@@ -42,13 +42,14 @@ type raft struct {
 	now              uint64 // ticks since the start
 
 	// noVoteBefore is the tick before which this node grants no vote, because it has heard from a
-	// leader (election.go). A restarted node may have heard from one just before it crashed.
+	// leader (election.go). With ReadLease it is also set at a restart, because the node may have
+	// heard from a leader just before it crashed.
 	noVoteBefore uint64
 
 	timeoutNowTerm uint64 // the term whose leader sent MsgTimeoutNow, or 0
 
 	wantsSnapshot  bool   // see RawNode.RequestSnapshot
-	noAppendBefore uint64 // if wantsSnapshot: the tick before which this node takes no entries
+	noAppendBefore uint64 // while wantsSnapshot is set, this node appends no entries before this tick
 
 	forwarded forwardedReads
 	outbox    outbox
@@ -69,10 +70,10 @@ type leader struct {
 	// The next change may be appended when this index has been applied.
 	pendingConfIndex uint64
 
-	uncommittedBytes uint64
+	uncommittedBytes uint64 // the size of this term's entries that no Ready has returned as committed
 
-	transferee      uint64
-	transferElapsed int
+	transferee      uint64 // the target of the leadership transfer in progress, or None
+	transferElapsed int    // ticks since that transfer began
 
 	reads readRounds
 }
@@ -115,7 +116,7 @@ func newRaft(cfg Config) (*raft, error) {
 	if r.term > hard.Term {
 		r.vote = None
 	}
-	r.forwarded.batch = cfg.Rand.Uint64()
+	r.forwarded.batch = cfg.Rand.Uint64() // so that no response from before a restart matches
 	r.becomeFollower(r.term, None)
 	return r, nil
 }
@@ -265,7 +266,8 @@ func (r *raft) validateInTerm(m *Message) error {
 	return nil
 }
 
-// refuse rejects a request with the current term. A sender that is in an earlier term steps down.
+// refuse rejects a request. The rejection has this node's term, so a sender that is in an earlier
+// term steps down.
 func (r *raft) refuse(m *Message) {
 	answer := Message{To: m.From, Reject: true}
 	switch m.Type {
@@ -285,9 +287,10 @@ func (r *raft) refuse(m *Message) {
 func (r *raft) stepInTerm(m *Message) error {
 	switch m.Type {
 	case MsgVote:
-		// A response may have taken this node to the candidate's term. This node must still keep
-		// its promise not to vote, because the lease of the last term's leader depends on that
-		// promise.
+		// enterLaterTerm applies stickiness only to requests of a later term. But another message,
+		// such as a response, may already have taken this node to the candidate's term. This node
+		// must still keep its promise not to vote, because the lease of the last term's leader
+		// depends on that promise.
 		if m.Force || !r.sticksToLeader() {
 			r.handleVote(m)
 		}
@@ -358,7 +361,7 @@ func (r *raft) stepToLeader(m *Message) error {
 		return nil
 	}
 	if m.Reject && r.cfg.LinearBacktrack {
-		m.Hint, m.LogTerm = m.Index, r.term // a hint that excludes nothing
+		m.Hint, m.LogTerm = m.Index, r.term // with this hint, the leader steps back by only one entry
 	}
 	before := p.match
 	err := r.handleAppendResp(p, m)
@@ -379,7 +382,7 @@ func (r *raft) stepTermless(m *Message) error {
 		return r.proposeForwarded(m.Entries)
 	case MsgTransferLeader:
 		return r.transferLeader(m.Context)
-	default:
+	default: // MsgReadIndex
 		r.leader.reads.ask(readRequest{from: m.From, id: m.Context})
 		return nil
 	}

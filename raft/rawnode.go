@@ -8,10 +8,10 @@ package raft
 type RawNode struct {
 	r *raft
 
-	number      uint64 // number of the last Ready
-	outstanding bool   // the last Ready awaits Advance
-	lastHard    HardState
-	lastSoft    SoftState
+	number      uint64    // number of the last Ready
+	outstanding bool      // the last Ready awaits Advance
+	lastHard    HardState // the hard state at the last Ready, or the stored one at the start
+	lastSoft    SoftState // the soft state at the last Ready, or at the start
 }
 
 // NewRawNode starts or restarts a node from the state in Config.Storage. It returns an error that
@@ -40,10 +40,12 @@ func (rn *RawNode) Step(m Message) error { return rn.r.step(&m) }
 // this node may not campaign. On a leader it does nothing.
 func (rn *RawNode) Campaign() error { return rn.r.campaignNow() }
 
-// Propose asks for data to be appended to the log, and takes ownership of it. If it returns nil,
-// the leader has appended the entry or this node has forwarded it to the leader. The entry may
-// still get lost; it is committed when CommittedEntries has it. On a leader the entry has the index
-// LastIndex and the term Term right after the call. After ErrProposalDropped nothing has happened.
+// Propose asks for data to be appended to the log, and takes ownership of data. If Propose returns
+// nil, the leader has appended the entry, or this node has forwarded the entry to the leader. The
+// entry may still get lost. It is committed when it appears in Ready.CommittedEntries.
+//
+// On a leader, the methods LastIndex and Term return the entry's index and term right after the
+// call. After ErrProposalDropped nothing has happened.
 func (rn *RawNode) Propose(data []byte) error { return rn.r.propose(EntryNormal, data) }
 
 // ProposeConfChange proposes a configuration change, like Propose. It also returns
@@ -56,9 +58,11 @@ func (rn *RawNode) ProposeConfChange(cc ConfChange) error {
 // ApplyConfChange puts a configuration change into effect. Call it while applying the committed
 // entry that holds the change (DecodeConfChange), before Advance. It returns the new configuration,
 // which the application stores with the applied index. With ErrBadConfChange the configuration is
-// unchanged, here and on every other node. A node that accepts a MsgSnap has the snapshot's
-// configuration at once. So apply the changes that a Ready has returned before you step a MsgSnap,
-// or drop those changes if the node accepts the snapshot.
+// unchanged, here and on every other node.
+//
+// A node that accepts a MsgSnap has the snapshot's configuration at once, and an older change must
+// not be applied on top of that. So apply the changes that a Ready has returned before you step a
+// MsgSnap, or drop those changes if the node accepts the snapshot.
 func (rn *RawNode) ApplyConfChange(cc ConfChange) (ConfState, error) {
 	err := rn.r.applyConfChange(cc)
 	return rn.r.members.confState(), err
@@ -79,8 +83,9 @@ func (rn *RawNode) TransferLeader(to uint64) error { return rn.r.transferLeader(
 // to it.
 func (rn *RawNode) ReportUnreachable(id uint64) { rn.r.reportUnreachable(id) }
 
-// ReportSnapshot reports the outcome of a MsgSnap to a node. The caller must report every one:
-// until then, or until the node responds, the leader sends it nothing else.
+// ReportSnapshot reports whether a MsgSnap has reached the node with this id. The caller must
+// report the outcome of every MsgSnap. The leader sends that node no appends until it has the
+// report or the node's acknowledgement.
 func (rn *RawNode) ReportSnapshot(id uint64, status SnapshotStatus) { rn.r.reportSnapshot(id, status) }
 
 // PauseApply stops Ready from returning committed entries, or resumes it. It is for an application

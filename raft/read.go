@@ -15,30 +15,31 @@ import "fmt"
 //
 // With ReadLease, a confirmed round also grants a lease, counted from the tick at which it began.
 // During the lease no other leader can be elected, because a quorum sticks to this one
-// (election.go), so reads need no round (dissertation §6.4.1). Three cases need care. A leadership
-// transfer overrides stickiness, so transfer.go revokes the lease. A restarted voter doesn't
-// remember its leader, so it grants no vote for ElectionTicks (raft.noVoteBefore). Clocks drift, so
-// LeaseTicks is less than ElectionTicks.
+// (election.go), so reads need no round (dissertation §6.4.1). Three cases need care:
+//   - A leadership transfer overrides stickiness, so transfer.go revokes the lease.
+//   - A restarted voter doesn't remember its leader, so it grants no vote for ElectionTicks
+//     (raft.noVoteBefore).
+//   - Clocks drift, so LeaseTicks is less than ElectionTicks.
 
 // readRequest is a read that waits until the leader has confirmed its leadership.
 type readRequest struct {
 	from  uint64 // the node that forwarded the request, or None
-	id    uint64
-	index uint64
-	round uint64
+	id    uint64 // the argument of ReadIndex, or the number of a forwarded batch
+	index uint64 // the read index
+	round uint64 // the round of heartbeats that must confirm the read
 }
 
 // readRounds is the leader's state for reads.
 type readRounds struct {
 	round   uint64        // the newest round
-	asked   []readRequest // no round has begun since they arrived
-	waiting []readRequest // oldest first; round and index are set
+	asked   []readRequest // the requests that wait for a round to begin
+	waiting []readRequest // the requests that wait for a quorum, oldest first; round and index are set
 
-	confirmed    uint64 // the newest round to which a quorum has responded
-	begun        []roundStart
-	leaseFrom    uint64 // the tick from which the lease counts, if hasLease
-	hasLease     bool
-	leaseRevoked bool
+	confirmed    uint64       // the newest round to which a quorum has responded
+	begun        []roundStart // with ReadLease: the rounds that aren't confirmed yet, oldest first
+	leaseFrom    uint64       // the tick from which the lease counts, if hasLease
+	hasLease     bool         // a round has granted a lease, which may have expired since
+	leaseRevoked bool         // the leader has sent MsgTimeoutNow in this term
 }
 
 // roundStart records when an unconfirmed round began.
@@ -123,7 +124,8 @@ func (r *raft) ackRound(p *progress, round uint64) {
 	r.confirmReads()
 }
 
-// confirmReads serves all requests whose round a quorum has confirmed.
+// confirmReads finds the newest round to which a quorum has responded. It renews the lease, and
+// answers all requests that wait for that round or an earlier one.
 func (r *raft) confirmReads() {
 	q, list := &r.leader.reads, r.leader.progress
 	confirmed := r.members.quorumValue(func(id uint64) uint64 {
@@ -174,8 +176,8 @@ func (r *raft) answerRead(req readRequest) {
 // as the store does.
 type forwardedReads struct {
 	collected []uint64 // ids that aren't sent yet
-	sent      []uint64 // ids of the batch in flight
-	batch     uint64   // its number; starts at random, so that no response from before a restart matches
+	sent      []uint64 // the ids of the batch in flight
+	batch     uint64   // that batch's number; it starts at random, so that no response from before a restart matches
 	elapsed   int      // ticks since the batch was sent
 }
 

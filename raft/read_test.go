@@ -56,10 +56,14 @@ func TestReadWaitsForCommitInTerm(t *testing.T) {
 	p.must(p.Campaign())
 	p.drain()
 	p.step(raft.Message{Type: raft.MsgVoteResp, From: 2, Term: 1})
+
+	// The new leader's empty entry isn't committed, so a response to a heartbeat serves no read.
 	p.must(p.ReadIndex(1))
 	p.drain()
 	p.step(raft.Message{Type: raft.MsgHeartbeatResp, From: 2, Term: 1, Context: 1})
 	require.Empty(t, p.reads)
+
+	// Node 2 acknowledges the entry. Only now does the leader begin a round for the read.
 	ms := p.step(raft.Message{Type: raft.MsgAppResp, From: 2, Term: 1, Index: 1})
 	hb := find(ms, raft.MsgHeartbeat)
 	p.step(raft.Message{Type: raft.MsgHeartbeatResp, From: 2, Term: 1, Context: hb[0].Context})
@@ -72,14 +76,14 @@ func TestDeposedLeaderServesNoRead(t *testing.T) {
 	c := newCluster(t, 3)
 	p := c.elect(1)
 	c.isolate(1)
-	c.tick(30, 2, 3)
+	c.tick(30, 2, 3) // only the nodes 2 and 3 tick, and elect a new leader
 	p.must(p.ReadIndex(1))
 	c.tick(5, 1)
 	require.Empty(t, p.reads)
 	c.heal()
 	c.tick(5) // the node forwards the read to the new leader
 	require.Len(t, p.reads, 1)
-	assert.GreaterOrEqual(t, p.reads[0].Index, uint64(2))
+	assert.GreaterOrEqual(t, p.reads[0].Index, uint64(2)) // the new leader's empty entry is at 2
 }
 
 // A follower sends one request for all its reads, and learns the commit index with the response.
@@ -88,16 +92,18 @@ func TestFollowerRead(t *testing.T) {
 	p := c.elect(1)
 	p.must(p.Propose([]byte("x")))
 	c.settle()
-	q := c.peers[1]
+	follower := c.peers[1]
 	for id := range uint64(3) {
-		q.must(q.ReadIndex(id))
+		follower.must(follower.ReadIndex(id))
 	}
-	request := one(t, q.ready().Messages, raft.MsgReadIndex)
+	request := one(t, follower.ready().Messages, raft.MsgReadIndex)
 	p.must(p.Step(request))
 	c.settle()
-	require.Len(t, q.reads, 3)
-	assert.Equal(t, uint64(2), q.reads[0].Index)
-	assert.Equal(t, uint64(2), q.Status().Applied)
+	require.Len(t, follower.reads, 3)
+	assert.Equal(t, uint64(2), follower.reads[0].Index) // "x" follows the leader's empty entry
+	assert.Equal(t, uint64(2), follower.Status().Applied)
+
+	// A node that knows no leader refuses a read.
 	lonely := newPeer(t, 2, voters(1, 2, 3))
 	assert.ErrorIs(t, lonely.ReadIndex(1), raft.ErrNoLeader)
 }
@@ -106,13 +112,13 @@ func TestFollowerRead(t *testing.T) {
 func TestFollowerReadIsResent(t *testing.T) {
 	c := newCluster(t, 3)
 	c.elect(1)
-	q := c.peers[1]
+	follower := c.peers[1]
 	c.isolate(1)
-	q.must(q.ReadIndex(7))
+	follower.must(follower.ReadIndex(7))
 	c.settle()
 	c.heal()
 	c.tick(4)
-	assert.Equal(t, []uint64{7}, ids(q.reads))
+	assert.Equal(t, []uint64{7}, ids(follower.reads))
 }
 
 // A single node serves reads without messages.
@@ -133,7 +139,7 @@ func TestRestartedVoterRespectsLease(t *testing.T) {
 	p := startPeer(t, 1, disk, leaseReads)
 	vote := raft.Message{Type: raft.MsgVote, From: 2, Term: 2, Index: 1, LogTerm: 1}
 	assert.Empty(t, p.step(vote))
-	for range 10 {
+	for range 10 { // ElectionTicks
 		p.Tick()
 	}
 	assert.False(t, one(t, p.step(vote), raft.MsgVoteResp).Reject, "the vote is rejected after an election timeout")
@@ -151,7 +157,7 @@ func TestVoterRespectsLeaseInLaterTerm(t *testing.T) {
 
 	vote := raft.Message{Type: raft.MsgVote, From: 3, Term: term, Index: 9, LogTerm: term - 1}
 	assert.Empty(t, p.step(vote), "a vote while the leader of the last term may hold a lease")
-	p.SkipTicks(10)
+	p.SkipTicks(10) // ElectionTicks
 	assert.False(t, one(t, p.step(vote), raft.MsgVoteResp).Reject)
 }
 
@@ -159,6 +165,7 @@ func TestVoterRespectsLeaseInLaterTerm(t *testing.T) {
 func TestLeaseRead(t *testing.T) {
 	c := newCluster(t, 3, leaseReads)
 	p := c.elect(1)
+	// read requests a read, and reports whether the leader answers it without any message arriving.
 	read := func(id uint64) bool {
 		n := len(p.reads)
 		p.must(p.ReadIndex(id))
@@ -168,6 +175,8 @@ func TestLeaseRead(t *testing.T) {
 	c.tick(1)
 	require.True(t, read(1), "no lease after a round")
 	require.True(t, p.InLease(), "no lease after a round")
+
+	// The lease lasts 8 ticks, and the isolated leader can't renew it. The loop leaves one tick.
 	c.isolate(1)
 	for left := 8; left > 1; left-- {
 		assert.Equal(t, left, p.LeaseTicks())

@@ -145,7 +145,8 @@ func (rn *RawNode) Ready() (Ready, error) {
 	return rn.take(committed), nil
 }
 
-// buildOutput builds the messages that combine several inputs: appends, and reads in a batch.
+// buildOutput builds the messages that combine several inputs. On a leader these are the appends
+// and the heartbeats for reads. On any other node it is the batch of forwarded reads.
 func (r *raft) buildOutput() error {
 	if r.role != StateLeader {
 		r.forwardReads()
@@ -167,11 +168,15 @@ func (r *raft) nextCommitted() ([]Entry, error) {
 	return entries, nil
 }
 
-// applyLimit returns the index up to which committed entries may be applied. They must be durable
-// by then. In a synchronous Ready the write comes first, so the limit is the commit index. With
-// async storage only entries before unstable.offset are durable. Nothing more may be applied while
-// a snapshot is pending, since there is no state to apply entries to, or while the application has
-// paused (applyPaused). The limit is then l.applying.
+// applyLimit returns the index up to which committed entries may be applied. An entry must be
+// durable on this node when it is applied. The first case that fits gives the limit:
+//   - l.applying, if a snapshot is pending or the application has paused (applyPaused). Nothing
+//     more may be applied then. Until a snapshot is installed, there is no state to apply entries
+//     to.
+//   - min(l.committed, l.offset-1), if async is true (Config.AsyncStorage). Only the entries before
+//     unstable.offset are durable.
+//   - l.committed otherwise, because the caller writes a Ready before it applies the Ready's
+//     entries.
 func (l *raftLog) applyLimit(async bool) uint64 {
 	switch {
 	case l.snapshot != nil || l.applyPaused:
@@ -230,8 +235,8 @@ func (r *raft) releaseUncommitted(committed []Entry) {
 	}
 }
 
-// take empties the outbox of messages. It returns the immediate ones followed by the deferred ones,
-// and the number of the former.
+// take empties the outbox of messages. It returns the immediate messages followed by the deferred
+// ones, and the number of immediate messages.
 func (o *outbox) take() (messages []Message, immediate int) {
 	messages, immediate = o.deferred, len(o.immediate)
 	if immediate > 0 {
@@ -242,8 +247,8 @@ func (o *outbox) take() (messages []Message, immediate int) {
 }
 
 // takeEntries returns the entries after inProgress, if any, and moves inProgress to the last one.
-// It doesn't copy them (U3). The capacity of the result is limited to its length, so that neither
-// side can overwrite the other's entries.
+// It doesn't copy them (invariant U3 in unstable.go). The capacity of the result is limited to its
+// length, so that neither the log nor the caller can overwrite the other's entries.
 func (u *unstable) takeEntries() []Entry {
 	entries := u.entries[u.inProgress+1-u.offset:]
 	u.inProgress = u.last()
@@ -341,9 +346,9 @@ func (r *raft) persistedTo(number uint64) {
 	r.persisted()
 }
 
-// appliedTo raises the applied index; a lower index has no effect (L2). The leader may then leave a
-// joint configuration ([raft.maybeLeaveJoint]), and a transfer target that waited for a
-// configuration change may campaign ([raft.maybeCampaignForTransfer]).
+// appliedTo raises the applied index; a lower index has no effect (invariant L2 in log.go). The
+// leader may then leave a joint configuration ([raft.maybeLeaveJoint]), and a transfer target that
+// waited for a configuration change may campaign ([raft.maybeCampaignForTransfer]).
 func (r *raft) appliedTo(index uint64) {
 	r.log.applied = max(r.log.applied, index)
 	r.maybeLeaveJoint()

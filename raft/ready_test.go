@@ -11,7 +11,8 @@ import (
 	"tinykv/raft"
 )
 
-// faultyStorage is a Storage with the given errors.
+// faultyStorage is a Storage whose methods Entries and Term fail while the field of that name is
+// set.
 type faultyStorage struct {
 	raft.Storage
 	entries, term error
@@ -47,7 +48,7 @@ func TestBadConfigs(t *testing.T) {
 		func(c *raft.Config) { c.ElectionTicks, c.HeartbeatTicks = 3, 3 },
 		func(c *raft.Config) { c.HeartbeatTicks = -1 },
 		func(c *raft.Config) { c.ReadMode, c.DisableCheckQuorum = raft.ReadLease, true },
-		func(c *raft.Config) { c.LeaseTicks = 10 },
+		func(c *raft.Config) { c.LeaseTicks = 10 }, // not below the default ElectionTicks
 	} {
 		cfg := raft.Config{ID: 1, Storage: raft.NewMemoryStorage(), Rand: rand.New(rand.NewPCG(1, 1))}
 		o(&cfg)
@@ -89,6 +90,8 @@ func TestAsyncStorageRewrittenEntry(t *testing.T) {
 		m.To = 1
 		p.must(p.Step(m))
 	}
+
+	// The arguments of app are: sender, term, previous index, previous term, commit index.
 	receive(app(2, 2, 0, 0, 0, entries(0, 2)...)) // entry 1 has term 2
 	first := take()
 	receive(app(3, 3, 0, 0, 0, entries(0, 3)...)) // an entry of term 3 replaces it
@@ -105,6 +108,8 @@ func TestAsyncStorageRewrittenEntry(t *testing.T) {
 func TestStorageErrorsAreReturned(t *testing.T) {
 	broken := errors.New("disk failure")
 	disk := logOf(voters(1, 2, 3), 1, 1, 1)
+
+	// NewRawNode reads the term of the last entry.
 	st := &faultyStorage{Storage: disk, term: broken}
 	cfg := raft.Config{ID: 1, Storage: st, Rand: rand.New(rand.NewPCG(1, 1))}
 	_, err := raft.NewRawNode(cfg)
@@ -113,12 +118,16 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 	rn, err := raft.NewRawNode(cfg)
 	require.NoError(t, err)
 	p := &peer{RawNode: rn, t: t, cfg: cfg, disk: disk}
+
+	// Step reads the term of entry 2, for an empty append that follows that entry and commits it.
 	st.term = broken
 	m := app(2, 1, 2, 1, 2)
 	m.To = 1
 	assert.ErrorIs(t, p.Step(m), broken)
 	st.term = nil
 	p.must(p.Step(m))
+
+	// Ready reads the two committed entries.
 	st.entries = broken
 	_, err = p.Ready()
 	assert.ErrorIs(t, err, broken)
@@ -141,6 +150,8 @@ func TestAsyncStorage(t *testing.T) {
 			taken = append(taken, rd)
 		}
 	}
+
+	// Three Readies have the entries 1 (the empty one), 2 and 3. None is written yet.
 	take()
 	p.must(p.Propose([]byte("a")))
 	take()
@@ -148,16 +159,22 @@ func TestAsyncStorage(t *testing.T) {
 	take()
 	require.Zero(t, p.Status().HardState.Commit)
 	require.Len(t, taken, 3)
+
+	// The first two writes end, which commits two entries.
 	p.write(taken[0])
 	p.write(taken[1])
 	p.Persisted(taken[1].Number)
 	require.Equal(t, uint64(2), p.Status().HardState.Commit)
+
+	// The next Ready returns both entries. They count as applied only after the call of Applied.
 	taken = nil
 	take()
 	assert.Len(t, taken[0].CommittedEntries, 2)
 	assert.Zero(t, p.Status().Applied)
 	p.Applied(2)
 	assert.Equal(t, uint64(2), p.Status().Applied)
+
+	// The caller must not report an entry or a Ready that it has not got.
 	assert.Equal(t, raft.ErrAckOutOfRange, panics(func() { p.Applied(3) }))
 	assert.Equal(t, raft.ErrAckOutOfRange, panics(func() { p.Persisted(99) }))
 }

@@ -263,7 +263,7 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 
 // handleAppendResp updates p, the progress of the follower that has sent the MsgAppResp m.
 // Responses can arrive late, twice or out of order, so p.match never falls, and p.next > p.match
-// always holds (P1). To change p.state, call [progress.become].
+// always holds (invariant P1 in progress.go). To change p.state, call [progress.become].
 //
 // You may assume that this node is the leader of m.Term.
 //
@@ -325,7 +325,8 @@ func (p *progress) acked(index uint64) {
 	}
 }
 
-// handleRejection skips the leader's entries that the follower's hint excludes, and probes there.
+// handleRejection handles a rejected append. It uses the follower's hint to find the last index at
+// which the two logs can still match, and lets the leader probe there.
 func (r *raft) handleRejection(p *progress, m *Message) error {
 	hint, _, err := r.log.findConflictByTerm(m.Hint, m.LogTerm)
 	if err != nil {
@@ -379,7 +380,7 @@ func (r *raft) handleHeartbeat(m *Message) {
 }
 
 // handleHeartbeatResp makes an append due if the follower's log is behind, because earlier appends
-// may have been lost.
+// may have been lost. For the same reason it allows another probe, and makes room in a full window.
 func (r *raft) handleHeartbeatResp(p *progress) {
 	p.probeSent = false
 	if p.state == ProgressReplicate && p.inflights.full() {

@@ -10,7 +10,7 @@ import (
 	"tinykv/raft"
 )
 
-// entries returns entries of these terms, which follow index.
+// entries returns one entry for each of the terms. The first entry has the index index+1.
 func entries(index uint64, terms ...uint64) []raft.Entry {
 	var out []raft.Entry
 	for i, term := range terms {
@@ -39,6 +39,8 @@ func TestOneAppendPerFollowerPerReady(t *testing.T) {
 	require.Len(t, ms, 2)
 	require.Len(t, ms[0].Entries, 64)
 	assert.Len(t, ms[1].Entries, 64)
+
+	// With EagerAppend, each of 8 proposals gets its own append to each of the two followers.
 	c = newCluster(t, 3, func(c *raft.Config) { c.EagerAppend = true })
 	p = c.elect(1)
 	for range 8 {
@@ -49,6 +51,7 @@ func TestOneAppendPerFollowerPerReady(t *testing.T) {
 
 // Followers learn the commit index from the next append or heartbeat, and with EagerCommit at once.
 func TestEagerCommit(t *testing.T) {
+	// run commits a proposal at index 2, and returns a follower's commit index before any tick.
 	run := func(opt option) (commit uint64) {
 		c := newCluster(t, 3, opt)
 		p := c.elect(1)
@@ -74,6 +77,8 @@ func TestForwarding(t *testing.T) {
 	c.peers[0].step(m)
 	c.tick(2)
 	assert.Equal(t, []string{"a", "b", "c"}, c.peers[2].payloads())
-	q := newPeer(t, 1, voters(1, 2, 3))
-	assert.ErrorIs(t, q.Propose(nil), raft.ErrProposalDropped)
+
+	// A node that knows no leader drops a proposal.
+	leaderless := newPeer(t, 1, voters(1, 2, 3))
+	assert.ErrorIs(t, leaderless.Propose(nil), raft.ErrProposalDropped)
 }

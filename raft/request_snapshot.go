@@ -8,9 +8,10 @@ import (
 // Snapshots on request, as in TiKV: for an application that has the log, but can't apply it.
 //
 // A snapshot replaces the whole log, and the follower must not lose an entry that it has
-// acknowledged. So it takes only a snapshot that covers its last entry. To give the leader time
-// to apply that entry, the follower appends only once in an election timeout. The follower can't
-// stop altogether, because the leader may need its acknowledgements in order to make a snapshot.
+// acknowledged. So the follower takes only a snapshot that covers its last entry. The leader can
+// make such a snapshot only after it has applied that entry. If the follower kept appending, its
+// last entry might always be too new. So it appends only once in an election timeout. It can't stop
+// altogether, because the leader may need its acknowledgements in order to make a snapshot.
 
 // RequestSnapshot says whether the application needs a snapshot although the log is complete. While
 // wanted is true, a follower asks for a snapshot after each heartbeat. A leader gets none: it
@@ -22,24 +23,27 @@ func (r *raft) stepWhileWantingSnapshot(m *Message) error {
 	switch m.Type {
 	case MsgApp:
 		if r.now < r.noAppendBefore {
-			m.Entries = nil
+			m.Entries = nil // handle it as an empty append
 		}
 	case MsgHeartbeat:
+		// This rejection is the request for a snapshot. The usual response follows below.
 		r.sendDeferred(Message{Type: MsgHeartbeatResp, To: m.From, Reject: true, Hint: r.log.last()})
 	case MsgSnap:
 		if m.Snapshot.Metadata.Index >= r.log.last() {
 			r.takeRequestedSnapshot(*m.Snapshot)
 		}
 	}
-	last := r.log.last()
+
+	lastBefore := r.log.last()
 	err := r.dispatchFromLeader(m)
-	if r.log.last() > last {
+	if r.log.last() > lastBefore {
 		r.noAppendBefore = r.now + uint64(r.cfg.ElectionTicks)
 	}
 	return err
 }
 
-// takeRequestedSnapshot replaces the log, even if the log has the last entry of the snapshot.
+// takeRequestedSnapshot replaces the log by the snapshot. Unlike handleSnapshot, it does so even if
+// the log has the last entry of the snapshot.
 func (r *raft) takeRequestedSnapshot(snap Snapshot) {
 	snap.Metadata.ConfState = snap.Metadata.ConfState.clone()
 	members, _ := newMembership(snap.Metadata.ConfState) // checkSnapshot has validated it
@@ -68,6 +72,9 @@ func (r *raft) sendRequestedSnapshot(p *progress) error {
 
 	p.snapshotRequested = false
 	r.send(Message{Type: MsgSnap, To: p.id, Snapshot: &snap})
+
+	// The follower doesn't take a snapshot that ends before an entry which it has acknowledged. In
+	// that case the leader doesn't wait for the snapshot.
 	if snap.Metadata.Index >= p.match {
 		p.become(ProgressSnapshot)
 		p.pendingSnapshot = snap.Metadata.Index

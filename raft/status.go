@@ -82,10 +82,13 @@ func (rn *RawNode) InLease() bool {
 }
 
 // LeaseTicks returns the number of ticks, including the current one, during which this node may
-// serve reads at its commit index without a round of heartbeats; 0 if it may not. It is for reads
-// that bypass ReadIndex, such as reads in other threads. They must count from the time at which the
-// current tick was due. If they counted from a late call of Tick, they would trust the lease for
-// longer than the quorum granted it.
+// serve reads at its commit index without a round of heartbeats. It returns 0 if the node has no
+// lease.
+//
+// It is for reads that bypass ReadIndex, such as reads in other threads. The caller must count the
+// ticks from the time at which the current tick was due, not from the time at which it called Tick.
+// Otherwise, after a late call of Tick, the caller would trust the lease for longer than the quorum
+// granted it.
 func (rn *RawNode) LeaseTicks() int {
 	r := rn.r
 	switch {

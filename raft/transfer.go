@@ -48,7 +48,8 @@ func (r *raft) transferLeader(to uint64) error {
 	return nil
 }
 
-// beginTransfer makes a voter the transferee, with a new timeout, and sends it what it needs next.
+// beginTransfer makes a voter the transferee, with a new timeout. If that voter has the whole log,
+// beginTransfer tells it to campaign. Otherwise an append to it becomes due.
 func (r *raft) beginTransfer(to uint64) {
 	r.leader.transferee = to
 	r.leader.transferElapsed = 0
@@ -95,11 +96,14 @@ func (r *raft) tickTransfer() {
 	}
 }
 
-// maybeTransferAfterRemoval lets a leader without a vote transfer its leadership
-// (dissertation §4.2.2). The others may not know that the change that removed it is committed, and
-// then might elect no leader. So it stays in office, without counting itself, until an active voter
-// has its whole log (match). The first such voter becomes the transferee. On a leader with a vote,
-// and while a transfer is in progress, it does nothing.
+// maybeTransferAfterRemoval lets a leader that has lost its vote transfer its leadership
+// (dissertation §4.2.2).
+//
+// The other nodes may not know that the change which removed the leader is committed, and then
+// might elect no leader. So the leader stays in office, without counting itself, until an active
+// voter has the leader's whole log (match). The first such voter becomes the transferee.
+//
+// On a leader with a vote, and while a transfer is in progress, the function does nothing.
 func (r *raft) maybeTransferAfterRemoval() {
 	if r.members.isVoter(r.id) || r.leader.transferee != None {
 		return

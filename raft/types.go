@@ -1,7 +1,7 @@
 package raft
 
 // The values of the protocol. They are plain structs. Their slices are immutable once they have
-// crossed the border of this package (see doc.go, "Ownership").
+// been passed to this package or returned by it (see doc.go, "Ownership").
 
 // None is the node id that means "no node": no vote given, no leader known. No node may have this
 // id.

@@ -1,7 +1,7 @@
 package raft
 
 // unstable is the part of the log that isn't known to be durable: a received snapshot, and the
-// entries after those in Storage.
+// entries that follow the durable ones.
 //
 //	          Storage            |  unstable.entries
 //	1 2 3 ... stable             |  offset ... inProgress | ... last
@@ -18,15 +18,15 @@ type unstable struct {
 	snapshotInProgress bool      // a Ready has returned the last snapshot that was received
 
 	entries    []Entry
-	offset     uint64
-	inProgress uint64
+	offset     uint64 // the index of entries[0] (U1)
+	inProgress uint64 // the last index that a Ready has returned to be written (U2)
 
 	// writes are the Readies whose writes aren't known to be durable, oldest first. They are
 	// identified by number and not by their entries, because a truncated entry may return in a
 	// later write.
 	writes []write
 
-	chunk       int    // capacity of the next array
+	chunk       int    // the spare capacity of a new array; it adapts to the load (grow, release)
 	pinnedBytes uint64 // payload that the current array keeps in memory, including durable entries
 }
 
@@ -67,7 +67,7 @@ func (u *unstable) grow() {
 func (u *unstable) release() {
 	if len(u.entries) == 0 && u.entries != nil {
 		u.entries, u.pinnedBytes = nil, 0
-		u.chunk /= 4
+		u.chunk /= 4 // the group is less busy, so its next array can be smaller
 	}
 }
 
@@ -95,6 +95,8 @@ func (u *unstable) stableTo(index uint64) {
 	}
 	u.entries = u.entries[index+1-u.offset:]
 	u.offset = index + 1
+
+	// The array still refers to the payloads of the durable entries. Drop it if they are large.
 	if len(u.entries) == 0 && u.pinnedBytes > maxPinnedBytes {
 		u.entries, u.pinnedBytes = nil, 0
 	}

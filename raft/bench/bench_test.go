@@ -15,11 +15,19 @@ import (
 
 // group is a group of three nodes of one library.
 type group interface {
+	// propose proposes one entry at the leader.
 	propose(data []byte)
+	// proposeBatch proposes n entries at the leader, in the library's fastest way.
 	proposeBatch(data []byte, n int)
+	// read asks the leader for a read index.
 	read(id uint64)
+	// pump processes Readies and delivers messages until there are none.
 	pump()
+	// compact keeps only the last 100 applied entries in the log of each node that has applied more
+	// than 1000.
 	compact()
+	// counts returns how many entries the leader has applied, how many messages all nodes have
+	// sent, and how many reads were answered.
 	counts() (applied, messages, reads int)
 }
 
@@ -31,9 +39,10 @@ type ours struct {
 	applied  int
 	messages int
 	reads    int
-	index    [3]uint64
+	index    [3]uint64 // the applied index of each node
 }
 
+// newOurs starts a group, and makes nodes[0] its leader.
 func newOurs() *ours {
 	g := &ours{}
 	for i := range g.nodes {
@@ -116,9 +125,11 @@ type theirs struct {
 	applied  int
 	messages int
 	reads    int
-	index    [3]uint64
+	index    [3]uint64 // the applied index of each node
 }
 
+// newTheirs starts a group with the same state and options as newOurs, and makes nodes[0] its
+// leader.
 func newTheirs() *theirs {
 	etcd.SetLogger(&etcd.DefaultLogger{Logger: discard})
 	g := &theirs{}
@@ -205,25 +216,30 @@ func (g *theirs) counts() (int, int, int) { return g.applied, g.messages, g.read
 var libraries = []struct {
 	name string
 	make func() group
-}{{"tinykv", func() group { return newOurs() }}, {"etcd", func() group { return newTheirs() }}}
+}{
+	{"tinykv", func() group { return newOurs() }},
+	{"etcd", func() group { return newTheirs() }},
+}
 
-// run proposes b.N entries in batches.
+// run proposes b.N entries, and reports the messages for each entry and the entries per second.
+// Each call of step must propose batch entries.
 func run(b *testing.B, g group, batch int, step func()) {
-	applied, messages, _ := g.counts()
+	appliedBefore, messagesBefore, _ := g.counts()
 	b.ReportAllocs()
 	for i := 0; i < b.N; i += batch {
 		step()
 		g.pump()
-		if i%4096 < batch {
+		if i%4096 < batch { // once in 4096 entries
 			g.compact()
 		}
 	}
-	applied2, messages2, _ := g.counts()
-	done := float64(applied2 - applied)
-	b.ReportMetric(float64(messages2-messages)/done, "msgs/entry")
+	applied, messages, _ := g.counts()
+	done := float64(applied - appliedBefore)
+	b.ReportMetric(float64(messages-messagesBefore)/done, "msgs/entry")
 	b.ReportMetric(done/b.Elapsed().Seconds(), "entries/s")
 }
 
+// BenchmarkPropose measures entries of three sizes in the four ways that doc.go lists.
 func BenchmarkPropose(b *testing.B) {
 	for _, size := range []int{16, 256, 4096} {
 		data := make([]byte, size)
@@ -258,12 +274,13 @@ func BenchmarkPropose(b *testing.B) {
 	}
 }
 
+// BenchmarkReadIndex measures reads on the leader. batch is the number of reads that share a Ready.
 func BenchmarkReadIndex(b *testing.B) {
 	for _, batch := range []int{1, 64} {
 		for _, lib := range libraries {
 			b.Run(fmt.Sprintf("%d/%s", batch, lib.name), func(b *testing.B) {
 				g := lib.make()
-				_, messages, reads := g.counts()
+				_, messagesBefore, readsBefore := g.counts()
 				b.ReportAllocs()
 				for i := 0; i < b.N; i += batch {
 					for j := range batch {
@@ -271,8 +288,8 @@ func BenchmarkReadIndex(b *testing.B) {
 					}
 					g.pump()
 				}
-				_, messages2, reads2 := g.counts()
-				b.ReportMetric(float64(messages2-messages)/float64(reads2-reads), "msgs/read")
+				_, messages, reads := g.counts()
+				b.ReportMetric(float64(messages-messagesBefore)/float64(reads-readsBefore), "msgs/read")
 			})
 		}
 	}
@@ -298,6 +315,7 @@ func BenchmarkFloor(b *testing.B) {
 				for j := range logs {
 					logs[j] = append(logs[j], entry{term: 1, index: uint64(i), data: payload})
 				}
+				// Like run, compact the logs to 100 entries once in 4096 entries.
 				for j := range logs {
 					if n := len(logs[j]); i%4096 == 0 && n > 100 {
 						logs[j] = append(make([]entry, 0, n), logs[j][n-100:]...)

@@ -19,8 +19,8 @@
 // Neither library copies payloads, so their size matters only for the allocator. BenchmarkFloor
 // allocates a payload and keeps an entry for it in three slices, without any protocol. With 4 KiB
 // that alone takes longer (0.75 us) than a whole entry of 16 B takes in package raft on three nodes
-// (0.72 us). So the advantage at one-allocated/4096B is smaller. Package raft itself allocates for
-// each entry, on three nodes together,
+// (0.72 us). Both libraries pay that cost, so the advantage of package raft is smaller at
+// one-allocated/4096B. Package raft itself allocates for each entry, on three nodes together,
 //
 //	144 B   for the entry in three unstable logs,
 //	144 B   for the entry in three storages, and

@@ -5,5 +5,5 @@ import (
 	"log"
 )
 
-// discard is where the other library's log goes.
+// discard is the logger for etcd's library. It prints nothing.
 var discard = log.New(io.Discard, "", 0)

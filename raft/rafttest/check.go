@@ -1,4 +1,4 @@
-// The invariants, which doc.go lists.
+// The checks of the invariants. A name such as log-matching refers to the list in doc.go.
 
 package rafttest
 
@@ -10,6 +10,7 @@ import (
 	"tinykv/raft"
 )
 
+// fail ends the run with a panic, which Cluster.catch turns into the run's result.
 func (c *Cluster) fail(invariant, format string, args ...any) {
 	panic(simkit.Failure{Invariant: invariant, Text: fmt.Sprintf(format, args...)})
 }
@@ -25,13 +26,16 @@ type checker struct {
 	leaders map[uint64]uint64  // term -> leader
 	entries map[entryID]uint64 // hash of the entry and of its predecessor's term
 	chain   []uint64           // by index: hash of all entries that are applied up to there
-	terms   []uint64           // by index: term of the applied entry
-	commits []uint64           // by index: the first term whose leader committed it; never falls with the index
+	terms   []uint64           // by index: term of the applied entry, or 0 if it is unknown
+
+	// commits has, by index, the first term whose leader committed that index. A higher index never
+	// has a lower term.
+	commits []uint64
 
 	acknowledged uint64   // highest index that a client knows to be applied, from a write or a read
 	acks         int      // number of acknowledged writes
 	reads        []uint64 // by request id: the value of acknowledged when the read began, or served
-	readsDone    int
+	readsDone    int      // number of served reads
 }
 
 func hashEntry(e *raft.Entry) uint64 {
@@ -46,13 +50,13 @@ func extendChain(chain uint64, e *raft.Entry) uint64 { return simkit.Mix(chain, 
 func (c *Cluster) registerEntries(n *node, entries []raft.Entry) {
 	for i := range entries {
 		e := &entries[i]
-		var prev uint64
+		var prevTerm uint64
 		if i > 0 {
-			prev = entries[i-1].Term
+			prevTerm = entries[i-1].Term
 		} else {
-			prev, _ = n.disk.Term(e.Index - 1)
+			prevTerm, _ = n.disk.Term(e.Index - 1)
 		}
-		h := simkit.Mix(hashEntry(e), prev)
+		h := simkit.Mix(hashEntry(e), prevTerm)
 		at := entryID{e.Term, e.Index}
 		if known, ok := c.entries[at]; ok && known != h {
 			c.fail("log-matching", "node %d: entry %d of term %d differs from another node's", n.id, e.Index, e.Term)
@@ -61,7 +65,9 @@ func (c *Cluster) registerEntries(n *node, entries []raft.Entry) {
 	}
 }
 
-// checkChain checks state-machine-safety.
+// checkChain checks state-machine-safety. chain is the hash of all entries that the node has
+// applied up to index. The first node that reaches an index records its hash, and all later nodes
+// must have the same.
 func (c *Cluster) checkChain(n *node, index, chain uint64) {
 	for uint64(len(c.chain)) <= index {
 		c.chain = append(c.chain, 0)
@@ -90,7 +96,7 @@ func (c *Cluster) checkNode(n *node) {
 		if other, ok := c.leaders[term]; ok && other != n.id {
 			c.fail("election-safety", "nodes %d and %d are leaders of term %d", other, n.id, term)
 		}
-		if c.leaders[term] == 0 {
+		if c.leaders[term] == 0 { // the term has had no leader so far
 			c.cover("elected")
 			c.hashEvent(n, "lead", term)
 		}
@@ -116,10 +122,12 @@ func (c *Cluster) noteCommit(term, index uint64) {
 	}
 }
 
-// checkLeaderComplete checks leader-completeness for the last entry that was committed in an
-// earlier term; log-matching covers the entries before it. The entry's own term doesn't matter: a
-// later leader may commit an entry of an earlier term, and a leader of a term in between, elected
-// late, needn't have it.
+// checkLeaderComplete checks leader-completeness for a new leader. It checks only the last entry
+// that was committed in an earlier term, because log-matching covers the entries before it.
+//
+// What counts is the term in which an entry was committed, not the entry's own term. For example,
+// the leader of term 5 may commit an entry of term 2. A candidate of term 4 may win its election
+// only after that, and needn't have the entry.
 func (c *Cluster) checkLeaderComplete(n *node) {
 	last := min(len(c.terms), len(c.commits)) - 1
 	for last > 0 && c.commits[last] >= n.rn.Term() {
@@ -131,6 +139,8 @@ func (c *Cluster) checkLeaderComplete(n *node) {
 	c.checkHas(n, uint64(last))
 }
 
+// checkHas checks that a leader has the applied entry at the index last. A compacted entry counts
+// as present.
 func (c *Cluster) checkHas(n *node, last uint64) {
 	term, err := n.rn.TermOf(last)
 	if err == raft.ErrCompacted {
@@ -143,6 +153,7 @@ func (c *Cluster) checkHas(n *node, last uint64) {
 }
 
 // checkDurableQuorum checks that an entry is durable on a majority when any node first applies it.
+// It also records the entry's term in c.terms.
 func (c *Cluster) checkDurableQuorum(e *raft.Entry) {
 	if uint64(len(c.terms)) > e.Index {
 		return // another node has applied the entry before
@@ -168,17 +179,21 @@ func (c *Cluster) checkDurableQuorum(e *raft.Entry) {
 
 // checkDeferred checks persist-before-send for a deferred message.
 func (c *Cluster) checkDeferred(n *node, m *raft.Message) {
+	// If the durable term is already above m.Term, the vote and the entries of m.Term may have been
+	// replaced, so they are not checked.
 	hard, _, _ := n.disk.durable.InitialState()
 	last, _ := n.disk.durable.LastIndex()
 	voteIsDurable := hard.Term > m.Term || (hard.Term == m.Term && hard.Vote == m.To)
+	grantsVote := m.Type == raft.MsgVoteResp && !m.Reject
+	acknowledges := m.Type == raft.MsgAppResp && !m.Reject
 	switch {
-	case m.Type == raft.MsgVoteResp && !m.Reject && !voteIsDurable:
+	case grantsVote && !voteIsDurable:
 		c.fail("persist-before-send", "node %d votes for %d in term %d, but its durable hard state is %+v",
 			n.id, m.To, m.Term, hard)
 	case m.Type == raft.MsgVote && hard.Term < m.Term:
 		c.fail("persist-before-send", "node %d campaigns in term %d, but its durable hard state is %+v",
 			n.id, m.Term, hard)
-	case m.Type == raft.MsgAppResp && !m.Reject && last < m.Index && hard.Term == m.Term:
+	case acknowledges && last < m.Index && hard.Term == m.Term:
 		c.fail("persist-before-send", "node %d acknowledges %d, but its durable log ends at %d", n.id, m.Index, last)
 	}
 }

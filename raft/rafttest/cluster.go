@@ -71,7 +71,7 @@ type Cluster struct {
 	opts  Options
 	seed  uint64
 	rnd   *rand.Rand
-	now   int64
+	now   int64 // the virtual time, in microseconds
 	queue simkit.Queue[event]
 	nodes []*node
 	net   network
@@ -79,22 +79,23 @@ type Cluster struct {
 	checker
 	recorder
 
-	faults       bool
+	faults       bool               // the run is in its phase with faults
 	leasePhase   int                // the phase of BiasLeases
 	horizons     map[uint64]horizon // with BiasChanges, by node
 	failedLeader uint64             // with BiasChanges: the leader that stays down after the faults
 	crashes      uint32             // probability of a crash between two effects, in units of 2^-32
 
-	recovering                      bool
-	acksAtRecovery, readsAtRecovery int // progress of the clients when the faults ended
+	recovering                      bool // the faults have ended, and the clients must make progress
+	acksAtRecovery, readsAtRecovery int  // progress of the clients when the faults ended
 
-	hash     uint64
+	hash     uint64 // a hash of all events so far; equal runs have equal hashes
 	events   int
-	coverage map[string]int
+	coverage map[string]int // how often the run has reached each coverage point
 	eventLog []string
 	nextID   uint64
 }
 
+// tickMicros is the nominal length of a tick in virtual time.
 const tickMicros = 10_000
 
 // Run simulates one seed.
@@ -110,7 +111,8 @@ func Run(seed uint64, opts Options) Result {
 	})
 }
 
-// catch calls run, and returns the result of the run. A broken invariant or a panic ends it.
+// catch calls run, and returns the Result. A broken invariant or another panic ends the run, and
+// becomes the error in the Result.
 func (c *Cluster) catch(run func()) Result {
 	err := simkit.Catch(run)
 	if c.recording {
@@ -194,7 +196,7 @@ func (c *Cluster) hashEvent(n *node, what string, values ...uint64) {
 	}
 }
 
-// hashMessage does the same for a message that arrives.
+// hashMessage is like hashEvent, for a message that arrives at the node n.
 func (c *Cluster) hashMessage(n *node, m *raft.Message) {
 	c.hash = simkit.Mix(c.hash, uint64(c.now), uint64(m.Type), m.From, m.To, m.Term)
 	c.hash = simkit.Mix(c.hash, m.LogTerm, m.Index, m.Commit, m.Hint, m.Context, uint64(len(m.Entries)))
@@ -211,12 +213,12 @@ func numbers(values []uint64) string {
 	return b.String()
 }
 
-// period returns the time between the ticks of a node: up to 2 % fast or slow, and different after
-// each restart.
+// period draws the time between the ticks of a node: up to 2 % shorter or longer than tickMicros. A
+// node draws a new period at each restart.
 func (c *Cluster) period() int64 { return tickMicros - 200 + c.rnd.Int64N(401) }
 
-// syncDelay returns the duration of a sync: usually shorter than a message delay, sometimes many
-// ticks.
+// syncDelay draws the duration of a sync, in microseconds. It is usually shorter than a message
+// delay. One sync in 50 takes up to 8 ticks.
 func (c *Cluster) syncDelay() int64 {
 	if c.rnd.IntN(50) == 0 {
 		return c.rnd.Int64N(8 * tickMicros)
@@ -224,7 +226,9 @@ func (c *Cluster) syncDelay() int64 {
 	return 50 + c.rnd.Int64N(1000)
 }
 
-// crashHere is called between any two effects. It returns the crash that happens now, or nil.
+// crashHere is called between any two effects of a node, such as a write and a message. It returns
+// the crash that happens at this point, or nil. A replay takes the crash from the current decision.
+// Any other run draws the crash, and adds it to the last recorded decision.
 func (c *Cluster) crashHere(n *node) *Crash {
 	c.effects++
 	if c.replaying {
@@ -233,7 +237,10 @@ func (c *Cluster) crashHere(n *node) *Crash {
 		}
 		return nil
 	}
-	if !c.faults || c.crashes == 0 || c.rnd.Uint32() >= c.crashes {
+	if !c.faults || c.crashes == 0 {
+		return nil
+	}
+	if draw := c.rnd.Uint32(); draw >= c.crashes {
 		return nil
 	}
 	crash := c.drawCrash(n)
@@ -244,6 +251,8 @@ func (c *Cluster) crashHere(n *node) *Crash {
 	return crash
 }
 
+// drawCrash draws how many of the node's unsynced writes survive a crash, and whether the next
+// write survives in part.
 func (c *Cluster) drawCrash(n *node) *Crash {
 	crash := &Crash{}
 	if unsynced := len(n.disk.unsynced); unsynced > 0 {

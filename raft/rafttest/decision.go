@@ -1,5 +1,5 @@
-// A run is a list of decisions, which come from a seed or from a trace. They determine everything
-// that happens.
+// A run is a list of decisions, which determine everything that happens. The decisions come from a
+// seed, or from a trace, which is the text of an earlier run's decisions.
 
 package rafttest
 
@@ -37,10 +37,11 @@ const (
 var verbNames = [...]string{"", "start", "tick", "deliver", "drop", "duplicate", "synced", "apply", "crash", "propose",
 	"read", "transfer", "change", "flush", "report", "unreachable", "cut", "heal", "recover"}
 
-// Decision is one step of a run. A trace must survive changes of the code, so a decision identifies
-// a message not by its content but by its place: the Nth newest of its type on its link.
+// Decision is one step of a run. A trace should still replay after the code has changed, and the
+// content of messages may differ then. So a decision identifies a message by its position: the Nth
+// newest message of its type on its link.
 type Decision struct {
-	At     int64 // in microseconds, for the reader
+	At     int64 // the virtual time in microseconds, for people who read a trace
 	Verb   Verb
 	Node   uint64
 	To     uint64
@@ -68,9 +69,13 @@ type Crash struct {
 func (c *Cluster) do(d *Decision) bool {
 	c.current = d
 	c.effects = 0
-	if d.Verb == VerbDeliver && !c.pickMessage(d) {
-		return false
+	if d.Verb == VerbDeliver {
+		if found := c.pickMessage(d); !found {
+			return false
+		}
 	}
+
+	// VerbStart needs a node that is down. All other decisions about a node need it to be running.
 	n := c.target(d)
 	needsRunningNode := d.Verb != VerbStart
 	if n != nil && n.running() != needsRunningNode {
@@ -96,7 +101,10 @@ func (c *Cluster) do(d *Decision) bool {
 		c.beginRecovery()
 		return true
 	}
-	return n != nil && c.doAtNode(n, d)
+	if n == nil {
+		return false // the decision names a node that doesn't exist
+	}
+	return c.doAtNode(n, d)
 }
 
 // doAtNode is do for a decision that concerns one node.
@@ -104,13 +112,13 @@ func (c *Cluster) doAtNode(n *node, d *Decision) bool {
 	if c.opts.logStates {
 		defer n.logState() // also if an invariant breaks
 	}
-	if !c.perform(n, d) {
+	if applies := c.perform(n, d); !applies {
 		return false
 	}
 	if c.opts.logStates {
-		n.logState() // a new role comes before its messages
+		n.logState() // so that the log shows a new role before the messages of that role
 	}
-	n.pump()
+	n.pump() // processes the node's Readies
 	if n.running() {
 		c.checkNode(n)
 	}
@@ -136,7 +144,7 @@ func (c *Cluster) node(id uint64) *node {
 	return c.nodes[id-1]
 }
 
-// perform carries out a decision at its node.
+// perform carries out a decision at its node. It reports whether the decision applies.
 func (c *Cluster) perform(n *node, d *Decision) bool {
 	switch d.Verb {
 	case VerbStart:
@@ -185,12 +193,12 @@ func (c *Cluster) request(n *node, d *Decision) {
 		c.reads = append(c.reads, c.acknowledged)
 		n.rn.ReadIndex(id)
 	case VerbTransfer:
-		if n.rn.TransferLeader(d.To) == nil {
+		if err := n.rn.TransferLeader(d.To); err == nil {
 			c.cover("transfer requested")
 			c.hashEvent(n, "transfer", d.To)
 		}
 	case VerbChange:
-		if n.rn.ProposeConfChange(d.Change) == nil {
+		if err := n.rn.ProposeConfChange(d.Change); err == nil {
 			c.cover("change proposed")
 			c.hashEvent(n, "change", uint64(len(d.Change.Changes)))
 		}
@@ -209,7 +217,8 @@ func (c *Cluster) beginRecovery() {
 	c.readsAtRecovery = c.readsDone
 }
 
-// progressed reports whether clients have made progress since the recovery began.
+// progressed reports whether clients have made progress since the recovery began: at least three
+// acknowledged writes and three served reads.
 func (c *Cluster) progressed() bool {
 	return c.acks >= c.acksAtRecovery+3 && c.readsDone >= c.readsAtRecovery+3
 }
