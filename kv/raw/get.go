@@ -63,20 +63,22 @@ func TTL(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (ttl uint64
 	return expiresAt - now, true, nil
 }
 
-// lookup reads the pair of key in the column family cf, and returns its value and its expiry time.
-// The expiry time is the time at which the pair expires, in seconds, or the constant noExpiry.
-// decodeValue gets both results from the stored bytes. The caller is allowed to keep and change the
-// value.
+// lookup reads the pair of key in the column family cf. The argument now is the present time, in
+// seconds.
 //
-// The argument now is the present time, in seconds. In two cases lookup returns found = false and
-// err = nil:
-//   - key has no pair.
-//   - The pair has expired at the time now.
+// The snapshot stores the value together with its expiry time, and decodeValue separates the two.
+// The expiry time is the time at which the pair expires, in seconds. For a pair that never expires,
+// the expiry time is the constant noExpiry.
 //
-// The errors are:
-//   - ErrEmptyKey or ErrKeyTooLarge if key is invalid (checkKey). Then lookup reads nothing.
-//   - engine.ErrCorrupt if the stored bytes don't decode.
-//   - Any error of the snapshot except engine.ErrNotFound.
+// The first case that fits applies:
+//  1. key is invalid (checkKey): the error is ErrEmptyKey or ErrKeyTooLarge. lookup reads nothing.
+//  2. key has no pair, so the snapshot returns engine.ErrNotFound: found is false, and err is nil.
+//  3. The snapshot returns another error: lookup returns that error.
+//  4. The stored bytes don't decode: the error is engine.ErrCorrupt.
+//  5. The pair has an expiry time other than noExpiry, and that time is <= now. The pair has
+//     expired: found is false, and err is nil.
+//  6. Otherwise lookup returns the value and the expiry time, and found is true. The caller is
+//     allowed to keep and change the value.
 func lookup(snap engine.Snapshot, cf engine.CF, key []byte, now uint64,
 ) (value []byte, expiresAt uint64, found bool, err error) {
 	if err := checkKey(key); err != nil {

@@ -19,18 +19,20 @@ func Put(cf engine.CF, key, value []byte, ttl, now uint64) (*engine.Batch, error
 	return batch, nil
 }
 
-// BatchPut returns one batch that sets all pairs. If two pairs have the same key, the key gets the
-// value of the later pair.
+// BatchPut returns one batch that has a put for each of the pairs. If two pairs have the same key,
+// the key gets the value of the later pair. The argument now is the present time, in seconds.
 //
-// ttls has the time to live (TTL) of the pairs (ttlOf). len(ttls) must be one of these three
-// numbers:
+// ttls gives each pair its time to live (TTL). Three lengths of ttls are valid:
 //   - 0: no pair expires.
 //   - 1: ttls[0] is for all pairs.
 //   - len(pairs): ttls[i] is for pairs[i].
 //
+// The given helper ttlOf returns the TTL of one pair. ttlOf doesn't check the length of ttls.
+//
 // After an error there is no batch. The errors are:
-//   - ErrBadTTL if ttls has another length.
-//   - ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge or ErrBadTTL if any pair is invalid.
+//   - ErrBadTTL if the length of ttls is not valid.
+//   - ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge or ErrBadTTL if the key, the value or the TTL
+//     of any pair is invalid.
 func BatchPut(cf engine.CF, pairs []Pair, ttls []uint64, now uint64) (*engine.Batch, error) {
 	if len(ttls) > 1 && len(ttls) != len(pairs) {
 		return nil, fmt.Errorf("%w: %d of them for %d pairs, give none, one, or one for each",
@@ -57,14 +59,15 @@ func ttlOf(i int, ttls []uint64) uint64 {
 	}
 }
 
-// addPut adds one put to batch. The put sets key to value. Check key and value with checkPair.
+// addPut adds one put to batch. The put sets key to value in the column family cf. ttl is the
+// pair's time to live, and now is the present time, both in seconds.
+//  1. Check key and value with checkPair. Its errors are ErrEmptyKey, ErrKeyTooLarge and
+//     ErrValueTooLarge.
+//  2. Compute the time at which the pair expires, with the function [expiry]. Its error is
+//     ErrBadTTL.
+//  3. Add the put. The bytes to store are the value together with the time of step 2 (encodeValue).
 //
-// ttl is the pair's time to live, and now is the present time. From ttl and now, the function
-// [expiry] computes the time at which the pair expires. encodeValue combines value and that time
-// into the bytes that the batch stores.
-//
-// After an error batch is unchanged. The errors are ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge
-// and ErrBadTTL.
+// If a step fails, addPut returns its error, and batch is unchanged.
 func addPut(batch *engine.Batch, cf engine.CF, key, value []byte, ttl, now uint64) error {
 	if err := checkPair(key, value); err != nil {
 		return err

@@ -23,11 +23,14 @@ type ScanOptions struct {
 	Reverse    bool
 }
 
-// bounds returns the range of the scan as lower <= key < upper, for both directions. An empty bound
-// stays empty, and means no limit.
+// bounds translates o.Start and o.End into a lower and an upper bound. In both directions, the scan
+// then covers the keys with lower <= key < upper. The comment of ScanOptions says what Start and
+// End mean in each direction. An empty bound stays empty, and means no limit.
 //
-// Example: a forward scan with Start "a" and End "m", and a reverse scan with Start "m" and End
-// "a", both have lower "a" and upper "m".
+// Examples:
+//
+//	forward, Start "a", End "m":  lower "a", upper "m"
+//	reverse, Start "m", End "a":  lower "a", upper "m"
 func (o ScanOptions) bounds() (lower, upper []byte) {
 	if o.Reverse {
 		return o.End, o.Start
@@ -35,19 +38,24 @@ func (o ScanOptions) bounds() (lower, upper []byte) {
 	return o.Start, o.End
 }
 
-// Scan returns the first options.Limit pairs of the range, in the direction of the scan.
-//   - A pair that has expired is skipped. The argument now is the present time, in seconds.
-//   - Keys and values are copies. With options.KeyOnly every value is nil.
-//   - As soon as Scan has collected options.Limit pairs, it must stop: the snapshot's iterator must
+// Scan returns the pairs of the range that options describes, in the direction of the scan. If the
+// range has more than options.Limit pairs, Scan returns only the first options.Limit pairs.
+//   - A pair that has expired is skipped, and doesn't count for the limit. The argument now is the
+//     present time, in seconds.
+//   - The returned keys and values are copies. With options.KeyOnly every value is nil.
+//   - With options.Limit 0, Scan returns no pairs.
+//   - After Scan has collected the last pair that the limit allows, the snapshot's iterator must
 //     not move to another pair.
 //
-// The total size of the returned pairs has a limit. Collect the pairs with [result.add], which
-// checks that limit.
+// The total size of the returned pairs has a limit, too. Collect the pairs with [result.add], which
+// checks the size.
 //
 // After an error there is no result. The errors are:
-//   - ErrInvertedRange or ErrKeyTooLarge if the range is invalid.
+//   - ErrInvertedRange if the lower bound is above the upper bound. An empty upper bound means no
+//     limit, and is always valid.
+//   - ErrKeyTooLarge if a bound is longer than MaxBoundSize.
 //   - ErrBadLimit if options.Limit > MaxScanLimit.
-//   - ErrResultTooLarge.
+//   - ErrResultTooLarge, from [result.add].
 //   - Any error of the snapshot.
 func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) ([]Pair, error) {
 	lower, upper := options.bounds()
@@ -78,13 +86,14 @@ func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) (
 }
 
 // walk calls the function visit for each pair of cf with lower <= key < upper. An empty bound means
-// no limit.
-//   - A pair that has expired is skipped. The argument now is the present time, in seconds.
+// no limit. walk reads the pairs with an iterator of snap.
 //   - The keys come in ascending order, or in descending order if reverse is true.
-//   - The walk ends early if visit returns false or an error.
+//   - A stored value also contains the pair's expiry time, and decodeValue separates the two. visit
+//     gets the key and the decoded value.
+//   - A pair that has expired is skipped. The argument now is the present time, in seconds.
+//   - The walk ends early if visit returns more = false, or an error.
 //
-// visit gets the key, and the value without its expiry (decodeValue). You may assume that visit
-// doesn't keep the two slices after the call.
+// You may assume that visit doesn't keep the slices key and value after the call.
 //
 // walk closes its iterator before it returns, also after an error. The errors are:
 //   - Any error of visit or of the snapshot.

@@ -12,8 +12,9 @@ import (
 type Swap struct {
 	Key []byte
 
-	// The condition. With ExpectAbsent the key must have no live pair, and Expected is ignored.
+	// The condition. With ExpectAbsent the key must have no pair, and Expected is ignored.
 	// Otherwise the key must have a pair whose value equals Expected. An empty value is a value.
+	// A pair that has expired counts as no pair.
 	ExpectAbsent bool
 	Expected     []byte
 
@@ -25,25 +26,30 @@ type Swap struct {
 // Swapped is the outcome of a Swap. It has the previous value in any case, so that a caller whose
 // condition failed can retry without another read.
 type Swapped struct {
-	Succeed  bool
+	Succeed  bool   // the condition was true
 	Existed  bool   // the key had a pair
-	Previous []byte // its value
+	Previous []byte // the value of that pair
 }
 
-// CompareAndSwap builds the write of a new value for swap.Key, but only if the key is in the state
-// that swap expects. Below, "the condition" means that the key is in that state.
-//   - If the condition is true, the returned batch writes swap.Value with swap.TTL.
-//   - If the condition is false, the returned batch is nil.
-//
-// In both cases the returned Swapped describes the key's pair in snap. A pair that has expired at
-// the time now counts as missing, also for the condition.
+// CompareAndSwap reads swap.Key from snap, and decides whether the key gets the new value
+// swap.Value. That depends on the condition in swap: see the type Swap. CompareAndSwap only builds
+// the batch, and the caller writes it.
 //
 // You may assume that no other request writes the key between the snapshot and the write of the
 // batch.
 //
+// A pair that has expired at the time now counts as missing, both for the condition and in the
+// result.
+//   - If the condition is true, Swapped.Succeed is true. The returned batch sets swap.Key to
+//     swap.Value, with the time to live swap.TTL.
+//   - If the condition is false, Swapped.Succeed is false. The returned batch is nil.
+//
+// In both cases Swapped.Existed and Swapped.Previous describe the key as it is in snap, before the
+// write.
+//
 // The errors are:
-//   - ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge or ErrBadTTL if the new pair is invalid, even
-//     if the condition is false.
+//   - ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge or ErrBadTTL if swap.Key, swap.Value or
+//     swap.TTL is invalid. Return these errors even if the condition is false.
 //   - Any error of the snapshot.
 func CompareAndSwap(snap engine.Snapshot, cf engine.CF, swap Swap, now uint64) (Swapped, *engine.Batch, error) {
 	batch, err := Put(cf, swap.Key, swap.Value, swap.TTL, now)
@@ -61,11 +67,11 @@ func CompareAndSwap(snap engine.Snapshot, cf engine.CF, swap Swap, now uint64) (
 	return swapped, batch, nil
 }
 
-// matches reports whether a key's present state is the state that the compare-and-swap s expects.
-// The argument existed says whether the key has a pair. The argument previous is the value of that
+// matches reports whether the condition of the compare-and-swap s is true. The arguments describe
+// the key as it is now: existed says whether the key has a pair, and previous is the value of that
 // pair.
-//   - If s.ExpectAbsent is true, the key must have no pair.
-//   - Otherwise the key must have a pair, and previous must equal s.Expected.
+//   - If s.ExpectAbsent is true, the condition is that the key has no pair.
+//   - Otherwise the condition is that the key has a pair, and that previous equals s.Expected.
 //
 // A missing pair is not the same as a pair with an empty value.
 func (s Swap) matches(previous []byte, existed bool) bool {

@@ -21,12 +21,14 @@ type writer func(cf engine.CF) (*engine.Batch, error)
 // nothing.
 type evaluator func(snap engine.Snapshot, cf engine.CF) (*engine.Batch, error)
 
-// read runs the function f, which reads for one request. f gets two things:
-//   - One snapshot of s.storage. Wrap the snapshot with the given function [limited], so that a
-//     long scan ends when its request ends.
-//   - The column family with the name cfName (engine.ParseCF).
-//
-// read closes the snapshot before it returns, also after an error. read ignores the error of Close.
+// read runs a request that only reads. The function f does the reading. rc is the Context field of
+// the request, which s.storage needs.
+//  1. Find the column family that has the name cfName (engine.ParseCF).
+//  2. Take one snapshot of s.storage.
+//  3. Wrap the snapshot with the given function [limited]. The wrapper ends a long scan when ctx
+//     ends.
+//  4. Call f with the wrapped snapshot and the column family.
+//  5. Close the snapshot, also if f has failed. Ignore the error of Close.
 //
 // read returns engine.ErrUnknownCF for an unknown cfName, and any error of the storage or of f.
 func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f reader) error {
@@ -42,14 +44,16 @@ func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f
 	return f(limited(ctx, snap), cf)
 }
 
-// write calls the function f with the column family that has the name cfName. f builds the batch of
-// one request. Then write stores that batch, with one Write of s.storage.
+// write runs a request that only writes. The function f builds the request's batch. rc is the
+// Context field of the request, which s.storage needs.
+//  1. Find the column family that has the name cfName (engine.ParseCF).
+//  2. Call f with that column family, to get the batch.
+//  3. Take shared latches on the batch's keys (latchShared).
+//  4. Store the batch, with one Write of s.storage.
+//  5. Release the latches after the Write has returned, also if the Write has failed.
 //
-// Before the Write, take shared latches on the batch's keys (latchShared). Hold the latches until
-// the Write has returned. Then release them, also after an error.
-//
-// write returns engine.ErrUnknownCF for an unknown cfName, and any error of f, of ctx or of the
-// storage.
+// write returns engine.ErrUnknownCF for an unknown cfName, and any error of f or of the storage. If
+// ctx ends while write waits for the latches, write returns the error of latchShared.
 func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, f writer) error {
 	cf, err := engine.ParseCF(cfName)
 	if err != nil {
@@ -67,20 +71,23 @@ func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, 
 	return s.storage.Write(ctx, rc, batch)
 }
 
-// readModifyWrite runs a request that reads and then writes, as one atomic step. The argument keys
-// lists the keys that other requests must not write during this step.
-//  1. Take exclusive latches on keys (latches.Exclusive).
-//  2. Call the given helper evaluate. It runs f on a snapshot, and returns the batch of f and a new
-//     rc.
-//  3. Write the batch to s.storage, unless the batch is nil or empty. Pass the new rc to Write, not
-//     the argument rc.
-//  4. Release the latches, also after an error.
+// readModifyWrite runs a request that reads and then writes, as one atomic step. The function f
+// reads, and builds the batch. The argument keys lists the keys that other requests must not write
+// in the meantime. rc is the Context field of the request, which s.storage needs.
+//  1. Find the column family that has the name cfName (engine.ParseCF).
+//  2. Take exclusive latches on keys (s.latches.Exclusive).
+//  3. Call the given helper evaluate. It takes a snapshot, runs f, and closes the snapshot. It
+//     returns the batch of f, and a new rc.
+//  4. If the batch is nil or empty, write nothing. Otherwise write the batch to s.storage. Pass the
+//     new rc to Write, not the argument rc.
+//  5. Release the latches, also after an error.
 //
-// The new rc matters from project 2 on: it makes the Write fail if another peer has been the
-// region's leader since the snapshot.
+// The new rc matters from project 2 on: it makes the Write fail if the region has had another
+// leader since the snapshot.
 //
-// readModifyWrite returns engine.ErrUnknownCF for an unknown cfName, and any error of f, of ctx or
-// of the storage.
+// readModifyWrite returns engine.ErrUnknownCF for an unknown cfName, and any error of f or of the
+// storage. If ctx ends while readModifyWrite waits for the latches, it returns the error of
+// Exclusive.
 func (s *Server) readModifyWrite(
 	ctx context.Context, rc *kvrpcpb.Context, cfName string, keys [][]byte, f evaluator,
 ) error {

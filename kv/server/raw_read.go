@@ -11,13 +11,14 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// RawGet returns the value of the request's key. If the key has no value, the response has NotFound
-// set. If the key has an empty value, NotFound is false.
+// RawGet is the handler of a get request. It reads the request's key in the request's column
+// family. Use s.read to get a snapshot. Read from that snapshot with raw.Get, at the time s.now().
+//   - If the key has a value, even an empty one, the response has that Value, and NotFound is
+//     false.
+//   - If the key has no value, NotFound is true.
 //
-// RawGet reads with raw.Get, on the snapshot that s.read provides, at the time s.now().
-//
-// RawGet returns every error unchanged. You may assume that the caller discards the response after
-// an error, and builds a new response.
+// If an error occurs, RawGet returns it unchanged, as its second result. The first result doesn't
+// matter then: you may assume that the caller discards it, and builds a new response.
 func (s *Server) RawGet(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
 	resp := &kvrpcpb.RawGetResponse{}
 	err := s.read(ctx, req.GetContext(), req.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {

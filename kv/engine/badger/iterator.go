@@ -125,13 +125,15 @@ func (it *iterator) seekGE(key []byte) bool {
 
 // seekLT moves the iterator to the last pair whose encoded key is < min(key, it.upper). It reports
 // whether the iterator's range has such a pair. The argument key is encoded already. A stopped
-// iterator doesn't move.
+// iterator doesn't move, and the result is false.
 //
-// The given method seekGE does the same job forwards. seekLT differs from seekGE in three ways:
-//   - seekLT uses the cursor it.reverse.
+// The given method seekGE does the same job forwards, so read seekGE first. seekLT differs from
+// seekGE in these ways:
+//   - seekLT limits key by it.upper.
+//   - seekLT uses the cursor it.reverse, which is nil until its first use.
 //   - seekLT sets it.reversed to true.
-//   - A seek of a reverse cursor for the key k can end on k itself. seekLT must then move on,
-//     because seekLT looks for a key below k.
+//   - The seek of a reverse cursor ends on the last key <= its argument. If the cursor ends exactly
+//     on the argument of the seek, seekLT must move the cursor one more pair.
 //
 // Example: with the keys b and d, seekLT(d) moves to b, and seekLT(b) finds no pair.
 func (it *iterator) seekLT(key []byte) bool {
@@ -152,17 +154,19 @@ func (it *iterator) seekLT(key []byte) bool {
 	return it.land(it.reverse)
 }
 
-// land updates the iterator (the receiver, named "it") after the cursor c has moved. land reports
-// whether the iterator is on a pair afterwards.
+// land updates the fields of the iterator from the position of the cursor c. The iterator's methods
+// call land after they have moved c. land reports whether the iterator is on a pair afterwards.
 //
-// You may assume that it.reversed is true if c moves backwards, and false if c moves forwards.
+// The receiver is named "it". You may assume that it.reversed is true if c moves backwards, and
+// false if c moves forwards.
 //
-// The first case that fits applies:
-//  1. c is not valid, or c.key() is outside [it.lower, it.upper). The iterator has left its range.
-//     it.at becomes offLow (before the range) if it.reversed is true, and offHigh (after the range)
-//     otherwise.
-//  2. c.value() returns an error. The iterator stops with that error (it.stop).
-//  3. Otherwise it.at becomes onPair. it.key and it.value become copies of the cursor's pair.
+// The cursor is "outside" if c.valid() is false, or if c.key() is not in [it.lower, it.upper). The
+// first case that fits applies:
+//  1. The cursor is outside, and it.reversed is true: it.at becomes offLow (before the range).
+//  2. The cursor is outside, and it.reversed is false: it.at becomes offHigh (after the range).
+//  3. c.value() returns an error: stop the iterator with that error (it.stop).
+//  4. Otherwise it.at becomes onPair. it.key becomes a copy of c.key(), which is an encoded key.
+//     it.value becomes a copy of the cursor's value.
 func (it *iterator) land(c *cursor) bool {
 	inside := c.valid()
 	if inside {

@@ -24,8 +24,8 @@ var cfPrefix = [...]byte{
 	engine.Raw: 'r', engine.RawLock: 's', engine.RawWrite: 't', engine.Meta: 'm',
 }
 
-// EncodeKey returns the key under which badger stores key of the column family cf: the byte
-// cfPrefix[cf], followed by the bytes of key. The result is a new slice.
+// EncodeKey returns the key that badger stores for the argument key in the column family cf. The
+// result is a new slice: the byte cfPrefix[cf], followed by the bytes of key. Examples:
 //
 //	EncodeKey(engine.Default, "cat") = "dcat"
 //	EncodeKey(engine.Lock, "cat")    = "lcat"
@@ -39,12 +39,14 @@ func EncodeKey(cf engine.CF, key []byte) []byte {
 func decodeKey(encoded []byte) []byte { return encoded[1:] }
 
 // EncodeRange translates the range [start, end) of the column family cf into a range [lower, upper)
-// of badger's keys. Both results are new slices.
-//   - If end is not empty, [lower, upper) contains EncodeKey(cf, k) for each key k with
-//     start <= k < end.
-//   - If end is empty, [lower, upper) contains EncodeKey(cf, k) for each key k with start <= k.
+// of badger's keys. A range includes its first bound, and excludes its second bound. Both results
+// are new slices.
 //
-// [lower, upper) contains no other key of cf, and no key of another column family. Example:
+// [lower, upper) must contain EncodeKey(cf, k) for these keys k:
+//   - If end is not empty: each k with start <= k < end.
+//   - If end is empty: each k with start <= k. An empty end means "to the end of cf".
+//
+// [lower, upper) must contain no other key of cf, and no key of another column family. Example:
 //
 //	EncodeRange(engine.Lock, "a", "c") = "la", "lc"
 func EncodeRange(cf engine.CF, start, end []byte) (lower, upper []byte) {

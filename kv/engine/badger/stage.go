@@ -11,16 +11,20 @@ import (
 	"tinykv/kv/engine"
 )
 
-// stageBatch adds the operations of b to txn, in the order of b.Ops(). For each operation op,
-// op.Kind says what to do:
-//
-//	engine.OpPut          txn.put sets op.Key of op.CF to op.Value
-//	engine.OpDelete       txn.delete removes op.Key of op.CF
-//	engine.OpDeleteRange  stageRangeDelete removes the range [op.Key, op.Value) of op.CF
-//
-// txn.put and txn.delete take encoded keys (EncodeKey). stageBatch returns the first error.
+// stageBatch adds the operations of the batch b to the transaction txn, in the order of b.Ops().
 //
 // You may assume that b is valid. The caller commits txn, or discards txn after an error.
+//
+// For each operation op, op.Kind says what to do in the column family op.CF:
+//   - engine.OpPut: set op.Key to op.Value, with txn.put.
+//   - engine.OpDelete: remove op.Key, with txn.delete.
+//   - engine.OpDeleteRange: remove a range of keys, with stageRangeDelete. op.Key is the start of
+//     the range, and op.Value is its end.
+//
+// txn.put and txn.delete take encoded keys (EncodeKey). stageRangeDelete takes keys that are not
+// encoded.
+//
+// If one of these calls fails, stageBatch stops and returns that error.
 func stageBatch(txn *transaction, b *engine.Batch) error {
 	for op := range b.Ops() {
 		var err error
@@ -39,17 +43,17 @@ func stageBatch(txn *transaction, b *engine.Batch) error {
 	return nil
 }
 
-// stageRangeDelete adds to txn the deletion of a range of keys of cf:
-//   - If end is empty, the range has each key k of cf with start <= k.
-//   - Otherwise the range has each key k of cf with start <= k < end. With start >= end there is no
-//     such key.
+// stageRangeDelete deletes a range of keys of the column family cf, in the transaction txn. The
+// arguments start and end are not encoded. The range has these keys k:
+//   - If end is empty: each k with start <= k.
+//   - If end is not empty: each k with start <= k < end. So the range is empty if start >= end.
 //
-// A key in the range is also deleted if it was put earlier in the same txn.
+// Badger has no range delete. So find the keys with txn.forwardCursor, and delete each key. A key
+// that an earlier operation of txn has put into the range must be deleted, too.
 //
-// Badger has no range delete: find the keys with txn.forwardCursor, and delete each key.
-//
-// Each deleted key counts as len(encoded key) + engine.OpOverhead bytes. As soon as the sum
-// exceeds engine.MaxBatchSize, stageRangeDelete returns engine.ErrTooLarge.
+// The size of one range delete has a limit. Each deleted key counts as len(encoded key) +
+// engine.OpOverhead bytes. As soon as the sum for this call exceeds engine.MaxBatchSize,
+// stageRangeDelete returns engine.ErrTooLarge.
 func stageRangeDelete(txn *transaction, cf engine.CF, start, end []byte) error {
 	lower, upper := EncodeRange(cf, start, end)
 	c := txn.forwardCursor()
