@@ -37,18 +37,19 @@ func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*eng
 	return batch, nil
 }
 
-// commitKey adds the commit of userKey to batch, for the transaction that began at startTS.
+// commitKey adds the commit of userKey to batch. Below, "this transaction" is the one that began at
+// startTS. The first case that fits applies:
+//  1. The key has no lock of this transaction, and this transaction is committed on the key: the
+//     result is nil. This client or another client has sent the commit before.
+//  2. The key has no lock of this transaction: the error is TxnLockNotFoundError.
+//  3. commitTS < lock.MinCommitTS: the error is CommitTSExpiredError. A commit below MinCommitTS
+//     would change what a reader has seen.
+//  4. Otherwise replace the lock by a write record, in the steps below.
 //
-// If the key has a lock of this transaction:
-//   - If commitTS < lock.MinCommitTS, the error is CommitTSExpiredError. MinCommitTS is the lowest
-//     allowed commit timestamp: a lower one would change what a reader has seen.
-//   - Otherwise delete the lock, and add a write record at commitTS. Build the record with the
-//     function [committed]. Before you add the record, pass it to the given helper extendCommit.
-//
-// If the key has no lock of this transaction, batch stays unchanged:
-//   - If the transaction is already committed on the key, the result is nil. This client or another
-//     client has sent the commit before.
-//   - Otherwise the error is TxnLockNotFoundError.
+// In cases 1 to 3, batch stays unchanged. The steps of case 4 are:
+//   - Build the write record with the function [committed].
+//   - Pass the record to the given helper extendCommit, which can change the record.
+//   - Add the record to batch, at commitTS. Also add the deletion of the lock.
 //
 // commitKey also returns the errors of reader and of extendCommit.
 func commitKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS, commitTS uint64) error {

@@ -47,13 +47,17 @@ func Get(snap engine.Snapshot, key []byte, read Read) (value []byte, found bool,
 // get returns the value of userKey at the timestamp read.TS. It is like Get, but takes a reader, so
 // that several reads can share one reader.
 //
+// userKey is the key as the client has sent it. The methods of reader take the encoded key,
+// mvcc.NewKey(userKey). The helpers in this file take userKey.
+//
 // The first case that fits applies:
 //  1. userKey is invalid. get returns the error of checkKey.
-//  2. The key has a lock that blocks the read. get returns the results of the given helper
-//     valueOfLock, which decides what such a lock means for the reader.
-//  3. Otherwise get returns the key's value at read.TS.
+//  2. The key has a lock, and that lock blocks the read. get returns the three results of the given
+//     helper valueOfLock. Usually the error is then a KeyIsLockedError.
+//  3. Otherwise get returns the key's value at read.TS. If the key has no value at read.TS, found
+//     is false.
 //
-// get returns the errors of reader.
+// If a method of reader fails, get returns that error.
 func get(reader *mvcc.Reader, userKey []byte, read Read) (value []byte, found bool, err error) {
 	if err := checkKey(userKey); err != nil {
 		return nil, false, err
@@ -69,19 +73,19 @@ func get(reader *mvcc.Reader, userKey []byte, read Read) (value []byte, found bo
 	return reader.Get(key, read.TS)
 }
 
-// blockedBy reports whether the given lock blocks the read of key. A lock blocks a read if the
-// commit of the lock could change the result.
+// blockedBy reports whether lock, which is the lock on key, blocks the read. A lock blocks a read
+// if the commit of the lock could change what the read returns. The argument key is not encoded.
 //
-// The result is false in each of these cases:
-//   - lock.Kind is KindLock. The commit of such a lock changes no value.
-//   - lock.StartTS > read.TS. The transaction will commit after the read.
-//   - lock.MinCommitTS > read.TS. MinCommitTS is the lowest timestamp at which the transaction can
-//     commit.
-//   - lock.StartTS is in read.Resolved. That list has transactions that are known not to commit at
-//     or below read.TS.
+// The result is false if at least one of these conditions holds:
+//   - lock.Kind is mvcc.KindLock. The commit of such a lock changes no value.
+//   - lock.StartTS > read.TS. The lock's transaction can only commit above read.TS.
+//   - lock.MinCommitTS > read.TS. MinCommitTS is the lowest timestamp at which the lock's
+//     transaction can commit.
+//   - lock.StartTS is in read.Resolved. The client knows that the transactions in that list will
+//     not commit at or below read.TS.
 //   - The given helper [Read.exempts] reports true. It handles the cases of later stages.
 //
-// Every other lock blocks the read.
+// Otherwise the result is true.
 func (read Read) blockedBy(key []byte, lock *mvcc.Lock) bool {
 	switch {
 	case lock.Kind == mvcc.KindLock,

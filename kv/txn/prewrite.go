@@ -91,50 +91,72 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 	return l.locks
 }
 
-// Prewrite returns a batch that locks the keys of all mutations, and stores their new values
-// (Percolator, figure 6). The batch locks either all keys or no key. Once all keys of a transaction
-// are prewritten, only a rollback can prevent the commit.
+// Prewrite is the first phase of a commit (Percolator, figure 6). It returns a batch that locks the
+// keys of req.Mutations, and stores their new values. The batch locks either all keys or no key.
+// Once all keys of a transaction are prewritten, only a rollback can prevent the commit.
 //
-// First check req with [PrewriteRequest.check]. Prewrite returns the error of that check, and any
-// error of the snapshot. Whenever Prewrite returns an error, it returns no batch and no result.
+// Below, "this transaction" is the one that began at req.StartTS. Prewrite returns any error of the
+// snapshot. Together with an error, Prewrite always returns an empty Prewritten and a nil batch.
 //
-// Then give each key a verdict: an error, or nil if nothing is wrong with the key. "This
-// transaction" is the one that began at req.StartTS. The first case that fits gives the verdict:
-//  1. The key has a lock of this transaction: nil. The request can arrive twice.
+// # Step 1: check the request
+//
+// If [PrewriteRequest.check] fails, return its error.
+//
+// # Step 2: give each key a verdict
+//
+// A verdict is an error that refuses the key, or nil if nothing is wrong with the key. The first
+// case that fits gives the verdict:
+//  1. The key has a lock of this transaction: nil. A request can arrive twice.
 //  2. This transaction is committed on the key: CommittedError. The request is late.
-//  3. This transaction is rolled back on the key: WriteConflictError with the reason
+//  3. This transaction is rolled back on the key: WriteConflictError with the Reason
 //     SelfRolledBack. Set ConflictStartTS and ConflictCommitTS to req.StartTS.
-//  4. The key has a lock of another transaction, of any kind or age: KeyIsLockedError.
+//  4. The key has a lock of another transaction: KeyIsLockedError. The kind and the age of that
+//     lock don't matter.
 //  5. The key has a write record of any kind with CommitTS > req.StartTS: WriteConflictError with
-//     the reason Optimistic. The error describes the key's newest record.
-//  6. The mutation is OpInsert or OpCheckNotExists, and the key's newest put or delete is a put:
-//     AlreadyExistError.
+//     the Reason Optimistic. ConflictStartTS and ConflictCommitTS are the StartTS and the CommitTS
+//     of the key's newest record.
+//  6. The key's newest put or delete is a put, and the mutation demands a key without a value:
+//     AlreadyExistError. OpInsert and OpCheckNotExists demand that.
 //  7. Otherwise: nil.
 //
-// Pass the verdict of each key to [PrewriteRequest.review], even if the verdict is nil, and take
-// what review returns as the key's new verdict.
+// # Step 3: let review correct each verdict
 //
-// The verdicts of all keys together decide the answer. Again the first case that fits applies:
-//  1. Some key has a CommittedError. The whole request has succeeded before, so the verdicts of the
-//     other keys don't matter. The result is [PrewriteRequest.repeated].
-//  2. Some key has an error other than KeyIsLockedError. Prewrite returns the first such error.
-//  3. Some keys have a KeyIsLockedError. The returned Prewritten lists these keys ([lockList.add]),
-//     and Prewrite returns no error.
-//  4. All verdicts are nil. The given method putLocks writes the locks. It takes one value of the
-//     type target for each key.
+// For each key, make a value of the type target, and set its fields Mutation and key. Pass the
+// target, the key's present lock and the verdict to [PrewriteRequest.review], even if the verdict
+// is nil. The result of review is the key's final verdict. Keep the target, because review sets
+// fields in it that step 5 needs.
 //
-// Before you call putLocks, put each key's new lock into target.lock. Two kinds of keys get no new
-// lock:
+// # Step 4: decide the answer
+//
+// The final verdicts of all keys together decide. The first case that fits applies:
+//  1. At least one verdict is a CommittedError. The whole request has succeeded before, so the
+//     other verdicts don't matter. Return the Prewritten that [PrewriteRequest.repeated] builds,
+//     and no error.
+//  2. At least one verdict is an error other than KeyIsLockedError. Return the first such error, in
+//     the order of req.Mutations.
+//  3. At least one verdict is a KeyIsLockedError. Collect all these errors with [lockList.add].
+//     Return the list in Prewritten.Locked, and no error.
+//  4. All verdicts are nil. Continue with step 5.
+//
+// In cases 1 and 3 nothing is written: the batch can be nil or empty.
+//
+// # Step 5: lock the keys
+//
+// Two kinds of keys get no new lock, and their target.lock stays zero:
 //   - A key with OpCheckNotExists.
 //   - A key that this transaction has prewritten before. For such a key, review has set
 //     target.existing.
 //
-// If some verdict is not nil, nothing is written, and the batch can be nil or empty.
+// For each other key, build the new lock in target.lock:
+//   - Primary, StartTS, TTL, TxnSize and MinCommitTS come from req.
+//   - Kind is KindPut for OpPut and OpInsert, KindDelete for OpDelete, and KindLock for OpLock.
+//   - With KindPut and a value of at most mvcc.MaxShortValue bytes, ShortValue is the value. An
+//     empty value needs a ShortValue that is empty but not nil.
+//   - With KindPut and a longer value, ShortValue is nil. Add the value to the batch with
+//     mvcc.PutValue.
 //
-// The Kind of a new lock is KindPut for OpPut and OpInsert, KindDelete for OpDelete, and KindLock
-// for OpLock. The lock has Primary, StartTS, TTL, TxnSize and MinCommitTS from req. For a put or an
-// insert the lock also holds the value. A value that is longer than mvcc.MaxShortValue is stored
-// outside the lock (mvcc.PutValue).
+// Then pass the batch and the targets of all keys to the given method putLocks, and return its
+// results. putLocks adds the locks to the batch.
 func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Batch, error) {
 	if err := req.check(); err != nil {
 		return Prewritten{}, nil, err

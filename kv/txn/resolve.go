@@ -88,15 +88,18 @@ func FindLocks(snap engine.Snapshot, start []byte, ended map[uint64]uint64) (key
 	return found.keys, next, nil
 }
 
-// Resolve returns a batch that commits or rolls back the locks on the given keys. The argument
-// "ended" says how transactions have ended. It maps the start timestamp of a transaction to its
-// commit timestamp, or to 0 if the transaction was rolled back.
+// Resolve returns a batch that commits or rolls back the locks on the given keys. A client calls
+// Resolve after it has learned how the transactions of these locks have ended.
 //
-// For each key:
-//   - If the key has no lock, or if the lock's StartTS is not in the map ended, the key is skipped.
-//     Perhaps another client has resolved the lock already.
-//   - If ended[lock.StartTS] is 0, the lock is rolled back (rollbackKey).
-//   - Otherwise the lock is committed at ended[lock.StartTS] (commitResolved).
+// The map "ended" has that knowledge. It maps the start timestamp of a transaction to its commit
+// timestamp, or to 0 if the transaction was rolled back. Example: {10: 15, 20: 0} says that
+// transaction 10 has committed at 15, and that transaction 20 was rolled back.
+//
+// For each of the keys, the first case that fits applies:
+//  1. The key has no lock: skip the key. Perhaps another client has resolved the lock already.
+//  2. The map has no entry for lock.StartTS: skip the key. Its lock stays.
+//  3. ended[lock.StartTS] is 0: roll the lock back (rollbackKey).
+//  4. Otherwise commit the lock at the timestamp ended[lock.StartTS] (commitResolved).
 //
 // After an error there is no batch. Errors come from commitResolved, from rollbackKey and from the
 // snapshot.

@@ -52,18 +52,19 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 	return batch, nil
 }
 
-// rollbackKey adds the rollback of userKey to batch, for the transaction that began at startTS.
+// rollbackKey adds the rollback of userKey to batch. Below, "this transaction" is the one that
+// began at startTS. The first case that fits applies:
+//  1. This transaction is committed on the key: the error is CommittedError.
+//  2. This transaction is already rolled back on the key: batch stays unchanged, and the result is
+//     nil.
+//  3. Otherwise add the writes of the rollback to batch.
 //
-// A transaction ends only once:
-//   - If the transaction is committed on the key, the error is CommittedError.
-//   - If the transaction is already rolled back on the key, nothing changes, and the result is nil.
-//
-// Otherwise add writes to batch. After batch is written, all of the following must be true:
+// In case 3, all of the following must be true after batch is written:
 //   - The key has no lock of this transaction. A lock of another transaction stays.
-//   - The key has no long value of this transaction. A long value is a value that the prewrite has
-//     stored outside the lock.
-//   - The key has a record of the rollback (recordRollback), even if the key had no lock. The
-//     record stops a prewrite that arrives later.
+//   - The key has no long value of this transaction. A long value is stored outside the lock. A
+//     lock has one if its Kind is KindPut and its ShortValue is nil.
+//   - The key has a record of the rollback, even if the key had no lock. The given helper
+//     recordRollback adds that record. The record stops a prewrite that arrives later.
 //
 // rollbackKey also returns the errors of reader.
 func rollbackKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS uint64) error {

@@ -28,12 +28,18 @@ type Iterator struct {
 	keyOnly bool
 }
 
-// NewIterator returns an Iterator over the key range that the argument options describes. The first
-// call of Next returns the first pair of the range, in the direction of the scan.
+// NewIterator returns an Iterator over the range of keys that options describes. The iterator reads
+// the values at the timestamp read.TS, and ignores options.Limit. The first call of Next returns
+// the first pair of the range, in the direction of the scan.
 //
-// The iterator reads the values at the timestamp read.TS, and ignores options.Limit. The caller
-// must close both the iterator and the snapshot, and the iterator first. Errors come from the
-// snapshot.
+// The iterator gets its keys from an mvcc.Scanner. The scanner's bounds differ from options.Start
+// and options.End in two ways:
+//   - The scanner takes encoded bounds (mvcc.NewBound).
+//   - The scanner takes a lower and an upper bound, in both directions. In a reverse scan,
+//     options.Start is the upper bound.
+//
+// The caller must close the iterator first, and then the snapshot. NewIterator returns any error of
+// the snapshot.
 func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterator, error) {
 	lower := mvcc.NewBound(options.Start)
 	upper := mvcc.NewBound(options.End)
@@ -49,19 +55,22 @@ func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterato
 	return &Iterator{scanner: scanner, reader: mvcc.NewReader(snap), read: read, keyOnly: options.KeyOnly}, nil
 }
 
-// Next returns the next pair. If the scan's options have KeyOnly set, the pair's Value is nil.
+// Next returns the next pair of the scan. Pair.Key is the user's key, which is not encoded. If the
+// scan's options have KeyOnly set, Pair.Value is nil.
 //
-// Next takes the keys from the iterator's scanner, and treats each key as the function [Get] does
-// (blockedBy, valueOfLock):
-//   - Get would return a value: Next returns the key with that value.
-//   - Get would find no value: Next skips the key.
-//   - Get would return an error, such as a KeyIsLockedError: Next returns the key with that error
-//     in Pair.Err.
+// Next takes entries from the iterator's scanner, and treats each key as the function [Get] does.
+// For each entry, the first case that fits applies:
+//  1. The entry's key doesn't decode: return a pair with that error in Pair.Err.
+//  2. The entry has a lock that blocks the read (blockedBy): the results of valueOfLock decide. If
+//     they have a value, return the key with that value. If they have an error, such as a
+//     KeyIsLockedError, return the key with that error in Pair.Err. If they have neither, skip the
+//     entry.
+//  3. The entry has a value (Entry.Found): return the key with that value.
+//  4. Otherwise skip the entry, and take the next one.
 //
-// If a stored key doesn't decode, Next also returns a pair with the error in Pair.Err.
-//
-// ok is false at the end of the range. ok is also false if the scanner has failed. The caller then
-// gets the scanner's error from Close.
+// ok is true whenever Next returns a pair, even a pair with an error. ok is false at the end of the
+// range. ok is also false if the scanner has failed. The caller then gets the scanner's error from
+// Close.
 func (it *Iterator) Next() (pair Pair, ok bool) {
 	for {
 		entry, ok := it.scanner.Next()
@@ -85,17 +94,21 @@ func (it *Iterator) Close() error {
 	return it.scanner.Close()
 }
 
-// Scan returns the first options.Limit pairs of an [Iterator].
+// Scan returns the pairs of the range that options describes, at most options.Limit pairs. It reads
+// the pairs with an [Iterator], and collects them with [result.add].
 //
 // A locked key doesn't end the scan, so that the client learns of many locks at once. The pair of a
-// locked key counts towards Limit.
+// locked key has a KeyIsLockedError in Pair.Err, and counts for options.Limit. That error is not an
+// error of Scan.
 //
 // Example: a has a value, b is deleted, c is locked, and d has a value. With Limit 2 the result has
 // a with its value, and c with a KeyIsLockedError.
 //
-// A KeyIsLockedError stays in Pair.Err, and is not an error of Scan. Scan returns the errors of the
-// iterator and of [result.add], which refuses a pair with any other error. If Scan returns an
-// error, it returns no pairs.
+// If Scan returns an error, it returns no pairs. The errors are:
+//   - The errors of the iterator. If the iterator fails during the scan, only Iterator.Close
+//     returns the error.
+//   - The errors of [result.add]. It fails if the result becomes too large, or if Pair.Err is an
+//     error other than KeyIsLockedError.
 func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, err error) {
 	it, err := NewIterator(snap, options, read)
 	if err != nil {

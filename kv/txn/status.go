@@ -84,39 +84,54 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 	return status, batch, nil
 }
 
-// primaryStatus returns the status of the transaction that began at req.StartTS, from the state of
-// its primary key req.Primary. Some cases below also change that key. Add their writes to batch.
+// primaryStatus returns the status of the transaction that began at req.StartTS. Another client
+// asks for the status when it has met a lock of that transaction. The transaction's primary key,
+// req.Primary, decides. Some cases below also change that key: add their writes to batch.
 //
-// You may assume that lock is the transaction's own lock on req.Primary, or nil if there is no such
-// lock.
+// You may assume that the argument lock is the transaction's own lock on req.Primary. lock is nil
+// if the transaction has no lock there.
 //
-// Case 1: lock has [expired] at req.CurrentTS. The transaction's client counts as dead. Roll the
-// transaction back on the primary. The action (Status.Action) is TTLExpireRollback.
+// Below, "the action" is Status.Action. A Status with neither Lock nor CommitTS means "rolled
+// back".
 //
-// Case 2: lock has not expired. The transaction is alive, the lock stays, and the status has the
-// lock. If the caller is a reader, req.CallerStartTS is the timestamp of its read. The reader need
-// not wait if the transaction can only commit above that timestamp. The first line that fits
-// applies:
-//   - req.CallerStartTS is 0: the caller is a writer. The action is NoAction.
-//   - lock.MinCommitTS is 0: the transaction's client doesn't support a raised MinCommitTS. The
+// # If lock is nil
+//
+// The first case that fits applies:
+//  1. The transaction is committed on req.Primary. Status.CommitTS is its commit timestamp, and the
 //     action is NoAction.
-//   - lock.MinCommitTS > req.CallerStartTS: the lock doesn't change. The action is
-//     MinCommitTSPushed.
-//   - Otherwise raise the lock's MinCommitTS. The action is MinCommitTSPushed.
+//  2. The transaction is rolled back on req.Primary. The action is NoAction.
+//  3. req.RollbackIfNotExist is true. Roll the transaction back on req.Primary, so that a late
+//     prewrite will fail. The action is LockNotExistRollback.
+//  4. Otherwise the error is TxnNotFoundError. The prewrite can still arrive.
 //
-// The transaction will need a commit timestamp >= MinCommitTS, so the raised value must not be far
-// in the future. Choose any value in this range:
+// # If lock has expired
+//
+// The function [expired] says whether lock has expired at req.CurrentTS. The transaction's client
+// then counts as dead. Roll the transaction back on req.Primary. The action is TTLExpireRollback.
+//
+// # If lock has not expired
+//
+// The transaction is alive. The key stays locked, and Status.Lock is the lock.
+//
+// If the client that asks is a reader, req.CallerStartTS is the timestamp of its read. The reader
+// need not wait if the transaction can only commit above that timestamp. The action
+// MinCommitTSPushed tells the reader so. The first case that fits applies:
+//  1. req.CallerStartTS is 0: the client that asks is a writer. The action is NoAction.
+//  2. lock.MinCommitTS is 0: the transaction's own client doesn't support a raised MinCommitTS. The
+//     action is NoAction.
+//  3. lock.MinCommitTS > req.CallerStartTS: the lock doesn't change. The action is
+//     MinCommitTSPushed.
+//  4. Otherwise raise lock.MinCommitTS, and add the changed lock to batch. The action is
+//     MinCommitTSPushed.
+//
+// In case 4, choose any new value in this range:
 //
 //	req.CallerStartTS < MinCommitTS <= max(req.CallerStartTS+1, req.CurrentTS)
 //
-// Example: with CallerStartTS 20 and CurrentTS 25, each value from 21 to 25 is correct.
+// Example: with CallerStartTS 20 and CurrentTS 25, each value from 21 to 25 is correct. The range
+// has an upper limit because the transaction will need a commit timestamp >= MinCommitTS.
 //
-// Case 3: lock is nil. The first line that fits applies:
-//   - The transaction has ended on the key. The status says whether it was committed or rolled
-//     back. The action is NoAction.
-//   - req.RollbackIfNotExist is set. Roll the transaction back on the key, so that a late prewrite
-//     will fail. The action is LockNotExistRollback.
-//   - Otherwise the error is TxnNotFoundError. The prewrite can still arrive.
+// # Errors
 //
 // primaryStatus also returns the errors of reader.
 func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {

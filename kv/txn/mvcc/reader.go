@@ -27,15 +27,16 @@ func (r *Reader) Close() {
 	}
 }
 
-// Get returns the value that key has at the timestamp ts. The newest put or delete with
-// CommitTS <= ts decides. If that record is a delete, or if there is no such record, found is
-// false. Get ignores locks.
+// Get returns the value that key has at the timestamp ts. Get ignores locks. The newest put or
+// delete of key with CommitTS <= ts decides:
+//   - That record is a put: Get returns its value (Reader.Value), and found is true.
+//   - That record is a delete, or there is no such record: found is false.
 //
 // Example: key has a put of "x" at 10 and a delete at 20. Get finds "x" for 10 <= ts < 20, and
 // nothing for any other ts.
 //
-// For an empty value, found is true, and the returned slice is empty but not nil. The value belongs
-// to the caller.
+// For an empty value, found is true, and the returned slice is empty but not nil. The caller is
+// allowed to keep and change the value.
 //
 // Get returns engine.ErrCorrupt for damaged records, and any error of the snapshot.
 func (r *Reader) Get(key Key, ts uint64) (value []byte, found bool, err error) {
@@ -47,15 +48,18 @@ func (r *Reader) Get(key Key, ts uint64) (value []byte, found bool, err error) {
 	return value, err == nil, err
 }
 
-// Newest returns the newest write record of key with CommitTS <= ts (decodeVersion). The record can
-// be of any kind, even a rollback. If key has no such record, found is false.
+// Newest returns the newest write record of key with CommitTS <= ts. The record can be of any kind,
+// even a rollback. If key has no such record, found is false.
 //
-// Example: key has records at 10, 20 and 30. For ts 25, Newest returns the record at 20.
+// Example: key has records at 10, 20 and 30. For ts 25, Newest returns the record at 20. For ts 5,
+// found is false.
 //
-// The cost must not depend on the number of versions. Don't open a new iterator: [Reader.iterator]
-// returns the one that all reads share.
+// Don't open a new iterator: [Reader.iterator] returns an iterator over the write records of all
+// keys, which all reads share. The given helper decodeVersion returns the record at the iterator's
+// position. The number of the iterator's moves must not depend on the number of versions of key.
 //
-// Newest returns engine.ErrCorrupt for a record that doesn't decode, and any error of the snapshot.
+// Newest returns engine.ErrCorrupt for a record that doesn't decode. It also returns any error of
+// the snapshot or of the iterator.
 func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err error) {
 	it, err := r.iterator()
 	if err != nil {
@@ -68,12 +72,14 @@ func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err er
 	return version, err == nil, err
 }
 
-// Change returns the newest put or delete of key with CommitTS <= ts. If key has no such record,
-// found is false.
+// Change returns the newest write record of key that is a put or a delete, and has CommitTS <= ts.
+// If key has no such record, found is false.
 //
-// Records of the kinds lock and rollback change no value, so Change skips them. A key can have
-// thousands of such records, so don't visit them one by one. When you find such a record,
-// [Version.before] returns the timestamp at which the search continues.
+// Records of the kinds KindLock and KindRollback change no value, so Change skips them. A key can
+// have thousands of these records, so don't visit them one by one. When you find one, call its
+// method [Version.before]:
+//   - If the result more is true, continue the search at the returned timestamp.
+//   - If more is false, key has no older put or delete.
 //
 // Example: key has a put at 10, and rollbacks at 20 and 30. For ts 35, Change returns the put at
 // 10.
@@ -161,24 +167,29 @@ const (
 )
 
 // Outcome returns how the transaction that began at startTS has ended on key. The write records of
-// key decide:
-//   - RolledBack: the record with CommitTS == startTS is a rollback.
-//   - RolledBack: the record with CommitTS == startTS has the flag Write.OverlappedRollback. That
-//     record is the commit of another transaction, and the flag stands for the rollback.
-//   - Committed: a record has StartTS == startTS and is not a rollback. commitTS is the CommitTS of
-//     that record.
-//   - Unknown: none of the cases above applies. The transaction can still have a lock on key.
+// key decide. The first case that fits applies:
+//  1. A record has CommitTS == startTS, and is a rollback: RolledBack. A rollback is stored at the
+//     start timestamp of its transaction.
+//  2. A record has CommitTS == startTS, and has the flag Write.OverlappedRollback: RolledBack. That
+//     record is the commit of another transaction. The flag stands for this transaction's rollback,
+//     which would have the same stored key.
+//  3. A record has StartTS == startTS: Committed. The result commitTS is the CommitTS of that
+//     record.
+//  4. Otherwise: Unknown. The transaction can still have a lock on key.
 //
-// A key can have very many records, and the transaction's own record is usually close to startTS.
-// So visit only records with CommitTS >= startTS, the oldest first, and stop at the transaction's
-// own record. If the transaction has no record on key, the search ends after the newest record of
-// key.
+// In cases 1, 2 and 4, commitTS is 0.
+//
+// A key can have very many records, and the record that decides is usually close to startTS. So
+// search in this way:
+//   - Visit only records with CommitTS >= startTS, the oldest first.
+//   - Stop at the first record that fits case 1, 2 or 3.
+//   - If no record fits, stop after the newest record of key.
 //
 // Example: key has records at 5, 12, 15 and 40. The transaction began at 10 and committed at 15.
 // Outcome can visit the records at 12 and 15, but must not step through the records at 5 and 40.
 //
-// Outcome returns engine.ErrCorrupt for a record that doesn't decode, and any error of the
-// snapshot.
+// Outcome returns engine.ErrCorrupt for a record that doesn't decode. It also returns any error of
+// the snapshot or of the iterator.
 func (r *Reader) Outcome(key Key, startTS uint64) (outcome Outcome, commitTS uint64, err error) {
 	it, err := r.iterator()
 	if err != nil {

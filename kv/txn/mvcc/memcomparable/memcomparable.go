@@ -35,12 +35,15 @@ const (
 // ErrInvalid is the error of Decode for bytes that Encode never returns.
 var ErrInvalid = errors.New("not a memcomparable key")
 
-// Encode returns the encoding of key, in new memory. The documentation of the package shows the
-// format: groups of 8 bytes, each followed by one marker byte. The last group always has at least
-// one byte of padding. So the encoding has len(key)/8+1 groups.
+// Encode returns the encoding of key, in new memory. The top of this file has examples. The format:
+//   - The key is cut into groups of 8 bytes.
+//   - The last group has 0 to 7 bytes of the key. Zero bytes, the padding, fill it up to 8 bytes.
+//     So if len(key) is a multiple of 8, the last group has only padding.
+//   - One marker byte follows each group. The marker is 0xFF minus the number of padding bytes in
+//     the group.
 //
-// Example: keys of 0 to 7 bytes have one group (9 bytes). A key of 8 bytes has two groups (18
-// bytes).
+// So the encoding has len(key)/8+1 groups. Example: a key of 0 to 7 bytes has one group (9 bytes
+// with the marker). A key of 8 bytes has two groups (18 bytes).
 func Encode(key []byte) []byte {
 	encoded := make([]byte, 0, (len(key)/groupSize+1)*(groupSize+1))
 	for {
@@ -56,13 +59,15 @@ func Encode(key []byte) []byte {
 	}
 }
 
-// Decode decodes the key at the beginning of its input. It returns the decoded key, in new memory.
-// The second result, rest, has the bytes that follow the encoded key. So Decode(Encode(k) + suffix)
-// returns k and suffix.
+// Decode is the reverse of Encode. The argument encoded begins with an encoded key, and other bytes
+// can follow. The encoded key ends with the first marker that is not 0xFF.
+//
+// Decode returns the decoded key, in new memory. The result rest has the bytes that follow the
+// encoded key. So Decode(Encode(k) + suffix) returns k and suffix.
 //
 // The error is ErrInvalid in each of these cases:
-//   - The input ends before the last group is complete.
-//   - A marker is not between F7 and FF.
+//   - The input ends before the marker of the key's last group.
+//   - A marker is below 0xF7. Such a marker would mean more than 8 bytes of padding.
 //   - A byte of padding is not zero.
 func Decode(encoded []byte) (key, rest []byte, err error) {
 	key = make([]byte, 0, len(encoded))
