@@ -90,23 +90,32 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 	return results, batch, nil
 }
 
-// lockKey adds a new pessimistic lock of userKey to batch. The new lock has Primary, StartTS,
-// ForUpdateTS, TTL and MinCommitTS from req. In the result, Found says whether the key has a value
-// at req.ForUpdateTS. If req.ReturnValues is set, Value is that value.
+// lockKey takes a pessimistic lock on userKey, and reads the key. Below, "this transaction" is the
+// one that began at req.StartTS. "The new lock" has the Kind mvcc.KindPessimistic. Its Primary,
+// StartTS, ForUpdateTS, TTL and MinCommitTS come from req.
 //
 // If the key already has a lock (the old lock), the first case that fits applies:
 //  1. The old lock belongs to another transaction. The error is KeyIsLockedError.
-//  2. The old lock is not pessimistic: this transaction has prewritten the key. The error is
-//     ErrBadMutation, because the value in the old lock must not be lost.
+//  2. The old lock is not pessimistic, so this transaction has prewritten the key. The error is
+//     ErrBadMutation. A new lock would destroy the value in the old lock.
 //  3. The old lock has ForUpdateTS >= req.ForUpdateTS. The old lock stays, and lockKey succeeds.
-//  4. Otherwise the new lock replaces the old lock. TTL and MinCommitTS must not fall: each is the
-//     maximum of its old value and the value in req.
+//  4. Otherwise add the new lock to batch, where it replaces the old lock. TTL and MinCommitTS must
+//     not fall: each is the maximum of its value in the old lock and its value in req.
 //
-// If the key has no lock, lockKey checks the key's write records. The first case that fits applies:
-//  1. The transaction is rolled back on the key. The error is PessimisticLockRolledBackError.
-//  2. The transaction is committed on the key, or the key has a write record of any kind with
-//     CommitTS > req.ForUpdateTS. The error is [LockRequest.conflict].
-//  3. Otherwise the key gets the new lock.
+// If the key has no lock, the key's write records decide. The first case that fits applies:
+//  1. This transaction is rolled back on the key. The error is PessimisticLockRolledBackError.
+//  2. This transaction is committed on the key. The error is a conflict.
+//  3. The key has a write record of any kind with CommitTS > req.ForUpdateTS. The error is a
+//     conflict.
+//  4. Otherwise add the new lock to batch.
+//
+// For a conflict, return the error that [LockRequest.conflict] builds from the key's newest write
+// record.
+//
+// Whenever lockKey succeeds, also if the old lock stays, the returned LockedKey describes the key
+// at req.ForUpdateTS:
+//   - Found says whether the key has a value at that timestamp.
+//   - Value is that value if req.ReturnValues is true, and nil otherwise.
 //
 // lockKey also returns the errors of reader.
 func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, userKey []byte) (LockedKey, error) {
@@ -181,14 +190,18 @@ func (req *LockRequest) lock(previous *mvcc.Lock) mvcc.Lock {
 	return lock
 }
 
-// UnlockKeys returns a batch that releases pessimistic locks on the given keys. A lock is deleted
-// if all these conditions hold:
-//   - The lock is pessimistic.
+// UnlockKeys returns a batch that releases pessimistic locks of the transaction that began at
+// startTS. First check the arguments with checkKeys. Then, for each of the keys, the batch deletes
+// the key's lock if all three conditions hold:
+//   - lock.Kind is mvcc.KindPessimistic.
 //   - lock.StartTS == startTS.
 //   - lock.ForUpdateTS <= forUpdateTS.
 //
-// All other locks stay, because the request can arrive late. The batch writes no record, because
-// the transaction can continue and lock the keys again.
+// Any other key is skipped without an error, and its lock stays. The request can arrive late, and
+// must not remove a lock that was taken or prewritten since.
+//
+// The batch adds no write record, not even a rollback. The transaction can continue, and lock the
+// keys again.
 //
 // After an error there is no batch. Errors come from checkKeys and from the snapshot.
 func UnlockKeys(snap engine.Snapshot, keys [][]byte, startTS, forUpdateTS uint64) (*engine.Batch, error) {

@@ -153,67 +153,85 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 	return keys
 }
 
-// run prewrites all keys, and commits the transaction. c.async is true if the transaction tries an
-// async commit, and c.onePhase is true if it tries a commit in one phase.
+// run prewrites all keys of the transaction, and commits the transaction.
+//
+// When run begins, c.async says whether to try an async commit, and c.onePhase says whether to try
+// a commit in one phase. These two are the "fast commits". Both fields can be true. If both are
+// false, the commit has two phases, and you can skip what is said below about fast commits.
 //
 // # The result
 //
 // run reports its result in c.outcome, c.commitTS and c.rest. The given method Finish later commits
 // or rolls back the keys in c.rest. c.outcome is one of these three:
-//   - committed: run returns nil. c.rest has the keys that are still locked.
-//   - rolledBack: the transaction can never commit, and run returns the error that says why. c.rest
-//     has the keys that are perhaps locked. If c.unanswered is true (see below), c.rest has all
-//     keys.
+//   - committed: run returns nil. c.commitTS is the commit timestamp. c.rest has the keys that are
+//     still locked.
+//   - rolledBack: the transaction can never commit, and run returns the error that says why. run
+//     itself sends no rollback. c.rest has the keys that are perhaps locked.
 //   - unknown: run has sent a request that would commit the transaction, and doesn't know whether
-//     that request has succeeded. The error wraps ErrUndetermined and the cause.
+//     that request has succeeded. The returned error wraps both ErrUndetermined and the error that
+//     has caused the doubt.
+//
+// In a pessimistic transaction (4e), c.rest already has keys when run begins. These keys are
+// perhaps locked, too.
 //
 // # The first phase
 //
-// With c.async or c.onePhase, first set c.minCommitTS to a new timestamp. The commit timestamp is
-// then not below the commit timestamp of any transaction that has already finished.
+// For a fast commit, first set c.minCommitTS to a new timestamp from the cluster. The commit
+// timestamp is then not below the commit timestamp of any transaction that has already finished.
 //
-// Send the prewrite that [commit.request] builds from c.minCommitTS, c.async and c.onePhase. The
-// answer consists of parts. A part is a piece of the prewrite that one store has executed
-// atomically. The answer also says whether a request was Unanswered: that request got no response,
-// and can still arrive. c.unanswered must be true if any prewrite so far was Unanswered.
+// Then prewrite in attempts, which count from 0. The first attempt sends all of c.mutations. In
+// each attempt:
+//  1. Build the request with [commit.request], and send it with Cluster.Prewrite. The request
+//     depends on c.minCommitTS, c.async and c.onePhase.
+//  2. Note what the answer says, as the next section describes. Do that even if Cluster.Prewrite
+//     has also returned an error.
+//  3. If Cluster.Prewrite has returned an error, the prewrite has failed.
+//  4. If no part of the answer is blocked, the prewrite has succeeded.
+//  5. Pass the locks that block parts to checkWait, and then to [resolve]. If one of the two
+//     returns an error, the prewrite has failed.
+//  6. Begin the next attempt, with only the mutations of the blocked parts.
 //
-// If locks block some parts, repeat these steps until no part is blocked:
-//  1. Update c.unanswered, and update c.async (see "Fast commits").
-//  2. Call checkWait. If checkWait returns an error, the prewrite has failed.
-//  3. Pass the locks to [resolve].
-//  4. Send only the blocked parts again.
+// # The answer to a prewrite
 //
-// If the prewrite fails, the outcome is unknown if all three conditions below hold, and rolledBack
-// otherwise:
-//   - c.async is still true, or c.onePhase is true.
-//   - c.unanswered is true, so a copy of the request can still commit the transaction.
+// If the answer has Unanswered set, c.unanswered becomes true and stays true. It means that a
+// request got no response, and that a copy of the request can still reach a store.
+//
+// The answer consists of parts. A part is a piece of the prewrite that one store has executed
+// atomically. A part is "blocked" if Part.Locked is not empty. A blocked part has locked none of
+// its keys. Each other part has succeeded. For each part that has succeeded:
+//   - Its keys count as locked, for c.rest.
+//   - If its MinCommitTS is above c.minCommitTS, raise c.minCommitTS to that value.
+//   - If its MinCommitTS is 0, c.async becomes false and stays false.
+//   - If its OnePCCommitTS is not 0, the store has committed the transaction in one phase.
+//
+// # If the prewrite has failed
+//
+// The outcome is unknown if all three conditions hold:
+//   - At least one of c.async and c.onePhase is true now.
+//   - c.unanswered is true. So a copy of the request can still commit the transaction.
 //   - isRefusal reports false for the error.
 //
-// # Fast commits
+// Otherwise the outcome is rolledBack. If c.unanswered is true, c.rest must then have all keys of
+// the transaction, because a late copy of the request can still lock them.
 //
-// With c.async or c.onePhase, the prewrite itself can commit the transaction:
-//   - If a part has a OnePCCommitTS, the transaction is committed at that timestamp, and has no
-//     locks.
-//   - If a part succeeds without a MinCommitTS, c.async becomes false and stays false.
-//   - If c.async is still true when all parts have succeeded, the transaction is committed at the
-//     greatest MinCommitTS.
+// # If the prewrite has succeeded
+//
+// The first case that fits applies:
+//  1. A part had a OnePCCommitTS. The outcome is committed, at that timestamp. No key is locked.
+//  2. c.async is still true. The outcome is committed, at the greatest MinCommitTS of all parts.
+//     All keys are still locked.
+//  3. Otherwise all keys are locked, and the second phase follows.
 //
 // # The second phase
 //
-// The second phase follows if the prewrite has succeeded, but has not committed the transaction.
+// Get the commit timestamp from commitTimestamp, which returns a timestamp >= c.minCommitTS. If
+// commitTimestamp fails, the outcome is rolledBack. Don't get this timestamp before the prewrite
+// has succeeded: it must be above every read that came before the locks existed.
 //
-// A part of the prewrite can have a MinCommitTS, and so can a CommitTSExpiredError (see below).
-// Whenever such a MinCommitTS is above c.minCommitTS, raise c.minCommitTS to that value. The commit
-// timestamp must be at least c.minCommitTS.
-//
-// Get the commit timestamp from commitTimestamp, and only after the prewrite. The timestamp is then
-// above every read that came before the locks existed. If commitTimestamp fails, the outcome is
-// rolledBack.
-//
-// Then call Cluster.CommitPrimary with [commit.keys]. Its error decides:
-//   - nil: the outcome is committed.
-//   - CommitTSExpiredError: the error has a higher MinCommitTS. Get a new commit timestamp, and
-//     call CommitPrimary again.
+// Then call Cluster.CommitPrimary with all keys ([commit.keys]). Its error decides:
+//   - nil: the outcome is committed. The keys that CommitPrimary returns are still locked.
+//   - CommitTSExpiredError: if the error's MinCommitTS is above c.minCommitTS, raise c.minCommitTS
+//     to that value. Then repeat the second phase, with a new commit timestamp.
 //   - TxnLockNotFoundError: the outcome is rolledBack.
 //   - Any other error: the outcome is unknown. The cluster repeats requests, so an earlier copy of
 //     the request has perhaps succeeded.

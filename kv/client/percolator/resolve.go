@@ -23,23 +23,25 @@ import (
 // again. If the request is a read, *read has its parameters, such as the timestamp read.TS. If the
 // request is a write, *read is the zero value.
 //
-// If locks is empty, resolve makes no call to the cluster. Otherwise resolve gets exactly one
-// timestamp from the cluster, as the present time.
+// If locks is empty, resolve returns nil and makes no call to the cluster. Otherwise:
+//  1. Get exactly one timestamp from the cluster. It is the present time for all status checks.
+//  2. Divide the locks into groups with byTransaction. The locks of one group have the same
+//     transaction and the same kind.
+//  3. Take the groups in their order. For each group, make one status check, and act as the list
+//     below says. A transaction with two groups gets two checks.
+//  4. If at least one transaction still blocks the request, call Cluster.Wait once. Pass the
+//     argument attempt to Wait.
 //
-// byTransaction divides the locks into groups. All locks of a group belong to one transaction. Take
-// the groups in their order. Make one status check for each group, even if a transaction has two
-// groups because its locks are of different kinds:
+// In step 3, the status of the group's transaction decides:
 //   - The transaction is committed: commit the locks of the group.
-//   - The transaction is rolled back or has expired: roll back the locks of the group.
-//   - The transaction will commit above read.TS (MinCommitTSPushed): add its start timestamp to
-//     read.Resolved, so that the next read ignores its locks.
-//   - Otherwise the transaction still blocks the request.
+//   - The transaction is rolled back, or the status check has just ended it because its lock has
+//     expired: roll back the locks of the group.
+//   - The action is MinCommitTSPushed, so the transaction can only commit above read.TS: add its
+//     start timestamp to read.Resolved. The next read then ignores its locks.
+//   - Otherwise the transaction is alive, and still blocks the request.
 //
-// If any transaction still blocks the request, resolve calls Cluster.Wait once at the end, with the
-// argument attempt.
-//
-// resolve returns the errors of the cluster. If the wait fails, the error wraps two errors: the
-// error of the wait, and the KeyIsLockedError of a lock that still blocks.
+// resolve returns the errors of the cluster. If Wait fails, the returned error wraps two errors:
+// the error of Wait, and the KeyIsLockedError of a lock that still blocks the request.
 func resolve(ctx context.Context, cluster Cluster, attempt int, read *txn.Read, locks []*txn.KeyIsLockedError) error {
 	if len(locks) == 0 {
 		return nil
@@ -127,25 +129,23 @@ func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError
 	return oldest, nil
 }
 
-// endDead finishes the given locks if their transaction is no longer alive. It gets the status of
-// that transaction with statusOf, and returns the status and whether the transaction is alive.
-//
-// If the transaction is not alive, endDead calls endOther, which commits or rolls back the locks,
-// as the status says.
-//
-// callerTS is the timestamp of the read that the locks have blocked, or 0 for a write. The argument
-// now is a recent timestamp, which decides whether a lock has expired.
+// endDead checks the transaction that owns the given locks. If that transaction is no longer alive,
+// endDead commits or rolls back the locks. endDead returns the transaction's status, and whether
+// the transaction is alive.
 //
 // You may assume that locks is not empty, and that all locks have the same Lock.StartTS and the
 // same Lock.Kind.
 //
-// The transaction is alive in each of these cases:
-//   - The status has a lock.
-//   - The status has the action MinCommitTSPushed.
-//   - The status check fails with TxnNotFoundError. The prewrite of the primary can still arrive,
-//     so endDead doesn't return this error.
+// callerTS is the timestamp of the read that the locks have blocked, or 0 for a write. The argument
+// now is a recent timestamp, which decides whether a lock has expired.
 //
-// endDead returns all other errors of the cluster.
+// Get the status with one call of statusOf. The first case that fits applies:
+//  1. statusOf fails with TxnNotFoundError: the transaction is alive, and endDead returns no error.
+//     The prewrite of the primary can still arrive.
+//  2. statusOf fails with another error: endDead returns that error.
+//  3. status.Lock is not nil, or status.Action is MinCommitTSPushed: the transaction is alive.
+//  4. Otherwise the transaction is not alive. Call endOther with status.CommitTS. endOther commits
+//     the locks, or rolls them back if status.CommitTS is 0. endDead returns any error of endOther.
 func endDead(
 	ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError, callerTS, now uint64,
 ) (status txn.Status, alive bool, err error) {

@@ -20,13 +20,17 @@ type Snapshot struct {
 // BatchGet returns the values that the given keys have at the timestamp s.TS. A key without a value
 // is not in the map.
 //
-// If a lock blocks the read of a key, the cluster returns a KeyIsLockedError in that key's
-// Pair.Err. BatchGet then resolves these locks, and reads only the locked keys again. BatchGet
-// repeats this until no lock blocks a key.
+// BatchGet reads in attempts, which count from 0. The first attempt reads all keys. In each
+// attempt:
+//  1. Read the keys with s.Cluster.BatchGet. If a lock blocks the read of a key, that key's
+//     Pair.Err is a KeyIsLockedError.
+//  2. Resolve the locks that have blocked keys. This can add transactions to Read.Resolved, so use
+//     the same txn.Read in all attempts.
+//  3. Leave only the blocked keys for the next attempt.
 //
-// The errors are:
-//   - KeyIsLockedError if a lock still blocks a key when ctx ends.
-//   - Any other error in a Pair.Err.
+// BatchGet ends when no key is left to read. The errors are:
+//   - KeyIsLockedError if a lock still blocks a key when ctx ends. This error comes from step 2.
+//   - An error in a Pair.Err that is not a KeyIsLockedError.
 //   - Any error of the cluster.
 func (s Snapshot) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	values := map[string][]byte{}

@@ -64,13 +64,15 @@ func Begin(ctx context.Context, cluster Cluster) (*Transaction, error) {
 // BatchGet returns the values of keys as this transaction sees them. A key without a value is not
 // in the map.
 //
-// t.changes has the transaction's own writes, which are not committed yet. For each key:
-//   - t.changes has a delete of the key: the key has no value.
-//   - t.changes has another change of the key: the result comes from that change.
-//   - Otherwise the key is read from the snapshot.
+// If t.failed is not nil, for example ErrEnded, BatchGet returns t.failed and reads nothing.
 //
-// If t.failed is set, for example to ErrEnded, BatchGet returns t.failed. Other errors come from
-// Snapshot.BatchGet.
+// t.changes has a Change for each key that the transaction has written or locked. These changes are
+// not committed yet. For each of the keys:
+//   - The key has a Change, and Change.Found is true: the value is Change.Value.
+//   - The key has a Change, and Change.Found is false, as after a delete: the key has no value.
+//   - The key has no Change: the value comes from t.Snapshot.BatchGet.
+//
+// BatchGet also returns the errors of Snapshot.BatchGet.
 func (t *Transaction) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	if t.failed != nil {
 		return nil, t.failed

@@ -53,31 +53,42 @@ type line struct {
 	free    bool   // the lock is released, and the first request was woken
 }
 
-// New returns an empty queue. The queue has no requests, and knows no key and no holder.
+// New returns an empty Queue, in which no request waits. You choose the fields of Queue, and New
+// initializes them.
 func New() *Queue {
 	return &Queue{requests: map[uint64]Wait{}, keys: map[string]*line{}, transactions: map[uint64][]Wait{}}
 }
 
-// Add puts the request w into the queue. The request stays there until Remove.
+// Add puts the request w into the queue, unless its wait would cause a deadlock. The request stays
+// in the queue until Remove.
 //
-// You may assume that no request in the queue has w.ID, and that w.LockedBy != w.StartTS.
+// Two words are used below. The "holder" of a key is the transaction for which all requests for
+// that key wait. A key is "reserved" for a transaction if Released has chosen that transaction to
+// lock the key next.
 //
-// The holder of a key is the transaction for which the key's requests wait. Add makes w.LockedBy
-// the holder of w.Key, even if Add returns an error.
+// You may assume:
+//   - No request in the queue has w.ID.
+//   - w.LockedBy != w.StartTS.
+//   - If w.Key is reserved for w.LockedBy, then w.StartTS > w.LockedBy.
 //
-// w.Key can be reserved: Released has chosen a transaction that should lock the key next.
-//   - If the key is reserved for w.LockedBy, the reservation stays. In this case you may assume
-//     that w.StartTS > w.LockedBy.
-//   - If the key is reserved, but not for w.LockedBy, the reservation ends.
+// Do these steps, in this order:
+//  1. Make w.LockedBy the holder of w.Key, also for the requests that already wait for w.Key. If
+//     the key is reserved for w.LockedBy, the reservation stays. If the key is reserved for another
+//     transaction, the reservation ends.
+//  2. Check whether the transaction w.LockedBy waits for the transaction w.StartTS, directly or
+//     through other transactions. If so, return a DeadlockError with one such cycle of waits. w is
+//     not added, but the changes of step 1 stay.
+//  3. Otherwise add w, and return nil.
 //
-// A deadlock arises if the holder itself waits for w's transaction, directly or through other
-// transactions. Then Add doesn't add w, and returns a DeadlockError with one such cycle of waits.
+// In step 2, a request in the queue waits for the present holder of its key. That can differ from
+// the LockedBy with which the request was added. In DeadlockError.Cycle, each LockedBy is the
+// present holder.
 //
 // Example: transaction 10 waits for 20, and 20 waits for 30. A request with StartTS 30 and LockedBy
 // 10 gets a DeadlockError. The cycle has the waits of 10, 20 and 30, in this order.
 //
-// The search for the cycle must not visit a transaction twice. When the holder of a key changes, a
-// cycle can form without a call of Add. The search must end even if the queue has such a cycle.
+// The search of step 2 must not visit a transaction twice, and must end even if the queue already
+// has a cycle. Such a cycle can form without a call of Add, when the holder of a key changes.
 func (q *Queue) Add(w Wait) error {
 	l := q.keys[string(w.Key)]
 	if l != nil && l.holder != w.LockedBy {
@@ -118,26 +129,30 @@ func (q *Queue) path(from, to uint64, visited map[uint64]bool) []Wait {
 	return nil
 }
 
-// Locked tells the queue that the transaction that began at startTS has locked key. That
-// transaction is the key's holder now, even if the key was reserved for another transaction. The
-// key is no longer reserved. If no request waits for key, nothing changes.
+// Locked tells the queue that a transaction has locked key. startTS is the start timestamp of that
+// transaction. If no request waits for key, nothing changes. Otherwise:
+//   - That transaction becomes the key's holder, even if key was reserved for another transaction.
+//   - key is no longer reserved.
 func (q *Queue) Locked(key []byte, startTS uint64) {
 	if l := q.keys[string(key)]; l != nil {
 		l.holder, l.free = startTS, false
 	}
 }
 
-// Released tells the queue that the lock of key is free. It returns the ID of the request to wake,
-// or false if no request waits for key.
+// Released tells the queue that key is no longer locked. Released chooses one of the requests that
+// wait for key, and returns the ID of that request. The caller then wakes the request. If no
+// request waits for key, ok is false.
 //
-// Released chooses the request with the lowest StartTS, so that no transaction waits forever. Among
-// requests with the same StartTS, Released chooses the lowest ID.
+// Choose the request with the lowest StartTS, so that no transaction waits forever. Among requests
+// with the same StartTS, choose the lowest ID.
 //
 // Example: the requests (ID 1, StartTS 20), (ID 2, StartTS 10) and (ID 3, StartTS 10) wait for key.
 // Released returns 2.
 //
-// The chosen request stays in the queue. The key is now reserved for the transaction of that
-// request, and that transaction is the key's holder.
+// Afterwards:
+//   - The chosen request is still in the queue.
+//   - key is reserved for the transaction of the chosen request.
+//   - That transaction is the key's holder, so the other requests for key now wait for it.
 func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
 	l := q.keys[string(key)]
 	if l == nil {
@@ -156,17 +171,23 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 	return 0
 }
 
-// Remove removes the request with this id from the queue. An unknown id changes nothing.
+// Remove removes the request with this id from the queue. If the queue has no such request, nothing
+// changes.
 //
-// Remove must wake another request if both conditions hold:
-//   - The removed request was chosen to be woken, by Released or by an earlier call of Remove.
-//   - The key is still reserved for the removed request. A reservation ends when Locked or Add
-//     tells the queue that a transaction has locked the key.
+// A woken request can leave without locking its key. Then Remove must choose another request to
+// wake, because nothing else would wake the remaining requests. Remove does that if all three
+// conditions hold:
+//   - The key of the removed request is reserved. A reservation ends when Locked or Add tells the
+//     queue that a transaction has locked the key.
+//   - The removed request is the one that was chosen for this reservation, by Released or by an
+//     earlier call of Remove.
+//   - Another request waits for the key.
 //
-// Then choose the next request for the key as Released does, and return what Released would return.
-// Without this step, nothing would wake the remaining requests.
+// Then do what Released does: choose the next request, reserve the key for its transaction, and
+// return its ID and true. In all other cases ok is false.
 //
-// In all other cases ok is false.
+// Example: the requests 1 and 2 wait for a key, and Released has chosen request 1. Remove(1)
+// returns 2 and true. But if Locked is called for the key before Remove(1), ok is false.
 func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 	w, ok := q.requests[id]
 	if !ok {
@@ -191,11 +212,12 @@ func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 	return 0, false
 }
 
-// Waits returns the requests in the queue, in the order of their IDs.
-//   - In each returned request, LockedBy is the present holder of the key. That can differ from the
-//     value that was passed to Add.
-//   - A request is left out if its own transaction is the holder, because that request waits for no
-//     other transaction.
+// Waits returns the requests that wait for another transaction, in ascending order of ID. These are
+// all requests in the queue whose StartTS differs from the present holder of their key. For
+// example, a request is left out while its key is reserved for the request's own transaction.
+//
+// In each returned request, LockedBy is the present holder of the key. That can differ from the
+// LockedBy that was passed to Add.
 func (q *Queue) Waits() (waits []Wait) {
 	for _, w := range q.requests {
 		w.LockedBy = q.keys[string(w.Key)].holder
