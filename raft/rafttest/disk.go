@@ -1,3 +1,5 @@
+// The simulated disk of a node, and what a crash does to it.
+
 package rafttest
 
 import "tinykv/raft"
@@ -15,13 +17,16 @@ type Disk struct {
 	app app // the application's state at its last flush
 }
 
-// app is the application: a hash chain of all applied entries, and the configuration.
+// app is the state of the application that runs on top of Raft. Instead of data it keeps a hash of
+// all applied entries, so that the states of two nodes are easy to compare.
 type app struct {
-	applied uint64
-	chain   uint64
+	applied uint64 // the index of the last applied entry
+	chain   uint64 // the hash of all applied entries, in order
 	conf    raft.ConfState
 }
 
+// newDisk returns the disk of a new node. An initial voter starts with a snapshot at index 1 that
+// holds conf. If conf has no voters, the disk is empty: that node joins the group later.
 func newDisk(conf raft.ConfState) *Disk {
 	d := &Disk{live: raft.NewMemoryStorage(), durable: raft.NewMemoryStorage()}
 	if len(conf.Voters) > 0 {
@@ -68,6 +73,7 @@ func (d *Disk) write(rd *raft.Ready) error {
 	return writeTo(d.live, rd)
 }
 
+// writeTo stores the snapshot, the hard state and the entries of a Ready in s.
 func writeTo(s *raft.MemoryStorage, rd *raft.Ready) error {
 	if rd.Snapshot != nil {
 		if err := s.ApplySnapshot(*rd.Snapshot); err != nil {
@@ -80,8 +86,8 @@ func writeTo(s *raft.MemoryStorage, rd *raft.Ready) error {
 	return s.Append(rd.Entries)
 }
 
-// sync makes the n oldest writes durable. The application's state is replaced together with a
-// received snapshot.
+// sync makes the n oldest unsynced writes durable. If such a write has a snapshot, the snapshot
+// also replaces the application's durable state.
 func (d *Disk) sync(n int) error {
 	for i := range d.unsynced[:n] {
 		if err := writeTo(d.durable, &d.unsynced[i]); err != nil {
@@ -95,7 +101,8 @@ func (d *Disk) sync(n int) error {
 	return nil
 }
 
-// crash loses a suffix of the unsynced writes. It returns the number of lost writes.
+// crash keeps the oldest crash.Keep unsynced writes, and loses the rest. It returns the number of
+// lost writes.
 func (d *Disk) crash(crash *Crash) (lost int, err error) {
 	kept := min(crash.Keep, len(d.unsynced))
 	lost = len(d.unsynced) - kept
@@ -121,15 +128,15 @@ func (d *Disk) tear() error {
 	return d.sync(1)
 }
 
-// flushApp makes the application's state durable, creates a snapshot of it, and compacts the log.
-// It keeps some entries for followers that lag a little.
+// flushApp saves a as the application's durable state, creates a snapshot of it, and compacts
+// the log. The last keep applied entries stay in the log, for followers that lag a little.
 func (d *Disk) flushApp(a app, keep uint64) error {
 	d.app = a
 	for _, s := range []*raft.MemoryStorage{d.live, d.durable} {
 		snap, _ := s.Snapshot()
 		last, _ := s.LastIndex()
 		if a.applied <= snap.Metadata.Index || a.applied > last {
-			continue
+			continue // s has a snapshot that is new enough, or s lacks the last applied entry
 		}
 		if err := s.CreateSnapshot(a.applied, a.conf, encodeChain(a.chain)); err != nil {
 			return err
@@ -144,6 +151,7 @@ func (d *Disk) flushApp(a app, keep uint64) error {
 	return nil
 }
 
+// appOf returns the application's state that a snapshot contains.
 func appOf(s *raft.Snapshot) app {
 	return app{applied: s.Metadata.Index, chain: decodeChain(s.Data), conf: s.Metadata.ConfState}
 }

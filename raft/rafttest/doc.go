@@ -23,6 +23,8 @@
 //	persist-before-send   votes, acknowledgements and new terms are durable before they are sent (package raft)
 //	durable-quorum        committed entries are durable on a majority (while the configuration is fixed)
 //	linearizable-read     a read sees every write that was acknowledged, or read, before it began (§8)
+//	one-answer            a node answers a read at most once
+//	ready                 RawNode.Ready returns no error
 //	liveness              after the faults, clients make progress within a bounded number of ticks
 //	flood, rest           no request repeats without end (Flood), and a node without input becomes idle
 //
@@ -32,6 +34,9 @@
 // node 3 crashes while it handles that message. A trace is this list as text (trace.go), which you
 // can shorten and edit. It also replays on changed code, as far as its decisions still apply.
 // Package simkit runs the seeds, writes the trace of a failure, shrinks it and draws it.
+//
+// An effect is one action of a node, such as sending a message, writing to the disk or applying an
+// entry. A node can crash between any two effects.
 //
 // Scripts (script.go) are short tests in the protocol's notation, with the expected output next to
 // the commands.

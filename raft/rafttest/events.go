@@ -7,25 +7,26 @@ import "tinykv/raft"
 type eventKind uint8
 
 const (
-	evTick eventKind = iota + 1
-	evDeliver
-	evSynced
-	evApply
-	evRestart
-	evSnapReport
-	evUnreachable
-	evPropose
-	evRead
-	evNemesis
+	evTick        eventKind = iota + 1 // the node's clock ticks
+	evDeliver                          // a message arrives at the node
+	evSynced                           // the node's oldest write is finished
+	evApply                            // the node applies its oldest batch of committed entries (AsyncStorage)
+	evRestart                          // the node starts again after a crash
+	evSnapReport                       // the transport tells the node whether its snapshot was delivered
+	evUnreachable                      // the transport tells the node that the receiver of a message is unreachable
+	evPropose                          // a client writes
+	evRead                             // a client reads
+	evNemesis                          // the nemesis injects the next fault
 )
 
-// event happens at a node, or to the clients or the nemesis. An event of a node is void after the
-// node has restarted, unless it delivers a message.
+// event is something that is scheduled to happen. An event at a node is void, and is ignored, if
+// the node has restarted since the event was scheduled. Only evDeliver is never void: a message in
+// the network outlives a restart of its receiver.
 type event struct {
 	kind        eventKind
-	node        *node
-	incarnation int
-	msg         *raft.Message
+	node        *node         // nil for the events of the clients and of the nemesis
+	incarnation int           // node.incarnation when the event was scheduled
+	msg         *raft.Message // for evDeliver, evSnapReport and evUnreachable
 }
 
 // schedule queues an event. A replay doesn't schedule events, because its decisions come from a
@@ -36,10 +37,11 @@ func (c *Cluster) schedule(delay int64, e event) {
 	}
 }
 
-// schedule queues an event for the node's present incarnation.
+// schedule queues an event for the node's present incarnation, which lasts until the next restart.
 func (n *node) schedule(delay int64, kind eventKind) { n.scheduleAbout(delay, kind, nil) }
 
-// scheduleAbout is schedule for the transport's report about a message.
+// scheduleAbout is like schedule, but the event carries the message m on which the transport
+// reports.
 func (n *node) scheduleAbout(delay int64, kind eventKind, m *raft.Message) {
 	n.c.schedule(delay, event{kind: kind, node: n, incarnation: n.incarnation, msg: m})
 }
@@ -94,7 +96,9 @@ func (n *node) handle(e *event) {
 	n.c.do(&d)
 }
 
-// deliverNow delivers a message, or drops it if the receiver is down.
+// deliverNow delivers a message, or drops it if the receiver is down. A run with BiasChanges drops
+// two more kinds of messages: the last messages of the leader that stays down after the faults, and
+// the messages that a horizon excludes (see beyondHorizon).
 func (c *Cluster) deliverNow(to *node, m *raft.Message) {
 	verb := VerbDeliver
 	fromFailedLeader := !c.faults && m.From == c.failedLeader && !c.nodes[m.From-1].running()

@@ -17,8 +17,8 @@ const (
 // Flood detects a request that repeats without end. Such a run would last until the time limit of
 // its test, and tell nothing. The zero value is ready for use.
 type Flood struct {
-	window int64
-	counts map[request]int
+	window int64           // the number of the present window of floodTicks ticks
+	counts map[request]int // how often each request was sent in that window
 }
 
 // request has the fields that tell two requests apart.
@@ -29,10 +29,11 @@ type request struct {
 }
 
 // Count counts a message that a member of a region sends at a tick. It reports whether the message
-// has exceeded the budget. Responses don't count, because each has its request.
+// has exceeded the budget. Responses don't count: a response repeats only if its request repeats.
 func (f *Flood) Count(tick int64, region uint64, m *raft.Message) (exceeded bool) {
 	switch m.Type {
 	case raft.MsgApp, raft.MsgHeartbeat, raft.MsgSnap, raft.MsgVote, raft.MsgPreVote, raft.MsgTimeoutNow:
+		// These are the requests that count.
 	default:
 		return false
 	}
@@ -43,7 +44,17 @@ func (f *Flood) Count(tick int64, region uint64, m *raft.Message) (exceeded bool
 		f.window = window
 		clear(f.counts)
 	}
-	r := request{region, m.From, m.To, m.Term, m.Index, m.Commit, m.Context, len(m.Entries), m.Type}
+	r := request{
+		region:  region,
+		from:    m.From,
+		to:      m.To,
+		term:    m.Term,
+		index:   m.Index,
+		commit:  m.Commit,
+		context: m.Context,
+		entries: len(m.Entries),
+		kind:    m.Type,
+	}
 	f.counts[r]++
 	return f.counts[r] > floodLimit
 }

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// A run allocates much and keeps little, so garbage collection may wait.
+// TestMain makes garbage collection less frequent. A simulation allocates much memory but keeps
+// little of it, so the heap stays small anyway.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	os.Exit(m.Run())

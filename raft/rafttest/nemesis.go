@@ -8,18 +8,20 @@ import (
 	"tinykv/raft"
 )
 
-// nemesis injects one fault and schedules the next.
+// nemesis injects one fault and schedules the next. If the run has a Bias, that kind of fault is
+// preferred.
 func (c *Cluster) nemesis() {
 	if !c.faults {
 		return
 	}
-	c.horizons = nil
+	c.horizons = nil // the horizons of changeRole last only until the next fault
 	n := c.nodes[c.rnd.IntN(len(c.nodes))]
-	pause := int64(30 * tickMicros)
+	maxPause := int64(30 * tickMicros)
 	switch c.opts.Bias {
 	case BiasTransfers, BiasRestarts, BiasChanges:
-		pause = 8 * tickMicros
+		maxPause = 8 * tickMicros
 	}
+
 	switch {
 	case c.opts.Bias == BiasTransfers && c.rnd.IntN(2) == 0:
 		c.transfer(n)
@@ -30,12 +32,13 @@ func (c *Cluster) nemesis() {
 	case c.opts.Bias == BiasChanges && c.rnd.IntN(3) > 0:
 		c.changeRole(n)
 	case c.opts.Bias == BiasLeases:
-		c.schedule(c.stressLease(), event{kind: evNemesis})
+		untilNextPhase := c.stressLease()
+		c.schedule(untilNextPhase, event{kind: evNemesis})
 		return
 	default:
 		c.anyFault(n)
 	}
-	c.schedule(c.rnd.Int64N(pause), event{kind: evNemesis})
+	c.schedule(c.rnd.Int64N(maxPause), event{kind: evNemesis})
 }
 
 // disruptLeader crashes or isolates the leader. An isolated leader appends entries that few nodes
@@ -50,6 +53,8 @@ func (c *Cluster) disruptLeader() {
 			c.restart(n, 20*tickMicros)
 			continue
 		}
+
+		// Cut each direction of each of the leader's links with a probability of 3/4.
 		c.cover("leader isolated")
 		for to := range c.nodes {
 			if c.rnd.IntN(4) > 0 {
@@ -62,9 +67,11 @@ func (c *Cluster) disruptLeader() {
 	}
 }
 
-// stressLease has three phases. First a follower can't hear the leader, and so wants to campaign.
-// Then the leader is isolated from all nodes, and some of them restart, so that they forget the
-// leader. Then all links heal. It returns the time until the next phase.
+// stressLease carries out the next of three phases, and returns the time until the phase after it.
+//
+// In phase 1 a follower can't hear the leader, and so wants to campaign. In phase 2 the leader is
+// isolated from all nodes, and some of them restart, so that they forget the leader. In phase 0 all
+// links heal. c.leasePhase is the phase that the previous call began.
 func (c *Cluster) stressLease() int64 {
 	leader := slices.IndexFunc(c.nodes, (*node).leads)
 	if leader < 0 || c.leasePhase == 2 {
@@ -87,6 +94,7 @@ func (c *Cluster) stressLease() int64 {
 	return tickMicros * (4 + c.rnd.Int64N(12))
 }
 
+// cutBoth cuts both directions of the link between c.nodes[a] and c.nodes[b].
 func (c *Cluster) cutBoth(a, b int) {
 	if a != b {
 		c.cut(a, b)
@@ -104,7 +112,7 @@ func (c *Cluster) restart(n *node, within int64) {
 	}
 }
 
-// anyFault injects a random fault.
+// anyFault injects a random fault. A fault with several case numbers is that much more likely.
 func (c *Cluster) anyFault(n *node) {
 	switch c.rnd.IntN(12) {
 	case 0, 1:
@@ -120,7 +128,8 @@ func (c *Cluster) anyFault(n *node) {
 	case 7:
 		c.net.drawFaults(c.rnd)
 	case 8, 9:
-		c.do(&Decision{At: c.now, Verb: VerbFlush, Node: n.id, Count: c.rnd.IntN(20)})
+		keptEntries := c.rnd.IntN(20)
+		c.do(&Decision{At: c.now, Verb: VerbFlush, Node: n.id, Count: keptEntries})
 	case 10:
 		c.transfer(n)
 	case 11:
@@ -140,6 +149,7 @@ func (c *Cluster) flush(n *node, keep uint64) {
 	c.hashEvent(n, "flush", n.app.applied)
 }
 
+// transfer asks n to transfer the leadership to a random node.
 func (c *Cluster) transfer(n *node) {
 	c.do(&Decision{At: c.now, Verb: VerbTransfer, Node: n.id, To: uint64(1 + c.rnd.IntN(len(c.nodes)))})
 }
@@ -149,19 +159,23 @@ func (c *Cluster) changeConf(n *node) {
 	if c.opts.Spares == 0 {
 		return
 	}
-	cc := raft.ConfChange{Transition: raft.ConfChangeTransition(c.rnd.IntN(3))}
+	const transitions = 3 // auto, implicit and explicit; numbered from 0
+	const changeTypes = 3 // add a voter, add a learner and remove a node; numbered from 1
+	cc := raft.ConfChange{Transition: raft.ConfChangeTransition(c.rnd.IntN(transitions))}
 	for range c.rnd.IntN(4) {
 		cc.Changes = append(cc.Changes, raft.ConfChangeSingle{
-			Type:   raft.ConfChangeType(1 + c.rnd.IntN(3)),
+			Type:   raft.ConfChangeType(1 + c.rnd.IntN(changeTypes)),
 			NodeID: uint64(1 + c.rnd.IntN(len(c.nodes))),
 		})
 	}
 	c.do(&Decision{At: c.now, Verb: VerbChange, Node: n.id, Change: cc})
 }
 
-// changeRole asks the leader to promote a node if that is a learner, and otherwise to make it one.
-// A write follows before the change is committed. Each node gets a horizon, so that the logs and
-// the commit indexes end at different points around the change.
+// changeRole asks the leader to promote n if n is a learner, and otherwise to make n a learner.
+//
+// In half of the calls, a write follows before the change is committed, and each node gets a random
+// horizon. Then the logs and the commit indexes of the nodes end at different points around the
+// change.
 func (c *Cluster) changeRole(n *node) {
 	at := slices.IndexFunc(c.nodes, (*node).leads)
 	if at < 0 || c.nodes[at] == n {
@@ -175,22 +189,28 @@ func (c *Cluster) changeRole(n *node) {
 	cc := raft.ConfChange{Changes: []raft.ConfChangeSingle{change}}
 	c.healLinks()
 	c.do(&Decision{At: c.now, Verb: VerbChange, Node: leader.id, Change: cc})
-	if !leader.running() || c.rnd.IntN(2) == 0 { // it may have crashed during that step
+	if !leader.running() || c.rnd.IntN(2) == 0 { // the leader may have crashed while it proposed
 		return
 	}
-	index := leader.rn.LastIndex()
+
+	beforeChange := leader.rn.LastIndex() - 1
 	c.horizons = map[uint64]horizon{}
-	for _, o := range c.nodes {
-		c.horizons[o.id] = horizon{entries: index - 1 + c.rnd.Uint64N(3), commit: index - 1 + c.rnd.Uint64N(2)}
+	for _, member := range c.nodes {
+		c.horizons[member.id] = horizon{
+			entries: beforeChange + c.rnd.Uint64N(3), // before the change, at the change, or at the write
+			commit:  beforeChange + c.rnd.Uint64N(2), // before the change, or at the change
+		}
 	}
 	c.do(&Decision{At: c.now, Verb: VerbPropose, Node: leader.id, Value: c.nextID + 1, Count: 1})
 	c.nextID++
 }
 
-// horizon is the last entry and the last commit index that reach a node, until the next fault.
+// horizon limits what a node learns from the leader until the next fault. entries is the highest
+// index of an entry that reaches the node, and commit is the highest commit index.
 type horizon struct{ entries, commit uint64 }
 
-// beyondHorizon reports whether the network loses a message of a leader.
+// beyondHorizon reports whether m is a leader's message that carries more than the horizon of its
+// receiver allows. The network loses such a message.
 func (c *Cluster) beyondHorizon(m *raft.Message) bool {
 	h, limited := c.horizons[m.To]
 	fromLeader := m.Type == raft.MsgApp || m.Type == raft.MsgHeartbeat
@@ -200,8 +220,8 @@ func (c *Cluster) beyondHorizon(m *raft.Message) bool {
 	return m.Commit > h.commit || m.Index+uint64(len(m.Entries)) > h.entries
 }
 
-// command returns the data of the n-th proposal: readable, unique, and as large as a small real
-// command.
+// command returns the data of the n-th proposal, such as "w0000042". The data is readable, unique,
+// and as large as a small real command.
 func command(n uint64) []byte {
 	text := []byte("w0000000")
 	for i := len(text) - 1; i > 0; i-- {
@@ -216,7 +236,9 @@ func (c *Cluster) propose() {
 	n := c.nodes[c.rnd.IntN(len(c.nodes))]
 	count := 1 + c.rnd.IntN(3)
 	if c.leasePhase == 1 {
-		count = 0 // the isolated follower must stay up to date, or it would get no vote
+		// stressLease has cut a follower off from the leader. The follower would miss new entries,
+		// and with a shorter log it would get no vote.
+		count = 0
 	}
 	c.do(&Decision{At: c.now, Verb: VerbPropose, Node: n.id, Value: c.nextID + 1, Count: count})
 	c.nextID += uint64(count)

@@ -1,3 +1,6 @@
+// The simulated network. Its functions name a node by its index in Cluster.nodes, which is the
+// node's id minus 1.
+
 package rafttest
 
 import (
@@ -9,11 +12,11 @@ import (
 // network delays, loses, duplicates and reorders messages. Each direction of a link can be cut on
 // its own.
 type network struct {
-	n                 int
-	cut               []bool // from*n+to
-	lossPerMille      int    // so many of 1000 messages are lost
-	duplicatePerMille int
-	delayPerMille     int // so many take up to 30 ticks, and so arrive out of order
+	n                 int    // the number of nodes
+	cut               []bool // cut[from*n+to] is true if that direction of the link is cut
+	lossPerMille      int    // how many of 1000 messages are lost
+	duplicatePerMille int    // how many of 1000 messages are duplicated
+	delayPerMille     int    // how many of 1000 messages take up to 30 ticks, and so arrive out of order
 }
 
 func newNetwork(n int) network { return network{n: n, cut: make([]bool, n*n)} }
@@ -26,6 +29,7 @@ func (w *network) drawFaults(rnd *rand.Rand) {
 	w.delayPerMille = oneOf(0, 10, 100)
 }
 
+// heal ends all faults of the network.
 func (w *network) heal() {
 	w.lossPerMille = 0
 	w.duplicatePerMille = 0
@@ -42,8 +46,8 @@ func (w *network) isCut(from, to int) bool { return w.cut[from*w.n+to] }
 // linked reports whether messages pass between two nodes in both directions.
 func (w *network) linked(a, b int) bool { return !w.isCut(a, b) && !w.isCut(b, a) }
 
-// cutRandomLinks cuts each link with a probability that is drawn too, most often in both
-// directions.
+// cutRandomLinks draws a probability, and then cuts each link with that probability. Two of three
+// cuts affect both directions.
 func (c *Cluster) cutRandomLinks() {
 	percent := 10 + c.rnd.IntN(70)
 	for a := range c.net.n {
@@ -65,7 +69,7 @@ func (c *Cluster) cutRandomLinks() {
 
 // partition splits the nodes into two groups without links between them.
 func (c *Cluster) partition() {
-	sides := c.rnd.Uint64() // one bit for each node
+	sides := c.rnd.Uint64() // bit i says on which side node i is
 	for from := range c.net.n {
 		for to := range c.net.n {
 			if (sides>>from)&1 != (sides>>to)&1 {
@@ -79,7 +83,8 @@ func (c *Cluster) cut(from, to int) {
 	c.do(&Decision{At: c.now, Verb: VerbCut, Node: uint64(from + 1), To: uint64(to + 1)})
 }
 
-// transmit puts a message into the network. In a replay it waits there for a decision.
+// transmit puts a message of n into the network. In a replay the message waits there until a
+// decision delivers or drops it.
 func (c *Cluster) transmit(n *node, m raft.Message) {
 	if c.node(m.To) == nil {
 		return
@@ -88,7 +93,9 @@ func (c *Cluster) transmit(n *node, m raft.Message) {
 	if c.opts.LogEvents {
 		c.logNode(n, "sends "+FormatMessage(msg))
 	}
-	if c.flood.Count(c.now/tickMicros, 0, msg) {
+	const region = 0 // this simulator has only one Raft group
+	flooded := c.flood.Count(c.now/tickMicros, region, msg)
+	if flooded {
 		panic(c.flood.Failure(FormatMessage(msg)))
 	}
 	if c.recording || c.replaying {
@@ -111,12 +118,13 @@ func (c *Cluster) decideFate(from *node, m *raft.Message) {
 	}
 	if m.Type == raft.MsgSnap {
 		c.cover("snapshot sent")
-		from.scheduleAbout(c.latency(), evSnapReport, &raft.Message{To: m.To, Reject: lost})
+		report := &raft.Message{To: m.To, Reject: lost} // node.handle reports Reject as a failure
+		from.scheduleAbout(c.latency(), evSnapReport, report)
 	}
 	if lost {
 		c.cover("message lost")
 		c.networkDecision(VerbDrop, m)
-		if c.rnd.IntN(4) == 0 {
+		if c.rnd.IntN(4) == 0 { // the transport notices only some losses
 			from.scheduleAbout(0, evUnreachable, m)
 		}
 		return
@@ -137,6 +145,8 @@ func (c *Cluster) deliver(m *raft.Message) {
 	c.schedule(c.latency(), event{kind: evDeliver, node: c.nodes[m.To-1], msg: m})
 }
 
+// latency draws the time that a message takes, in microseconds. Usually it is less than a third of
+// a tick.
 func (c *Cluster) latency() int64 {
 	if c.happens(c.net.delayPerMille) {
 		return c.rnd.Int64N(30 * tickMicros)

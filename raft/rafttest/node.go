@@ -7,45 +7,48 @@ import (
 	"tinykv/raft"
 )
 
-// node is one process. It follows the rules of package raft for its caller, one effect at a time,
-// so that it can crash between any two.
+// node is one simulated process: a RawNode, its disk and its application. The node handles each
+// Ready as package raft demands. It does so one effect at a time, such as one message sent or one
+// entry applied, so that it can crash between any two effects.
 type node struct {
 	c           *Cluster
 	id          uint64
 	rn          *raft.RawNode // nil while the node is down
 	disk        *Disk
-	incarnation int
-	app         app
+	incarnation int // rises with each start; events that were scheduled for an earlier value are ignored
+	app         app // the application's state in memory
 
 	outstanding    bool           // without AsyncStorage: a Ready waits for its sync
 	unsyncedWrites int            // completed writes without MustSync; the next sync includes them
 	writes         []pendingWrite // oldest first
 	applies        []raft.Ready   // with AsyncStorage: committed entries to apply
 
-	proposed     []proposal // what this node has proposed as the leader, and not yet applied
-	pendingReads []raft.ReadState
-	hard         raft.HardState // the last hard state since the start
-	wasLeader    bool
-	period       int64 // microseconds between ticks
+	proposed     []proposal       // the entries that this node has proposed as the leader, and not yet applied
+	pendingReads []raft.ReadState // reads that wait until their index is applied
+	hard         raft.HardState   // the hard state at the last checkNode
+	wasLeader    bool             // whether the node was the leader at the last checkNode
+	period       int64            // microseconds between ticks
 
-	tickedAt    int64 // in a replay: the time of the last tick, or of the start
-	loggedState string
+	tickedAt    int64  // in a replay: the time of the last tick, or of the start
+	loggedState string // the state that logState last wrote to the event log
 
 	readyAt int64 // the time of the last Ready
-	readies int   // how many Readies had that time
+	readies int   // how many Readies the node has had at the time readyAt
 }
 
 // pendingWrite is a Ready whose write isn't finished.
 type pendingWrite struct {
 	rd    raft.Ready
-	dirty int // 1 if the disk has a new unsynced write, otherwise 0
+	dirty int // the number of writes that rd added to Disk.unsynced: 0 or 1
 }
 
 // proposal identifies a proposed entry, to recognize it when it is applied.
 type proposal struct{ index, term uint64 }
 
+// encodeChain returns the data of a snapshot: the application's hash of all applied entries.
 func encodeChain(h uint64) []byte { return binary.LittleEndian.AppendUint64(nil, h) }
 
+// decodeChain is the inverse of encodeChain. It returns 0 for a snapshot without data.
 func decodeChain(b []byte) uint64 {
 	if len(b) != 8 {
 		return 0
@@ -66,6 +69,8 @@ func (n *node) start(seed uint64) {
 	if err != nil {
 		n.c.fail("restart", "node %d does not start: %v", n.id, err)
 	}
+
+	// The node forgets everything that it had only in memory.
 	*n = node{
 		c:           n.c,
 		id:          n.id,
@@ -79,6 +84,7 @@ func (n *node) start(seed uint64) {
 	n.schedule(n.c.rnd.Int64N(n.period), evTick)
 }
 
+// index returns the node's position in Cluster.nodes.
 func (n *node) index() int { return int(n.id - 1) }
 
 func (n *node) running() bool { return n.rn != nil }
@@ -107,14 +113,15 @@ func (n *node) crash(crash *Crash) {
 	n.c.hashEvent(n, "crash", uint64(lost))
 }
 
-// mayCrash is called between any two effects. It reports whether the node is down.
+// mayCrash is called between any two effects. It may crash the node here, and then schedules the
+// restart. It reports whether the node is down, in which case the caller must stop.
 func (n *node) mayCrash() bool {
 	if !n.running() {
 		return true
 	}
 	if crash := n.c.crashHere(n); crash != nil {
 		n.crash(crash)
-		n.schedule(n.c.rnd.Int64N(400_000), evRestart)
+		n.schedule(n.c.rnd.Int64N(40*tickMicros), evRestart)
 	}
 	return !n.running()
 }
@@ -143,9 +150,12 @@ func (n *node) pump() {
 	}
 }
 
-// countReady detects a node that is never idle. A Ready takes no time, so time would stand still.
+// countReady fails the run if the node has one Ready after another without end. A Ready takes no
+// virtual time, so such a run would never finish.
 func (n *node) countReady() {
-	const limit = 3 * floodLimit // a message that repeats is found first, and tells more
+	// The limit is above floodLimit. So if a repeated message causes the Readies, Flood fails the
+	// run first, and its error names that message.
+	const limit = 3 * floodLimit
 	if n.readyAt != n.c.now {
 		n.readyAt = n.c.now
 		n.readies = 0
@@ -165,11 +175,12 @@ func (n *node) beginReady(rd raft.Ready) {
 			return
 		}
 	}
+
 	if rd.Snapshot != nil {
 		n.c.cover("snapshot installed")
 	}
 	n.checkTruncation(&rd)
-	before := len(n.disk.unsynced)
+	unsyncedBefore := len(n.disk.unsynced)
 	if err := n.disk.write(&rd); err != nil {
 		n.c.fail("disk", "node %d: %v", n.id, err)
 	}
@@ -177,7 +188,10 @@ func (n *node) beginReady(rd raft.Ready) {
 	if n.mayCrash() {
 		return
 	}
-	n.writes = append(n.writes, pendingWrite{rd: rd, dirty: len(n.disk.unsynced) - before})
+
+	// finishReady continues when the write is finished. That is at once, unless the write needs a
+	// sync or an earlier write is still pending.
+	n.writes = append(n.writes, pendingWrite{rd: rd, dirty: len(n.disk.unsynced) - unsyncedBefore})
 	var delay int64
 	if rd.MustSync || len(n.writes) > 1 {
 		delay = n.c.syncDelay()
@@ -185,8 +199,9 @@ func (n *node) beginReady(rd raft.Ready) {
 	n.schedule(delay, evSynced)
 }
 
-// finishReady completes the oldest write, if there is one: it syncs the disk, sends the deferred
-// messages and applies the committed entries.
+// finishReady completes the oldest write: it syncs the disk, sends the deferred messages and
+// applies the committed entries. It reports whether there was a write, even if the node crashes
+// meanwhile.
 func (n *node) finishReady() bool {
 	if len(n.writes) == 0 {
 		return false
@@ -207,6 +222,7 @@ func (n *node) finishReady() bool {
 	if n.mayCrash() {
 		return true
 	}
+
 	for _, m := range w.rd.Deferred() {
 		n.c.checkDeferred(n, &m)
 		n.send(m)
@@ -214,6 +230,8 @@ func (n *node) finishReady() bool {
 			return true
 		}
 	}
+
+	// With AsyncStorage, applyNext applies the entries later.
 	if n.c.opts.Config.AsyncStorage {
 		n.rn.Persisted(w.rd.Number)
 		if len(w.rd.CommittedEntries) > 0 {
@@ -222,7 +240,7 @@ func (n *node) finishReady() bool {
 		}
 		return true
 	}
-	if n.apply(w.rd.CommittedEntries) {
+	if stillUp := n.apply(w.rd.CommittedEntries); stillUp {
 		n.outstanding = false
 		n.rn.Advance()
 	}
@@ -240,7 +258,7 @@ func (n *node) applyNext() bool {
 	for len(entries) > 0 && entries[0].Index <= n.app.applied {
 		entries = entries[1:] // covered by a newer snapshot
 	}
-	if n.apply(entries) {
+	if stillUp := n.apply(entries); stillUp {
 		n.rn.Applied(n.app.applied)
 	}
 	return true
@@ -269,6 +287,8 @@ func (n *node) apply(entries []raft.Entry) bool {
 	return true
 }
 
+// applyConf applies a configuration change. If the RawNode rejects the change, the configuration
+// stays as it is.
 func (n *node) applyConf(e *raft.Entry) {
 	cc, err := raft.DecodeConfChange(e.Data)
 	if err != nil {
@@ -278,7 +298,10 @@ func (n *node) applyConf(e *raft.Entry) {
 	if err == nil {
 		n.app.conf = conf
 	}
-	if n.c.faults && n.c.opts.Bias == BiasChanges && !n.rn.IsLeader() {
+	// With BiasChanges, the faults end when a follower applies a change, and the follower's leader
+	// then stays down (see faultPhase).
+	choosesFailedLeader := n.c.faults && n.c.opts.Bias == BiasChanges
+	if choosesFailedLeader && !n.rn.IsLeader() {
 		n.c.failedLeader = n.rn.Lead()
 	}
 	if len(conf.VotersOutgoing) > 0 {
@@ -297,7 +320,8 @@ func (n *node) addProposal(p proposal) {
 	n.proposed = append(n.proposed, p)
 }
 
-// acknowledge responds to the client whose proposal was applied, if this node proposed it.
+// acknowledge counts the applied entry e as an acknowledged write, if this node proposed e. It
+// forgets all proposals up to e's index.
 func (n *node) acknowledge(e *raft.Entry) {
 	for len(n.proposed) > 0 && n.proposed[0].index <= e.Index {
 		p := n.proposed[0]
@@ -317,6 +341,7 @@ func (n *node) takeReads(rd *raft.Ready) {
 	}
 }
 
+// serveReads serves the pending reads whose index is applied, and keeps the others.
 func (n *node) serveReads() {
 	kept := n.pendingReads[:0]
 	for _, r := range n.pendingReads {

@@ -7,8 +7,9 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// A leader is elected and serves clients as long as some node has two-way links to a quorum whose
-// logs aren't ahead of its own.
+// In a partial network, random links stay cut after the other faults have ended. A leader must
+// still be elected and serve clients, as long as some node has two-way links to a quorum whose logs
+// aren't ahead of its own.
 func TestPartialNetworks(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: make sim")

@@ -12,6 +12,8 @@ import (
 func (c *Cluster) faultPhase() {
 	c.faults = !c.opts.NoFaults
 	if c.faults {
+		// The probability of a crash between two effects of a node, in units of 2^-32: never, or
+		// one in 65536, 8192 or 2048.
 		rates := []uint32{0, 1 << 16, 1 << 19, 1 << 21}
 		c.crashes = rates[c.rnd.IntN(len(rates))]
 		c.net.drawFaults(c.rnd)
@@ -25,7 +27,9 @@ func (c *Cluster) faultPhase() {
 	if c.opts.Bias != BiasChanges {
 		return
 	}
-	// The faults continue until a follower applies the next change.
+
+	// With BiasChanges, the faults continue until a follower applies the next configuration change.
+	// node.applyConf then sets failedLeader to that follower's leader.
 	c.failedLeader = raft.None
 	end = c.now + 200*tickMicros
 	for c.now < end && c.failedLeader == raft.None {
@@ -52,7 +56,7 @@ func (c *Cluster) livenessPhase() {
 			c.crashNode(n)
 			n.incarnation++ // cancels a pending restart
 		case !n.running():
-			n.incarnation++
+			n.incarnation++ // cancels a pending restart
 			c.startNode(n)
 		}
 	}
@@ -70,12 +74,15 @@ func (c *Cluster) runUntilProgress() {
 			c.restoreMajorities()
 		}
 		if c.opts.PartialNetwork && !c.electable() {
+			// No progress is possible, so this time doesn't count. A run that has lasted long
+			// enough ends here without a failure.
 			electableSince = c.now
 			if c.now-begin > limit {
 				c.cover("no electable node")
 				return
 			}
 		}
+
 		if c.now-electableSince > limit {
 			c.fail("liveness", "only %d writes and %d reads in %d ticks after the faults",
 				c.acks-c.acksAtRecovery, c.readsDone-c.readsAtRecovery, c.opts.LivenessTicks)
@@ -93,7 +100,9 @@ func (c *Cluster) electable() bool {
 	return slices.ContainsFunc(c.nodes, func(n *node) bool {
 		votes := 0
 		for _, voter := range c.nodes {
-			if voter.running() && n.running() && c.net.linked(n.index(), voter.index()) && n.upToDate(voter) {
+			bothRun := voter.running() && n.running()
+			reachable := bothRun && c.net.linked(n.index(), voter.index())
+			if reachable && n.upToDate(voter) {
 				votes++
 			}
 		}
@@ -101,7 +110,9 @@ func (c *Cluster) electable() bool {
 	})
 }
 
-// choosePermanentlyDown chooses a minority that doesn't restart, unless restoreMajorities needs it.
+// choosePermanentlyDown chooses the nodes that stay down after the faults: the failed leader of
+// BiasChanges, or else a random minority. The result has an element for each node of c.nodes.
+// restoreMajorities may start such a node later.
 func (c *Cluster) choosePermanentlyDown() []bool {
 	down := make([]bool, len(c.nodes))
 	if c.failedLeader != raft.None {
@@ -110,7 +121,7 @@ func (c *Cluster) choosePermanentlyDown() []bool {
 	}
 	minority := (len(c.nodes) - 1) / 2
 	for _, i := range c.rnd.Perm(len(c.nodes))[:minority] {
-		down[i] = c.rnd.IntN(3) > 0
+		down[i] = c.rnd.IntN(3) > 0 // two times out of three
 	}
 	return down
 }
@@ -132,13 +143,14 @@ func (c *Cluster) restoreMajorities() {
 		return n.running() && !hasQuorum
 	}
 	isMember := func(n *node) bool { return n.running() && len(n.app.conf.Voters) > 0 }
+
 	for _, n := range c.nodes {
 		if n.running() {
 			continue
 		}
 		noMemberRuns := !slices.ContainsFunc(c.nodes, isMember)
 		if noMemberRuns || slices.ContainsFunc(c.nodes, lacksMajority) {
-			n.incarnation++
+			n.incarnation++ // cancels a pending restart
 			c.startNode(n)
 		}
 	}

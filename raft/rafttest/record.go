@@ -8,38 +8,39 @@ import (
 	"tinykv/raft"
 )
 
-// recorder records decisions. It costs time, so a run that fails is repeated with recording.
+// recorder is the part of a Cluster that records and replays decisions. Recording costs time, so a
+// seed first runs without it, and runs again with it only after a failure.
 type recorder struct {
 	recording        bool
 	replaying        bool            // decisions come from a list; no events are scheduled
-	inTransit        []*raft.Message // messages in the order in which they were sent
+	inTransit        []*raft.Message // the messages in the network, the oldest first
 	unreported       []*raft.Message // in a replay: snapshots whose outcome the transport hasn't reported yet
 	networkDecisions []Decision      // the network's decisions about messages during the current decision
 	decisions        []Decision
 	logged           int // number of lines of the event log that belong to earlier decisions
 
-	current *Decision
-	effects int // number of effects of the current decision so far
+	current *Decision // the decision that is being carried out
+	effects int       // number of effects of the current decision so far
 }
 
 // record records a decision before it is carried out.
 func (c *Cluster) record(d *Decision) {
 	c.recordNetworkDecisions()
-	r := *d
-	if r.Verb == VerbDeliver || r.Verb == VerbDrop {
-		c.takeMessage(&r)
+	recorded := *d
+	if recorded.Verb == VerbDeliver || recorded.Verb == VerbDrop {
+		c.takeMessage(&recorded) // sets Nth, by which a replay finds the message
 	}
-	c.decisions = append(c.decisions, r)
+	c.decisions = append(c.decisions, recorded)
 }
 
-// recordNetworkDecisions appends the network's decisions about messages after the decision that
-// caused them.
+// recordNetworkDecisions moves c.networkDecisions to the end of c.decisions. So the loss or the
+// duplication of a message follows the decision during which the message was sent.
 func (c *Cluster) recordNetworkDecisions() {
 	c.recordLog()
 	for _, d := range c.networkDecisions {
 		msg := c.takeMessage(&d)
 		if d.Verb == VerbDuplicate {
-			c.inTransit = append(c.inTransit, msg, msg)
+			c.inTransit = append(c.inTransit, msg, msg) // the original, and its copy
 		}
 		c.decisions = append(c.decisions, d)
 		c.logNetworkDecision(&d, msg)
@@ -57,7 +58,8 @@ func (c *Cluster) recordLog() {
 	c.logged = len(c.eventLog)
 }
 
-// networkDecision records what the network did with a message.
+// networkDecision notes that the network has dropped or duplicated a message.
+// recordNetworkDecisions records the decision later.
 func (c *Cluster) networkDecision(verb Verb, m *raft.Message) {
 	if c.recording {
 		c.networkDecisions = append(c.networkDecisions, c.messageDecision(verb, m))
@@ -73,8 +75,8 @@ func (c *Cluster) messageDecision(verb Verb, m *raft.Message) Decision {
 // if there are fewer. takeMessage returns the message, and stores its position in d.Nth for the
 // trace. It returns nil if there is no such message.
 func (c *Cluster) takeMessage(d *Decision) *raft.Message {
-	at := -1
-	nth := -1
+	at := -1  // the index, in inTransit, of the last message that matched
+	nth := -1 // how many matching messages are newer than that message
 	for i, m := range slices.Backward(c.inTransit) {
 		if m.From != d.Node || m.To != d.To || m.Type != d.Type {
 			continue
@@ -94,7 +96,8 @@ func (c *Cluster) takeMessage(d *Decision) *raft.Message {
 	return m
 }
 
-// pickMessage finds the message to deliver.
+// pickMessage reports whether a VerbDeliver decision has a message to deliver. In a replay, it
+// first takes that message from the network and stores it in d.msg.
 func (c *Cluster) pickMessage(d *Decision) bool {
 	if c.replaying {
 		d.msg = c.takeMessage(d)
@@ -102,8 +105,9 @@ func (c *Cluster) pickMessage(d *Decision) bool {
 	return d.msg != nil
 }
 
-// dropOrDuplicate carries out a decision about a message during a replay. In a seeded run transmit
-// has done so.
+// dropOrDuplicate carries out a VerbDrop or VerbDuplicate decision, and reports whether the message
+// was in transit. Only a replay has work to do. In a seeded run the event queue carries the
+// messages, so the decision is only logged.
 func (c *Cluster) dropOrDuplicate(d *Decision) bool {
 	if !c.replaying {
 		c.logNetworkDecision(d, d.msg)
@@ -114,7 +118,7 @@ func (c *Cluster) dropOrDuplicate(d *Decision) bool {
 		return false
 	}
 	if d.Verb == VerbDuplicate {
-		c.inTransit = append(c.inTransit, m, m)
+		c.inTransit = append(c.inTransit, m, m) // the original, and its copy
 	}
 	c.logNetworkDecision(d, m)
 	return true

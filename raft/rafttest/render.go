@@ -6,7 +6,8 @@
 // A message is from->to, its type, its term, and the fields that its type uses:
 //
 //	1->2 App t2 after 3/1 [4/2 "x"] commit 3
-//	2->1 AppResp t2 has 4        2->1 AppResp t2 no 3, try 2/1
+//	2->1 AppResp t2 has 4            the follower's log matches up to index 4
+//	2->1 AppResp t2 no 3, try 2/1    it rejects the append after index 3; its hint is index 2, term 1
 
 package rafttest
 
@@ -51,7 +52,8 @@ func parseSign(word string) (raft.ConfChangeSingle, bool) {
 	return raft.ConfChangeSingle{}, false
 }
 
-// messageType returns the type of messages with a name, or 0.
+// messageType returns the message type that has this name, such as "App". It returns 0 for an
+// unknown name.
 func messageType(name string) raft.MessageType {
 	for t := raft.MsgProp; t <= raft.MsgReadIndexResp; t++ {
 		if t.String() == name {
@@ -72,8 +74,8 @@ func formatChange(cc raft.ConfChange) string {
 	return strings.Join(parts, " ")
 }
 
-// longList is the number of entries that are shown in full. Longer lists are shown by their first
-// entries and the last one.
+// longList is the length of the longest list of entries that is shown in full. Of a longer list,
+// only the first entries and the last entry are shown.
 const longList = 12
 
 func formatEntries(ents []raft.Entry) string {
@@ -82,7 +84,8 @@ func formatEntries(ents []raft.Entry) string {
 	}
 	const shown = 3
 	last := len(ents) - 1
-	return fmt.Sprintf("[%s, ... %d entries ..., %s]", joinEntries(ents[:shown]), last-shown, FormatEntry(&ents[last]))
+	omitted := last - shown
+	return fmt.Sprintf("[%s, ... %d entries ..., %s]", joinEntries(ents[:shown]), omitted, FormatEntry(&ents[last]))
 }
 
 func joinEntries(ents []raft.Entry) string {
@@ -117,6 +120,7 @@ func FormatMessage(m *raft.Message) string {
 	return s + formatBody(m)
 }
 
+// formatBody returns the fields that the type of m uses, with a leading space.
 func formatBody(m *raft.Message) string {
 	switch m.Type {
 	case raft.MsgProp:
@@ -188,6 +192,8 @@ func (c *Cluster) describe() string {
 	return strings.Join(lines, "\n")
 }
 
+// describe returns the state of the node for the report of a failure: one line, and a further line
+// for each Progress that the node has.
 func (n *node) describe() (s string) {
 	defer func() {
 		if p := recover(); p != nil { // the code under test may panic
@@ -218,14 +224,16 @@ func (n *node) logState() {
 	}
 	first, _ := n.disk.FirstIndex()
 	last, _ := n.disk.LastIndex()
-	if state := FormatState(role, hard.Term, hard.Commit, first, last, n.disk.Term); state != n.loggedState {
+	state := FormatState(role, hard.Term, hard.Commit, first, last, n.disk.Term)
+	if state != n.loggedState {
 		n.loggedState = state
 		n.c.logNode(n, state)
 	}
 }
 
-// FormatState returns the event with the state of a node. The page draws the log, and marks the
-// entries up to committed.
+// FormatState returns the state of a node for the event log, such as "is leader t3 commit 5 log
+// from 2: t2*1 t3*4". The node's log has the indexes first to last. The HTML page of a run
+// (simkit.Timeline) draws the log from this text, and marks the entries up to committed.
 func FormatState(role string, term, committed, first, last uint64, termOf func(index uint64) (uint64, error)) string {
 	return fmt.Sprintf("is %s t%d commit %d log %s", role, term, committed, formatTerms(first, last, termOf))
 }
@@ -238,9 +246,10 @@ func formatLog(s raft.Storage) string {
 	return formatTerms(first, last, s.Term)
 }
 
+// formatTerms returns the terms of the entries first to last, in the form of formatLog.
 func formatTerms(first, last uint64, termOf func(index uint64) (uint64, error)) string {
 	out := fmt.Sprintf("from %d:", first)
-	var term, count uint64 // the run of entries that ends at the present index
+	var term, count uint64 // the last count entries have this term, and are not in out yet
 	for index := first; index <= last; index++ {
 		next, _ := termOf(index)
 		if count > 0 && next != term {

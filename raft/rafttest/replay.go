@@ -4,7 +4,7 @@ package rafttest
 
 import "slices"
 
-// replayed is the result of a replay. Its Decisions are the decisions that applied.
+// replayed is the result of a replay. Its Decisions omit the decisions that were skipped.
 type replayed struct {
 	Result
 	clockStopped bool     // a running node has missed a tick
@@ -25,7 +25,7 @@ func replay(seed uint64, decisions []Decision, opts Options) (res replayed) {
 		for _, d := range decisions {
 			c.now = max(c.now, d.At)
 			res.clockStopped = res.clockStopped || c.missesTick()
-			if !c.replayOne(d) {
+			if applied := c.replayOne(d); !applied {
 				skipped++
 			}
 		}
@@ -47,8 +47,10 @@ func (c *Cluster) replayOne(d Decision) bool {
 	d.msg = nil
 	d.Log = nil
 	c.events++
-	c.decisions = append(c.decisions, d) // first, because a broken invariant ends the run
-	if !c.do(&d) {
+	// Record d before it is carried out. If d breaks an invariant, do panics, and the result must
+	// still contain d.
+	c.decisions = append(c.decisions, d)
+	if applied := c.do(&d); !applied {
 		c.decisions = c.decisions[:len(c.decisions)-1]
 		return false
 	}
@@ -61,12 +63,15 @@ func (c *Cluster) replayOne(d Decision) bool {
 // missesTick reports whether the next tick of a running node is overdue by more than clock drift
 // can explain.
 func (c *Cluster) missesTick() bool {
+	const longestPeriod = tickMicros * 11 / 10 // 10 % slow; simulated clocks drift by at most 2 %
 	return slices.ContainsFunc(c.nodes, func(n *node) bool {
-		return n.running() && c.now-n.tickedAt > tickMicros*11/10
+		return n.running() && c.now-n.tickedAt > longestPeriod
 	})
 }
 
-// resume continues with a seeded schedule after the end of a list of decisions.
+// resume continues with a seeded schedule after the end of a list of decisions. The replay has
+// scheduled no events, so resume first schedules an event for everything that is pending: messages,
+// reports of snapshots, ticks, writes and batches to apply.
 func (c *Cluster) resume() {
 	c.replaying = false
 	for _, m := range c.inTransit {

@@ -42,19 +42,21 @@ import (
 type Script struct {
 	opts      raft.Config
 	nodes     []*scriptNode
-	inTransit []raft.Message
-	cut       []uint64
-	out       []string
+	inTransit []raft.Message // the messages that wait in the network
+	cut       []uint64       // the ids of the nodes that are cut off
+	out       []string       // the output of the present command
 }
 
+// scriptNode is one node of a script.
 type scriptNode struct {
 	id   uint64
-	rn   *raft.RawNode
+	rn   *raft.RawNode // nil while the node is down
 	disk *raft.MemoryStorage
 	app  app
 }
 
-// RunScript runs the commands of a script. It returns the script with their current output.
+// RunScript runs the commands of a script. It returns the script with the output that the commands
+// give now, in place of the old output.
 func RunScript(text string) string {
 	s := &Script{}
 	var b strings.Builder
@@ -64,33 +66,40 @@ func RunScript(text string) string {
 			b.WriteString(line + "\n")
 		case strings.HasPrefix(line, "> "):
 			b.WriteString(line + "\n")
-			for _, o := range s.Do(line[2:]) {
-				b.WriteString("  " + o + "\n")
+			output := s.Do(strings.TrimPrefix(line, "> "))
+			for _, outputLine := range output {
+				b.WriteString("  " + outputLine + "\n")
 			}
 		}
 	}
 	return b.String()
 }
 
-// Do runs a command, and returns its output. The zero Script is ready for the command cluster.
+// Do runs a command, and returns its output. The zero Script has no nodes yet: the command
+// "cluster" starts them.
 func (s *Script) Do(command string) []string {
 	s.out = nil
 	s.command(strings.Fields(command))
 	return s.out
 }
 
-// ScriptNode is what a figure shows of a node.
+// ScriptNode is the state of a node, for programs that draw a script.
 type ScriptNode struct {
 	ID   uint64
 	Node *raft.RawNode // nil while the node is down
 	Disk raft.Storage
-	Cut  bool
+	Cut  bool // the command "cut" has cut the node off
 }
 
 // Nodes returns the nodes in the order in which they have joined.
 func (s *Script) Nodes() (nodes []ScriptNode) {
 	for _, n := range s.nodes {
-		nodes = append(nodes, ScriptNode{n.id, n.rn, scriptDisk{n.disk, n}, slices.Contains(s.cut, n.id)})
+		nodes = append(nodes, ScriptNode{
+			ID:   n.id,
+			Node: n.rn,
+			Disk: scriptDisk{n.disk, n},
+			Cut:  slices.Contains(s.cut, n.id),
+		})
 	}
 	return nodes
 }
@@ -99,9 +108,10 @@ func (s *Script) printf(format string, args ...any) {
 	s.out = append(s.out, fmt.Sprintf(format, args...))
 }
 
-// command runs one command. The output also reports an invalid command.
-func (s *Script) command(f []string) {
-	name, args := f[0], f[1:]
+// command runs one command. The helpers panic if an argument is invalid, and the panic becomes a
+// line of the output.
+func (s *Script) command(words []string) {
+	name, args := words[0], words[1:]
 	defer func() {
 		if p := recover(); p != nil {
 			s.printf("PANIC %v", p)
@@ -115,6 +125,7 @@ func (s *Script) command(f []string) {
 	s.handleReadies()
 }
 
+// onCluster runs a command about the whole cluster. It reports whether it knows the name.
 func (s *Script) onCluster(name string, args []string) bool {
 	switch name {
 	case "cluster":
@@ -133,6 +144,7 @@ func (s *Script) onCluster(name string, args []string) bool {
 	return true
 }
 
+// startCluster starts the voters 1 to n. Each has a snapshot at index 1, with their configuration.
 func (s *Script) startCluster(n uint64, switches []string) {
 	for _, sw := range switches {
 		key, value, _ := strings.Cut(sw, "=")
@@ -175,7 +187,7 @@ func (s *Script) startNode(n *scriptNode) {
 	cfg.ID = n.id
 	cfg.Storage = scriptDisk{n.disk, n}
 	cfg.Applied = n.app.applied
-	cfg.Rand = rand.New(rand.NewPCG(n.id, 42))
+	cfg.Rand = rand.New(rand.NewPCG(n.id, 42)) // a fixed seed keeps the output the same in each run
 	rn, err := raft.NewRawNode(cfg)
 	if err != nil {
 		s.printf("n%d does not start: %v", n.id, err)
@@ -183,7 +195,8 @@ func (s *Script) startNode(n *scriptNode) {
 	n.rn = rn
 }
 
-// scriptDisk is a Storage with the application's configuration.
+// scriptDisk is the Storage of a node. Its InitialState returns the configuration that the node's
+// application has applied, which may be newer than the configuration in the snapshot.
 type scriptDisk struct {
 	*raft.MemoryStorage
 	n *scriptNode
@@ -212,12 +225,12 @@ func (s *Script) node(id string) *scriptNode {
 	panic("no node " + id)
 }
 
-// onNode runs a command whose first argument is a node.
+// onNode runs a command whose first argument is a node. It reports whether it knows the name.
 func (s *Script) onNode(name string, args []string) bool {
 	if len(args) == 0 {
 		return false
 	}
-	if name == "tick" {
+	if name == "tick" { // its first argument may be "all" instead of a node
 		s.tick(args[0], number(args[1]))
 		return true
 	}
@@ -264,10 +277,12 @@ func (s *Script) onNode(name string, args []string) bool {
 	return true
 }
 
+// tick advances the clock of the node whose id is target, or of every node if target is "all".
 func (s *Script) tick(target string, times uint64) {
 	for range times {
 		for _, n := range s.nodes {
-			if n.rn != nil && (target == "all" || target == strconv.FormatUint(n.id, 10)) {
+			isTarget := target == "all" || target == strconv.FormatUint(n.id, 10)
+			if n.rn != nil && isTarget {
 				n.rn.Tick()
 			}
 		}
@@ -275,6 +290,7 @@ func (s *Script) tick(target string, times uint64) {
 	}
 }
 
+// parseChange parses the arguments of the command "change", such as "explicit +4 -1".
 func parseChange(args []string) raft.ConfChange {
 	var cc raft.ConfChange
 	for _, a := range args {
@@ -291,10 +307,12 @@ func parseChange(args []string) raft.ConfChange {
 	return cc
 }
 
+// setLog gives the node a log with one entry for each of the terms, and restarts the node.
 func (s *Script) setLog(n *scriptNode, terms []string) {
+	const firstIndex = 2 // the initial snapshot is at index 1
 	var ents []raft.Entry
 	for i, t := range terms {
-		ents = append(ents, raft.Entry{Index: uint64(i) + 2, Term: number(t)})
+		ents = append(ents, raft.Entry{Index: firstIndex + uint64(i), Term: number(t)})
 	}
 	if err := n.disk.Append(ents); err != nil {
 		panic(err)
@@ -314,9 +332,10 @@ func (s *Script) compact(n *scriptNode, index uint64) {
 
 // handleReadies processes the Readies of all nodes.
 func (s *Script) handleReadies() {
+	const maxReadies = 1000 // a node with more Readies in a row would probably never stop
 	for _, n := range s.nodes {
 		for i := 0; n.rn != nil && n.rn.HasReady(); i++ {
-			if i == 1000 {
+			if i == maxReadies {
 				panic(fmt.Sprintf("node %d has one Ready after the other, without any input", n.id))
 			}
 			s.handleReady(n)
@@ -324,6 +343,7 @@ func (s *Script) handleReadies() {
 	}
 }
 
+// handleReady processes one Ready of the node, and puts its messages into the network.
 func (s *Script) handleReady(n *scriptNode) {
 	rd, err := n.rn.Ready()
 	if err != nil {

@@ -10,12 +10,14 @@ import (
 	"tinykv/raft"
 )
 
-// onNetwork runs a command about messages.
+// onNetwork runs a command about messages. It reports whether it knows the name. The comment of
+// Script lists the commands.
 func (s *Script) onNetwork(name string, args []string) bool {
 	switch name {
 	case "settle":
-		for i := 0; len(s.inTransit) > 0 && i < 1000; i++ {
-			s.deliver(nil)
+		const maxRounds = 1000 // faulty nodes may exchange messages without end
+		for round := 0; len(s.inTransit) > 0 && round < maxRounds; round++ {
+			s.deliver(nil) // no filter: all messages
 		}
 	case "deliver":
 		s.deliver(args)
@@ -34,9 +36,11 @@ func (s *Script) onNetwork(name string, args []string) bool {
 	case "heal":
 		s.cut = nil
 	case "step":
+		// The new message is delivered first, followed by the messages that wait on its link.
 		m := parseMessage(args)
+		link := args[0]
 		s.inTransit = append([]raft.Message{m}, s.inTransit...)
-		s.deliver([]string{args[0]})
+		s.deliver([]string{link})
 	default:
 		return false
 	}
@@ -68,6 +72,7 @@ func matchesFilter(m *raft.Message, filter []string) bool {
 	return true
 }
 
+// deliver delivers the waiting messages that match the filter. The responses stay in the network.
 func (s *Script) deliver(filter []string) {
 	for _, m := range s.take(filter) {
 		if slices.Contains(s.cut, m.From) || slices.Contains(s.cut, m.To) {
@@ -77,7 +82,7 @@ func (s *Script) deliver(filter []string) {
 		s.printf("%s", FormatMessage(&m))
 		i := slices.IndexFunc(s.nodes, func(n *scriptNode) bool { return n.id == m.To && n.rn != nil })
 		if i < 0 {
-			continue
+			continue // the receiver is down, or doesn't exist
 		}
 		if err := s.nodes[i].rn.Step(m); err != nil {
 			s.printf("n%d: %v", m.To, err)
@@ -86,6 +91,8 @@ func (s *Script) deliver(filter []string) {
 	}
 }
 
+// parseMessage parses the arguments of the command "step". For example, "1->2 App t3 index=4
+// logterm=2 terms=3,3" is an append with the entries 5 and 6, both of term 3.
 func parseMessage(args []string) raft.Message {
 	from, to, _ := strings.Cut(args[0], "->")
 	term := args[2][1:] // without the "t" of "t3"

@@ -19,7 +19,7 @@ var rewrite = flag.Bool("rewrite", false, "update the output in testdata; review
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	require.NoError(t, err)
-	require.GreaterOrEqual(t, len(files), 40)
+	require.GreaterOrEqual(t, len(files), 40) // the test must not pass because it found no scripts
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
 			text, err := os.ReadFile(file)
@@ -36,12 +36,13 @@ func TestScripts(t *testing.T) {
 	}
 }
 
+// firstDifference shows the first line in which two texts differ.
 func firstDifference(want, got string) string {
-	w := strings.Split(want, "\n")
-	g := strings.Split(got, "\n")
-	for i := range min(len(w), len(g)) {
-		if w[i] != g[i] {
-			return "\n  want " + w[i] + "\n  got  " + g[i]
+	wantLines := strings.Split(want, "\n")
+	gotLines := strings.Split(got, "\n")
+	for i := range min(len(wantLines), len(gotLines)) {
+		if wantLines[i] != gotLines[i] {
+			return "\n  want " + wantLines[i] + "\n  got  " + gotLines[i]
 		}
 	}
 	return "one is longer"

@@ -8,7 +8,9 @@ import (
 	"tinykv/raft"
 )
 
-// scenarios are the clusters that TestSeeds simulates.
+// scenarios are the clusters that TestSeeds simulates. In their names, "changing" means membership
+// changes, "narrow" means small limits on messages and batches, and "plain" means that
+// optimizations and extensions of Raft are switched off.
 var scenarios = []struct {
 	name      string
 	opts      Options
@@ -124,23 +126,26 @@ func TestSeeds(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: make sim")
 	}
-	for _, w := range scenarios {
-		t.Run(w.name, func(t *testing.T) {
-			RunSeeds(t, Scenario{Options: w.opts, Seeds: 30, MustCover: w.mustCover})
+	for _, scenario := range scenarios {
+		t.Run(scenario.name, func(t *testing.T) {
+			RunSeeds(t, Scenario{Options: scenario.opts, Seeds: 30, MustCover: scenario.mustCover})
 		})
 	}
 }
 
 // The same seed gives the same run, and a different seed gives a different run.
 func TestRunsAreDeterministic(t *testing.T) {
-	for _, w := range scenarios {
+	for _, scenario := range scenarios {
 		for seed := uint64(1); seed <= 2; seed++ {
-			a := Run(seed, w.opts)
-			b := Run(seed, w.opts)
-			assert.Equal(t, b.Hash, a.Hash, "%s, seed %d", w.name, seed)
-			assert.Equal(t, b.Events, a.Events, "%s, seed %d", w.name, seed)
-			assert.NotEqual(t, a.Hash, Run(seed+100, w.opts).Hash,
-				"%s, seeds %d and %d are the same run", w.name, seed, seed+100)
+			first := Run(seed, scenario.opts)
+			again := Run(seed, scenario.opts)
+			assert.Equal(t, again.Hash, first.Hash, "%s, seed %d", scenario.name, seed)
+			assert.Equal(t, again.Events, first.Events, "%s, seed %d", scenario.name, seed)
+
+			otherSeed := seed + 100
+			other := Run(otherSeed, scenario.opts)
+			assert.NotEqual(t, first.Hash, other.Hash,
+				"%s, seeds %d and %d are the same run", scenario.name, seed, otherSeed)
 		}
 	}
 }

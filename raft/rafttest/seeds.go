@@ -1,4 +1,5 @@
-// Simulations in tests.
+// RunSeeds connects this simulator to package simkit, which runs seeds in a test, and replays and
+// shrinks the traces of failures.
 
 package rafttest
 

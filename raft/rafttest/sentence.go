@@ -1,10 +1,11 @@
-// Decisions as sentences, for reports and pages.
+// Decisions as English sentences, for the report of a failure and for the HTML page of a run.
 
 package rafttest
 
 import "fmt"
 
-// causes returns the faults and client calls among the decisions: each a time and a sentence.
+// causes returns a line for each fault and each client call among the decisions. A line has the
+// time in ticks and a sentence, such as "12.50 a client reads at node 2".
 func causes(list []Decision) (lines []string) {
 	for _, d := range list {
 		if isCause(d) {
@@ -14,11 +15,12 @@ func causes(list []Decision) (lines []string) {
 	return lines
 }
 
-// sentence returns what a fault or a client's call does.
+// sentence describes a fault or a client's call in words. For any other decision it returns the
+// text that a trace has.
 func (d *Decision) sentence() string {
 	node := fmt.Sprint("node ", d.Node)
 	if d.Verb == VerbDeliver {
-		node = fmt.Sprint("node ", d.To)
+		node = fmt.Sprint("node ", d.To) // d.Node is the sender, but a delivery happens at the receiver
 	}
 	if d.Crash != nil {
 		var during, torn string

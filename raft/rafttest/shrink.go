@@ -9,8 +9,8 @@ import (
 	"tinykv/raft"
 )
 
-// isCause reports whether a decision is a fault or a client's call. A message that is never
-// delivered needs no decision.
+// isCause reports whether a decision is a fault or a client's call: a possible cause of a failure.
+// The other decisions are the normal work of the cluster, unless a crash interrupts them.
 func isCause(d Decision) bool {
 	switch d.Verb {
 	case VerbStart, VerbTick, VerbDeliver, VerbSynced, VerbApply, VerbReport, VerbHeal, VerbRecover:
@@ -21,11 +21,14 @@ func isCause(d Decision) bool {
 
 func isDelivery(d Decision) bool { return d.Verb == VerbDeliver }
 
-// shrinkTrace shrinks a trace whose replay fails. Correct code must pass the shrunk trace.
-// Therefore shrinking preserves what the broken invariant assumes: running clocks for leases, and
-// running nodes for liveness.
+// shrinkTrace removes decisions from a trace whose replay fails, as long as the same invariant
+// still breaks.
+//
+// Correct code must pass the shrunk trace. But even correct code serves a stale read from a lease
+// if a clock stops, and makes no progress if too many nodes stay down. So shrinking keeps the
+// clocks running for a failed lease read, and keeps the nodes running for a failure of liveness.
 func shrinkTrace(trace simkit.Trace, opts Options, stop func() bool) simkit.Shrunk {
-	decisions, _ := simkit.ParseDecisions(trace, parseDecision) // the replay has checked them
+	decisions, _ := simkit.ParseDecisions(trace, parseDecision) // an earlier replay has parsed them without error
 	original := replay(trace.Seed, decisions, opts)
 	invariant := simkit.Invariant(original.Err)
 	needsClocks := invariant == "linearizable-read" && opts.Config.ReadMode == raft.ReadLease
@@ -44,7 +47,7 @@ func shrinkTrace(trace simkit.Trace, opts Options, stop func() bool) simkit.Shru
 	isRemovable := func(d Decision) bool {
 		switch d.Verb {
 		case VerbStart:
-			return d.At > 0
+			return d.At > 0 // the first start of each node, at time 0, must stay
 		case VerbTick:
 			return !needsClocks
 		}
@@ -57,6 +60,7 @@ func shrinkTrace(trace simkit.Trace, opts Options, stop func() bool) simkit.Shru
 	}
 	shortest := shrinker.Shrink(original.Decisions)
 
+	// Replay the result once more, with a detailed event log for the report.
 	opts.LogEvents = true
 	opts.logStates = true
 	return simkit.Shrunk{

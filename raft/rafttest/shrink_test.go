@@ -10,13 +10,19 @@ import (
 	"tinykv/kv/sim/simkit"
 )
 
+// If the ticks of one node are removed from a run, the replay reports a stopped clock. The shrinker
+// relies on that report, because leases are safe only while all clocks run.
 func TestReplayNoticesAStoppedClock(t *testing.T) {
 	run := Run(1, Options{Ticks: 50, Record: true})
 	require.False(t, replay(1, run.Decisions, Options{}).clockStopped)
-	without := slices.DeleteFunc(run.Decisions, func(d Decision) bool { return d.Verb == VerbTick && d.Node == 2 })
-	assert.True(t, replay(1, without, Options{}).clockStopped)
+	isTickOfNode2 := func(d Decision) bool { return d.Verb == VerbTick && d.Node == 2 }
+	withoutTicks := slices.DeleteFunc(run.Decisions, isTickOfNode2)
+	assert.True(t, replay(1, withoutTicks, Options{}).clockStopped)
 }
 
+// The trace is a run without faults up to the decision "recover", after which clients must make
+// progress. Then two of the three nodes crash, so liveness fails. The shrinker must remove every
+// cause but these two crashes.
 func TestShrunkLossOfQuorumKeepsTwoCrashes(t *testing.T) {
 	opts := Options{Ticks: 30, LivenessTicks: 100, NoFaults: true, Record: true}
 	list := Run(1, opts).Decisions
@@ -24,7 +30,8 @@ func TestShrunkLossOfQuorumKeepsTwoCrashes(t *testing.T) {
 	crashes := []simkit.Step{{Decision: "crash 1"}, {Decision: "crash 2"}}
 	trace := simkit.Trace{Steps: append(steps(list[:recovery+1]), crashes...)}
 
-	shrunk := shrinkTrace(trace, opts, func() bool { return false })
+	neverStop := func() bool { return false }
+	shrunk := shrinkTrace(trace, opts, neverStop)
 	assert.Equal(t, "liveness", simkit.Invariant(shrunk.Err))
 	assert.Equal(t, []string{
 		"0.00 node 1 is killed; its disk keeps 0 unsynced writes",

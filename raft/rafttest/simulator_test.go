@@ -6,20 +6,25 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// BenchmarkSimulator measures the events per second on one core. With half a million, ten thousand
-// seeds take minutes.
+// BenchmarkSimulator measures how many events the simulator processes per second on one core. At
+// half a million events per second, ten thousand seeds take minutes.
 //
 //	go test ./raft/rafttest -run '^$' -bench Simulator -cpu 1
 func BenchmarkSimulator(b *testing.B) {
-	for _, w := range []struct {
+	for _, scenario := range []struct {
 		name string
 		opts rafttest.Options
-	}{{"three", rafttest.Options{}}, {"five", rafttest.Options{Nodes: 5}}, {"changing", rafttest.Options{Spares: 3}}} {
-		b.Run(w.name, func(b *testing.B) {
+	}{
+		{"three", rafttest.Options{}},
+		{"five", rafttest.Options{Nodes: 5}},
+		{"changing", rafttest.Options{Spares: 3}},
+	} {
+		b.Run(scenario.name, func(b *testing.B) {
 			b.ReportAllocs()
 			events := 0
 			for i := 0; i < b.N; i++ {
-				res := rafttest.Run(uint64(i+1), w.opts)
+				seed := uint64(i + 1)
+				res := rafttest.Run(seed, scenario.opts)
 				if res.Err != nil {
 					b.Fatal(res.Err)
 				}

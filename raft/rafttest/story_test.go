@@ -1,3 +1,6 @@
+// Tests of how a run explains its failure: the detection of floods (flood.go), and the sentences
+// that describe faults (sentence.go).
+
 package rafttest
 
 import (
@@ -21,15 +24,21 @@ func TestRequestThatRepeatsEndsTheRun(t *testing.T) {
 }
 
 func TestRequestMayRepeatInEachTick(t *testing.T) {
+	const region = 0
 	var f Flood
 	for tick := range int64(2 * floodLimit) {
-		assert.False(t, f.Count(tick, 0, &raft.Message{Type: raft.MsgHeartbeat}))
+		exceeded := f.Count(tick, region, &raft.Message{Type: raft.MsgHeartbeat})
+		assert.False(t, exceeded)
 	}
 }
 
+// Decision.sentence falls back to Decision.String for a verb that it doesn't know. No fault and no
+// client call may need that fallback. VerbCrash is left out, because its sentence comes from
+// Decision.Crash, which is nil here.
 func TestEveryCauseHasASentence(t *testing.T) {
 	for verb := VerbStart; verb <= VerbRecover; verb++ {
-		if d := (Decision{Verb: verb}); isCause(d) && verb != VerbCrash {
+		d := Decision{Verb: verb}
+		if isCause(d) && verb != VerbCrash {
 			assert.NotEqual(t, d.String(), d.sentence())
 		}
 	}

@@ -11,9 +11,13 @@ import (
 	"tinykv/kv/sim/simkit"
 )
 
+// The HTML page of a run links the row in which a message is received to the row in which it was
+// sent: both rows have the same Link. The test checks that linked rows show the same message.
 func TestEveryReceivedMessageHasItsSenderOnThePage(t *testing.T) {
 	page := simkit.Timeline{EventLog: Run(1, Options{Ticks: 30, LogEvents: true}).EventLog}
 	html := string(page.HTML())
+
+	// The page contains its rows in a JSON object whose first key is Title.
 	var run struct {
 		Rows []struct {
 			Kind, Text string
@@ -23,7 +27,7 @@ func TestEveryReceivedMessageHasItsSenderOnThePage(t *testing.T) {
 	data := html[strings.Index(html, `{"Title":`):]
 	require.NoError(t, json.NewDecoder(strings.NewReader(data)).Decode(&run))
 
-	sent := map[int]string{}
+	sent := map[int]string{} // the text of each message, by Link
 	received := 0
 	for _, r := range run.Rows {
 		switch r.Kind {

@@ -1,9 +1,10 @@
-// The words of decisions in a trace. Package simkit has the rest of the format.
+// How a decision is written in a trace, and how it is parsed. Package simkit defines the rest of
+// the format. Each line has a time in ticks, and a decision:
 //
 //	0.000 start 1 rand 8271
 //	10.310 tick 1
 //	10.521 deliver 1->2 PreVote
-//	10.5215 deliver 1->3 PreVote ~1             the newest message but one that is in transit
+//	10.5215 deliver 1->3 PreVote ~1             the second newest such message in transit
 //	10.6031 synced 2 ! crash at 3 keep 1 torn   node 2 crashes at the third point between effects
 //	12.000 change 2 explicit +4 -1 ~3           see render.go
 
@@ -21,11 +22,11 @@ import (
 const microsecond = simkit.Tick / tickMicros
 
 var (
-	transitionNames = []string{"auto", "implicit", "explicit"}
-	reportNames     = []string{"sent", "failed"}
+	transitionNames = []string{"auto", "implicit", "explicit"} // by raft.ConfChangeTransition
+	reportNames     = []string{"sent", "failed"}               // by raft.SnapshotStatus
 )
 
-// steps returns decisions for a trace.
+// steps converts decisions into the steps of a trace.
 func steps(decisions []Decision) []simkit.Step {
 	var list []simkit.Step
 	for _, d := range decisions {
@@ -50,6 +51,7 @@ func (d *Decision) String() string {
 	return s
 }
 
+// withoutCrash returns the text of a decision without the part that describes d.Crash.
 func (d *Decision) withoutCrash() string {
 	verb := verbNames[d.Verb]
 	switch d.Verb {
@@ -81,10 +83,11 @@ func (d *Decision) withoutCrash() string {
 
 // parseDecision is the inverse of Decision.String.
 func parseDecision(at simkit.Time, words *simkit.Words) Decision {
+	// The first word is the verb. The verbs begin at VerbStart, which is 1.
 	position := words.Index(verbNames[VerbStart:]...)
 	d := Decision{At: int64(at / microsecond), Verb: VerbStart + Verb(position)}
 	switch d.Verb {
-	case VerbHeal, VerbRecover:
+	case VerbHeal, VerbRecover: // these name no node
 	case VerbDeliver, VerbDrop, VerbDuplicate, VerbReport, VerbUnreachable, VerbCut:
 		d.Node, d.To = words.Link()
 	default:
@@ -145,6 +148,8 @@ func parseSigns(words *simkit.Words) (changes []raft.ConfChangeSingle) {
 	return changes
 }
 
+// parseCrash parses "keep 1 torn" for VerbCrash. For other verbs it parses the words after the "!",
+// such as "crash at 3 keep 1 torn". Both "keep N" and "torn" are optional.
 func (d *Decision) parseCrash(words *simkit.Words) {
 	d.Crash = &Crash{}
 	if d.Verb != VerbCrash {

@@ -1,3 +1,6 @@
+// Tests of traces: their text, and their replay. The decisions of a trace determine the run, so a
+// replay needn't have the seed of the original run.
+
 package rafttest
 
 import (
@@ -21,44 +24,46 @@ func parseText(text string) ([]Decision, error) {
 
 // Replaying the trace of a run gives the same run.
 func TestTraceReplaysTheRun(t *testing.T) {
-	for _, w := range scenarios {
-		w.opts.LogEvents = true
-		run := Run(1, w.opts)
+	for _, scenario := range scenarios {
+		scenario.opts.LogEvents = true
+		run := Run(1, scenario.opts)
 		decisions, err := parseText(run.Trace().Format())
 		require.NoError(t, err)
-		again := replay(1, decisions, w.opts)
-		require.NoError(t, again.Err, w.name)
-		assert.Zero(t, again.Skipped, w.name)
-		assert.Equal(t, run.Acks, again.Acks, w.name)
-		assert.Equal(t, run.Reads, again.Reads, w.name)
+		again := replay(1, decisions, scenario.opts)
+		require.NoError(t, again.Err, scenario.name)
+		assert.Zero(t, again.Skipped, scenario.name)
+		assert.Equal(t, run.Acks, again.Acks, scenario.name)
+		assert.Equal(t, run.Reads, again.Reads, scenario.name)
 		for i := range min(len(run.EventLog), len(again.EventLog)) {
-			require.Equal(t, run.EventLog[i], again.EventLog[i], "%s: line %d of the event log", w.name, i)
+			require.Equal(t, run.EventLog[i], again.EventLog[i], "%s: line %d of the event log", scenario.name, i)
 		}
-		assert.Equal(t, run.Hash, again.Hash, w.name)
-		assert.Equal(t, len(run.EventLog), len(again.EventLog), w.name)
+		assert.Equal(t, run.Hash, again.Hash, scenario.name)
+		assert.Equal(t, len(run.EventLog), len(again.EventLog), scenario.name)
 	}
 }
 
 // A trace with missing decisions still gives a run that keeps the invariants.
 func TestPartialTraceKeepsInvariants(t *testing.T) {
-	for _, w := range scenarios {
-		w.opts.Record = true
-		run := Run(7, w.opts)
-		for _, keep := range []int{2, 5} {
+	for _, scenario := range scenarios {
+		scenario.opts.Record = true
+		run := Run(7, scenario.opts)
+		for _, n := range []int{2, 5} {
+			// Leave out every nth decision, except the starts of nodes.
 			var some []Decision
 			for i, d := range run.Decisions {
-				if i%keep != 0 || d.Verb == VerbStart {
+				if i%n != 0 || d.Verb == VerbStart {
 					some = append(some, d)
 				}
 			}
-			p := replay(1, some, w.opts)
-			require.NoError(t, p.Err, "%s, one decision in %d left out", w.name, keep)
-			assert.NotZero(t, p.Skipped, "%s, one decision in %d left out", w.name, keep)
-			assert.NotZero(t, len(p.Decisions), "%s, one decision in %d left out", w.name, keep)
+			res := replay(1, some, scenario.opts)
+			require.NoError(t, res.Err, "%s, one decision in %d left out", scenario.name, n)
+			assert.NotZero(t, res.Skipped, "%s, one decision in %d left out", scenario.name, n)
+			assert.NotZero(t, len(res.Decisions), "%s, one decision in %d left out", scenario.name, n)
 		}
 	}
 }
 
+// Each kind of decision is parsed and written again, and must give the same text and the same time.
 func TestDecisionsSurviveTheirText(t *testing.T) {
 	for _, line := range []string{
 		"start 1 rand 8271",
@@ -100,6 +105,7 @@ func TestInvalidDecisionsAreRefused(t *testing.T) {
 	}
 }
 
+// The default cluster has the nodes 1 to 3, so node 9 is unknown.
 func TestDecisionsAboutUnknownNodesAreSkipped(t *testing.T) {
 	res := replay(1, []Decision{{Verb: VerbStart, Node: 9}, {Verb: VerbCut, Node: 9, To: 1}}, Options{})
 	assert.NoError(t, res.Err)
@@ -108,21 +114,26 @@ func TestDecisionsAboutUnknownNodesAreSkipped(t *testing.T) {
 
 // If a trace ends when the faults do, the replay continues until clients make progress.
 func TestReplayContinuesToLiveness(t *testing.T) {
-	for _, w := range scenarios {
-		w.opts.Record = true
-		run := Run(3, w.opts)
-		calm := slices.IndexFunc(run.Decisions, func(d Decision) bool {
+	for _, scenario := range scenarios {
+		scenario.opts.Record = true
+		run := Run(3, scenario.opts)
+		recovery := slices.IndexFunc(run.Decisions, func(d Decision) bool {
 			return d.Verb == VerbRecover
 		})
-		upTo := replay(1, run.Decisions[:calm], w.opts)
-		after := slices.Clone(run.Decisions[:calm+1])
-		for id := range uint64(8) { // all nodes are back
-			after = append(after, Decision{Verb: VerbStart, Node: id + 1})
+		duringFaults := replay(1, run.Decisions[:recovery], scenario.opts)
+
+		// The second trace also ends the faults and starts all nodes. No scenario has more than 8
+		// nodes, and the replay skips the start of a node that is unknown or running.
+		withRecovery := slices.Clone(run.Decisions[:recovery+1])
+		for id := range uint64(8) {
+			withRecovery = append(withRecovery, Decision{Verb: VerbStart, Node: id + 1})
 		}
-		p := replay(1, after, w.opts)
-		require.NoError(t, upTo.Err, w.name)
-		require.NoError(t, p.Err, w.name)
-		assert.GreaterOrEqual(t, p.Acks, upTo.Acks+3, w.name)
-		assert.GreaterOrEqual(t, p.Reads, upTo.Reads+3, w.name)
+		res := replay(1, withRecovery, scenario.opts)
+
+		// Progress means three more writes and three more reads (Cluster.progressed).
+		require.NoError(t, duringFaults.Err, scenario.name)
+		require.NoError(t, res.Err, scenario.name)
+		assert.GreaterOrEqual(t, res.Acks, duringFaults.Acks+3, scenario.name)
+		assert.GreaterOrEqual(t, res.Reads, duringFaults.Reads+3, scenario.name)
 	}
 }

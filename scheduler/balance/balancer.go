@@ -1,4 +1,5 @@
-// Balancer: the operators that are running.
+// Balancer: how patrols start operators, and how the steps of operators become orders. doc.go
+// explains these words, and lists the invariants B1 to B5.
 
 package balance
 
@@ -18,9 +19,9 @@ const (
 	disconnectedAfter = 20 * time.Second
 	// patrolRegions is how many regions one patrol looks at.
 	patrolRegions = 1000
-	// handsOff is how long a region is left alone after a change that no patrol has chosen. An
-	// administrator's change is meant to last. After an election, the store of the old leader may
-	// be dead, and not yet count as disconnected.
+	// handsOff is how long a region is left alone after a change by an administrator, or after an
+	// election that the balancer has not ordered. An administrator's change is meant to last. After
+	// an election, the store of the old leader may be dead, and not yet count as disconnected.
 	handsOff = time.Minute
 	// firstRepeat is the time after which an order without a result is first sent again.
 	firstRepeat = 100 * time.Millisecond
@@ -44,20 +45,20 @@ type Options struct {
 // Balancer has the running operators. It is not safe for concurrent use.
 type Balancer struct {
 	opts    Options
-	started int64                // when it began to count the silence of stores
+	started int64                // when the balancer began to count the silence of stores
 	patrol  int64                // when the last patrol ran
 	running map[uint64]*Operator // by region
 	seen    map[uint64]seen      // by region
-	next    []byte               // where the next patrol begins
-	nextHot int                  // where the next patrol begins among the hot regions
-	targets map[uint64]uint64    // the source of a merge, by its target
-	small   []uint64             // regions that wait until fewer merges run
+	next    []byte               // the key at which the next patrol begins
+	nextHot int                  // the index of the hot region at which the next patrol begins
+	targets map[uint64]uint64    // for each running merge: target region id -> source region id
+	small   []uint64             // the ids of small regions that will merge when fewer merges run
 
-	timeouts map[uint64]timeout // recent ones, by region
-	doubts   map[uint64]doubt   // recent ones, by peer
-	avoided  map[uint64]int64   // when a learner last failed on a store
+	timeouts map[uint64]timeout // the steps that have recently timed out, by region id
+	doubts   map[uint64]doubt   // the peers that recently didn't respond to one leader, by peer id
+	avoided  map[uint64]int64   // when a learner last failed on a store, by store id
 
-	groups map[string]map[uint64]bool // regions that were scattered, by group
+	groups map[string]map[uint64]bool // the ids of the regions that were scattered, by group
 
 	pausedUntil int64
 }
@@ -67,14 +68,15 @@ type Balancer struct {
 type seen struct {
 	term       uint64
 	transferee uint64 // the store that should lead after this term, by the last order; 0: none
-	changed    int64  // when it last had an election or a change by hand; 0: never
+	changed    int64  // the time of the last unexpected election or change by hand; 0: never
 
-	version uint64
-	keys    region.Range
-	split   int64 // when the region last lost keys, or was first seen
+	version uint64       // the Version of the region's epoch
+	keys    region.Range // the region's range at that version
+	split   int64        // when the region last lost keys, or was first seen
 }
 
-// New returns a balancer without operators. The silence of a store counts from now at the earliest.
+// New returns a balancer without operators. A store whose last heartbeat came before now counts as
+// silent only since now.
 func New(opts Options, now int64) *Balancer {
 	b := &Balancer{
 		started:  now,
@@ -123,21 +125,27 @@ func (b *Balancer) Operator(regionID uint64) (Operator, bool) {
 // Patrol looks at the next regions, and starts an operator for each that should change. It returns
 // the new operators. Call it several times a second.
 func (b *Balancer) Patrol(c *cluster.Cluster, now int64) (started []Operator) {
-	if now-b.patrol >= disconnectedAfter.Milliseconds() { // the scheduler was suspended, and could not hear the stores
+	// A long gap between two patrols means that the scheduler was suspended, and could not hear the
+	// stores. So their silence counts only from now.
+	if now-b.patrol >= disconnectedAfter.Milliseconds() {
 		b.started = now
 	}
 	b.patrol = now
+
+	// Forget old failures, the operators that have ended, and the targets of their merges.
 	b.forgetFailures(now)
 	maps.DeleteFunc(b.running, func(_ uint64, o *Operator) bool { return b.hasEnded(c, o, now) })
 	maps.DeleteFunc(b.targets, func(_, source uint64) bool { return b.running[source] == nil })
 
 	all := b.survey(c, now)
-	for _, r := range all.fullestFirst(b.nextRegions(c)) {
+	regions := b.nextRegions(c)
+	for _, r := range all.fullestFirst(regions) {
 		if all.waitsForBadDisk(r, b.running[r.Region.ID]) {
-			delete(b.running, r.Region.ID)
+			delete(b.running, r.Region.ID) // so that choose can move the leader away from that disk
 		}
 		if !b.isBusy(r.Region.ID) {
-			started = b.start(started, all, r, b.choose(c, all, r, now), now)
+			o := b.choose(c, all, r, now)
+			started = b.start(started, all, r, o, now)
 		}
 	}
 	started = append(started, b.patrolHot(c, all, now)...)
@@ -157,8 +165,8 @@ func (b *Balancer) patrolHot(c *cluster.Cluster, all *stores, now int64) (starte
 	return started
 }
 
-// nextRegions returns the regions for a patrol. At the end of the key space it forgets the regions
-// that were merged.
+// nextRegions returns the regions for a patrol, and moves b.next past them. At the end of the key
+// space, it also deletes from b.seen the regions that no longer exist, because they were merged.
 func (b *Balancer) nextRegions(c *cluster.Cluster) []cluster.RegionInfo {
 	regions := c.ScanRegions(region.Range{Start: b.next}, patrolRegions)
 	b.next = nil
@@ -190,13 +198,17 @@ func (b *Balancer) choose(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 	return b.checkMerge(c, all, r, now)
 }
 
-// start runs an operator and appends it to started, unless it is nil or has nothing to do.
+// start makes o the running operator of r, and returns started with o appended. If o is nil or has
+// nothing to do, start returns started unchanged.
 func (b *Balancer) start(started []Operator, all *stores, r *cluster.RegionInfo, o *Operator, now int64) []Operator {
-	if o == nil || !o.advance(r, now) {
+	if o == nil {
+		return started
+	}
+	if continues := o.advance(r, now); !continues {
 		return started
 	}
 	b.running[r.Region.ID] = o
-	if o.Target.ID != 0 {
+	if o.Target.ID != 0 { // o is a merge
 		b.targets[o.Target.ID] = r.Region.ID
 	}
 	all.plan(r, o.Steps)
@@ -208,8 +220,9 @@ func (b *Balancer) isBusy(regionID uint64) bool {
 	return b.running[regionID] != nil || b.targets[regionID] != 0
 }
 
-// isSettled reports whether a region has had no election and no change by hand for a while.
-// It records what it sees of the region. During a pause no region is settled.
+// isSettled reports whether a region has had no unexpected election and no change by hand for the
+// time handsOff. An election is unexpected if the balancer has not ordered it. During a pause no
+// region is settled. As a side effect, isSettled updates the region's record in b.seen.
 func (b *Balancer) isSettled(r *cluster.RegionInfo, now int64) bool {
 	if r.Term == 0 {
 		return false // its leader has not reported since it was split
@@ -254,16 +267,21 @@ func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, 
 		delete(b.running, regionID)
 		return Step{}, false
 	}
-	// While the operator runs, a new term doesn't count as an unexpected election.
+
+	// While the operator runs, a new term doesn't count as an unexpected election. Recording the
+	// term here keeps observe from noticing it.
 	last := b.seen[regionID]
 	last.term = r.Term
 	last.transferee = 0
 	b.seen[regionID] = last
-	if !o.advance(&r, now) {
+
+	if continues := o.advance(&r, now); !continues {
 		delete(b.running, regionID)
 		return Step{}, false
 	}
 
+	// No order is sent if the step has made its change and only waits for the learner to catch up,
+	// or if the step is not safe now. The next heartbeat of the region checks again.
 	step := o.Steps[0]
 	if step.changed(&r) || !b.isSafe(c, &r, step, now) {
 		o.repeat = 0
@@ -273,15 +291,19 @@ func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, 
 		last.transferee = step.Store
 		b.seen[regionID] = last
 	}
+
+	// The wait before the next repetition is the time since the first order, so it doubles.
 	o.ordered = cmp.Or(o.ordered, now)
 	o.repeat = now + max(firstRepeat.Milliseconds(), now-o.ordered)
 	return step, true
 }
 
-// Overdue returns the regions whose last order should have had a result by now, ascending. The
-// order may be lost, or the leader could not execute it yet, and the next heartbeat may be ten
-// seconds away. The pause doubles with each repetition, because a transfer to a dead store stops
-// the region's writes for an election timeout.
+// Overdue returns, in ascending order, the regions whose last order should have had a result by
+// now. The caller repeats these orders, because the next heartbeat may be ten seconds away. An
+// order may have been lost, or the leader could not execute it yet.
+//
+// The pause doubles with each repetition, because each transfer to a dead store stops the region's
+// writes for an election timeout.
 func (b *Balancer) Overdue(now int64) (regions []uint64) {
 	for id, o := range b.running {
 		if o.repeat != 0 && now >= o.repeat {
@@ -292,12 +314,13 @@ func (b *Balancer) Overdue(now int64) (regions []uint64) {
 	return regions
 }
 
-// isSafe reports whether the voters that respond and have the data are a majority after the step
-// (B1), and whether the next voter or leader is one of them. A merge needs all replicas.
+// isSafe reports whether the healthy voters are a majority after the step (B1). A peer is healthy
+// if it responds and has the data. A peer that the step promotes or makes the leader must be
+// healthy itself. For a merge, all peers must be healthy.
 func (b *Balancer) isSafe(c *cluster.Cluster, r *cluster.RegionInfo, step Step, now int64) bool {
 	voters, healthy := 0, 0
 	for _, p := range r.Region.Peers {
-		concerned := p.StoreID == step.Store || step.Kind == Merge
+		concerned := p.StoreID == step.Store || step.Kind == Merge // the step acts on p
 		info, err := c.Store(p.StoreID)
 		storeWorks := err == nil && b.responds(&info, now) && !info.Stats.IsStuck()
 		isHealthy := storeWorks && keepsUp(r, p)
@@ -326,12 +349,18 @@ func keepsUp(r *cluster.RegionInfo, p region.Peer) bool {
 	return !slices.Contains(r.Down, p.ID) && !slices.Contains(r.Pending, p.ID)
 }
 
-// silence is the time since the last heartbeat of a store.
+// silence returns the time since the last heartbeat of a store, but at most the time since
+// b.started.
 func (b *Balancer) silence(s *cluster.StoreInfo, now int64) time.Duration {
 	return time.Duration(now-max(s.LastMillis, b.started)) * time.Millisecond
 }
 
-// responds is false for a tombstone, however recent its last heartbeat is: its process exits.
+// responds reports whether a store has sent a heartbeat recently. A tombstone never counts, however
+// recent its last heartbeat is, because its process exits.
 func (b *Balancer) responds(s *cluster.StoreInfo, now int64) bool {
-	return s.Store.State != cluster.Tombstone && s.LastMillis > 0 && b.silence(s, now) < disconnectedAfter
+	if s.Store.State == cluster.Tombstone {
+		return false
+	}
+	hasReported := s.LastMillis > 0
+	return hasReported && b.silence(s, now) < disconnectedAfter
 }

@@ -1,11 +1,15 @@
-// Candidates: of a thousand stores, only a few dozen can be the best target for any replica. A
-// patrol compares only those.
+// Candidates: of a thousand stores, only a few dozen can be the best target for any replica. To
+// save time, a patrol compares only these candidates.
 //
 // The best target is the emptiest of the stores that share the least of their location with the
-// region's replicas. Rank the zones by their emptiest store, and likewise the racks of each zone
-// and the stores of each rack. A store can only be the best if the region has a replica in each
-// zone, rack and store that ranks before its own. So the sum of its ranks is at most the number of
-// replicas.
+// region's replicas. Rank the zones by their emptiest store, beginning with 0. In the same way,
+// rank the racks within each zone, and the stores within each rack. Each store now has three ranks.
+//
+// Take a store whose zone has rank 2. Two other zones have an emptier store. If the region had no
+// replica in one of these zones, that zone's emptiest store would be a better target. So our store
+// can only be the best if the region has a replica in both zones. The same holds for each rack and
+// each store that ranks before its own, and each needs a different replica. So a store is a
+// candidate only if the sum of its ranks is at most the number of replicas.
 
 package balance
 
@@ -20,19 +24,25 @@ import (
 // fewStores is the largest number of stores for which a patrol compares all of them.
 const fewStores = 16
 
-// domain is the cluster, a zone, a rack or the like.
+// domain is a failure domain: the whole cluster, a zone, a rack or the like. The domains form a
+// tree.
 type domain struct {
-	rank   int // includes the ranks of the enclosing domains
-	ranked int // how many of its parts or stores have a rank so far
-	parts  map[string]*domain
+	rank   int                // the sum of its own rank and the ranks of the enclosing domains
+	ranked int                // how many of its parts or stores have a rank so far
+	parts  map[string]*domain // the next smaller domains, by label value
 }
 
-// rankNext ranks the next store, in order of rising load, and returns the sum of its ranks. It
-// stops counting above limit.
+// rankNext ranks one more store, and returns the sum of its ranks. The caller must pass the stores
+// in order of rising load. location is the store's path below d, such as [zone, rack]. As soon as
+// the sum exceeds limit, rankNext returns the sum so far.
 func (d *domain) rankNext(location []string, limit int) int {
+	// If an emptier store is in the same part of d, that part has its rank already.
 	if len(location) > 0 && d.parts[location[0]] != nil {
 		return d.parts[location[0]].rankNext(location[1:], limit)
 	}
+
+	// Otherwise the next rank in d goes to the new part, or to the store itself at the end of its
+	// path.
 	rank := d.rank + d.ranked
 	d.ranked++
 	if len(location) == 0 || rank > limit {
@@ -42,7 +52,8 @@ func (d *domain) rankNext(location []string, limit int) int {
 	return d.rankNext(location, limit)
 }
 
-// checkCandidates calls check, but offers as targets only the stores that can be the best.
+// checkCandidates calls stores.check (placement.go), but offers as targets only the stores that can
+// be the best.
 func (all *stores) checkCandidates(r *cluster.RegionInfo, settled bool) *Operator {
 	if len(all.accepting) <= fewStores || len(r.Region.Peers) != all.replicas {
 		return all.check(r, settled)
@@ -50,12 +61,16 @@ func (all *stores) checkCandidates(r *cluster.RegionInfo, settled bool) *Operato
 	if all.candidates == nil {
 		all.findCandidates()
 	}
+
+	// few is a copy of all, in which only the candidates accept replicas.
 	few := *all
 	few.accepting = all.candidates
 	peers := all.peersOf(r)
 	isMisplaced := func(s *store) bool { return s.lost || shared(s, s, peers) > 0 }
 	if !slices.ContainsFunc(peers, isMisplaced) {
-		few.accepting = emptierThanAny(all.candidates, peers) // only an emptier store is better
+		// No replica is on a lost store or shares a location with another replica. So only an
+		// emptier store can be a better place.
+		few.accepting = emptierThanAny(all.candidates, peers)
 	}
 	return few.check(r, settled)
 }
@@ -81,7 +96,11 @@ func (all *stores) findCandidates() {
 	root := domain{parts: map[string]*domain{}}
 	all.candidates = []*store{}
 	for _, s := range all.byLoad {
-		if s.adding < all.addLimit && root.rankNext(s.location, all.replicas) <= all.replicas {
+		if s.adding >= all.addLimit {
+			continue
+		}
+		sumOfRanks := root.rankNext(s.location, all.replicas)
+		if sumOfRanks <= all.replicas {
 			all.candidates = append(all.candidates, s)
 		}
 	}

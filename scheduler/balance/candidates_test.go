@@ -11,19 +11,28 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
+// checkCandidates compares only a few stores, but must choose the same operator as check, which
+// compares all stores. Each seed builds a random cluster, and tries random regions in it.
 func TestBestTargetIsAmongTheCandidates(t *testing.T) {
+	const (
+		storeCount = 60
+		lostStores = 3
+		settled    = true // all kinds of moves are allowed
+		// With two labels a store has three ranks, and 20 triples of ranks have a sum of at most 3.
+		maxCandidates = 20
+	)
 	for seed := range uint64(100) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		all := &stores{replicas: 3, addLimit: 4, byID: map[uint64]*store{}}
-		domains := 1 + random.IntN(5)
-		for id := range uint64(60) {
+		valuesPerLabel := 1 + random.IntN(5)
+		for id := range uint64(storeCount) {
 			s := all.get(id)
-			s.bytes = 1<<39 + random.Int64N(1<<35)
-			s.adding = random.IntN(5)
+			s.bytes = 1<<39 + random.Int64N(1<<35) // 512 to 544 GiB
+			s.adding = random.IntN(all.addLimit + 1)
 			s.responds = true
-			s.lost = id < 3
-			for range seed % 3 {
-				s.location = append(s.location, fmt.Sprint(random.IntN(domains)))
+			s.lost = id < lostStores
+			for range seed % 3 { // no label, one label or two labels
+				s.location = append(s.location, fmt.Sprint(random.IntN(valuesPerLabel)))
 			}
 			if !s.lost {
 				all.accepting = append(all.accepting, s)
@@ -31,12 +40,12 @@ func TestBestTargetIsAmongTheCandidates(t *testing.T) {
 		}
 		for range 30 {
 			r := &cluster.RegionInfo{Term: 1}
-			for _, id := range random.Perm(60)[:3] {
+			for _, id := range random.Perm(storeCount)[:all.replicas] {
 				r.Region.Peers = append(r.Region.Peers, region.Peer{StoreID: uint64(id)})
 			}
 			r.Leader = r.Region.Peers[0]
-			require.Equal(t, all.check(r, true), all.checkCandidates(r, true), "seed %d", seed)
-			require.LessOrEqual(t, len(all.candidates), 20, "seed %d", seed)
+			require.Equal(t, all.check(r, settled), all.checkCandidates(r, settled), "seed %d", seed)
+			require.LessOrEqual(t, len(all.candidates), maxCandidates, "seed %d", seed)
 		}
 	}
 }

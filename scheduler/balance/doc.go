@@ -1,9 +1,11 @@
 // Package balance decides where the replicas and the leaders of regions belong, from the
 // scheduler's view of the cluster.
 //
-// A patrol looks at regions in turn. If the placement of a region can be better, the region gets an
-// operator: a few steps, which its leader executes one by one. The scheduler sends a step in
-// response to a heartbeat of the region, and repeats it until it has a result:
+// The scheduler calls [Balancer.Patrol] several times a second, and each such patrol looks at the
+// next regions in key order. If the placement of a region can be better, the region gets an
+// operator: a few steps, which the region's leader executes one by one. The scheduler sends a step,
+// as an order, in response to a heartbeat of the region. It repeats the order until a heartbeat
+// shows the result:
 //
 //	            Patrol                        Order, at each heartbeat
 //	cluster ─────────────► operator ─────────────────────────────────────► leader of the region
@@ -19,11 +21,11 @@
 //     DownAfter
 //  2. the pairs of replicas that share a failure domain, by the labels of their stores
 //  3. the sum, over all stores, of heat², which is smallest when hot regions are spread evenly;
-//     writes count before reads (hot.go)
+//     heat is the traffic of a store's hot regions, and writes count before reads (hot.go)
 //  4. the sum, over all stores, of bytes² / capacity, which is smallest when all disks are equally
 //     full
 //
-// Each move lowers one number and raises none before it. So while no store or region changes, no
+// Each move lowers one number and raises no earlier number. So while no store or region changes, no
 // sequence of moves leads back to an earlier placement, and the moves come to an end. Leaders are
 // balanced in the same way, by their number, unless an administrator evicts them from a store or
 // grants them to one (leaders.go). A store whose disk is in trouble leads nothing while another
@@ -39,17 +41,17 @@
 //	    couldn't reach
 //	B5  the same events lead to the same decisions
 //
-// A learner that remains when an operator ends, as after a restart of the scheduler, is promoted;
-// then the region has a replica too many, and the worst one is removed. So operators need not be
-// durable.
+// Operators need not be durable. An operator that ends early, for example because the scheduler
+// restarts, may leave a learner behind. A later patrol promotes that learner. The region then has a
+// replica too many, and another patrol removes the worst replica.
 //
 // A single replica is treated as if its store were lost if that store is out of space, if it has
 // not responded to its leader for DownAfter, or if it is a learner that can't catch up (repair.go).
 // [Balancer.Health] says what is wrong with the cluster, and what the balancer does about it.
 //
-// People move replicas and leaders by operators, too (manual.go); stores take orders from nowhere
-// else. For a minute after such a change, the region only gets replicas that it lacks. Otherwise
-// the next patrol could undo the change.
+// An administrator who moves a replica or a leader also starts an operator (manual.go). Stores take
+// orders from nowhere else. For a minute after such a change, the region only gets replicas that it
+// lacks. Otherwise the next patrol could undo the change.
 //
 // Clients can ask to scatter a group of regions. The balancer then spreads that group evenly over
 // the stores.

@@ -1,5 +1,5 @@
-// The view of health: what is wrong with the cluster, and what the balancer does about it, or why
-// it can't. All reports of the cluster's health come from here.
+// Health: what is wrong with the cluster, and what the balancer does about each problem, or why it
+// can do nothing. All reports of the cluster's health come from here.
 
 package balance
 
@@ -45,13 +45,14 @@ func (b *Balancer) Health(c *cluster.Cluster, now int64) cluster.Health {
 	return v.found
 }
 
-// IsLed reports whether a region is believed to have a leader: one has reported recently, and its
-// store works. A leader without a majority steps down, and stops reporting.
+// IsLed reports whether a region is believed to have a leader: a leader has reported recently, and
+// the leader's store works. A leader without a majority steps down, and stops reporting.
 func (b *Balancer) IsLed(c *cluster.Cluster, r *cluster.RegionInfo, now int64) bool {
 	if now-max(r.Reported, b.started) >= disconnectedAfter.Milliseconds() {
 		return false
 	}
-	return r.Leader.StoreID == 0 || !b.isFailing(c, r.Leader.StoreID, now)
+	leaderIsUnknown := r.Leader.StoreID == 0 // as after a restart of the scheduler
+	return leaderIsUnknown || !b.isFailing(c, r.Leader.StoreID, now)
 }
 
 // healthView collects the result of Health.
@@ -61,9 +62,10 @@ type healthView struct {
 	all    *stores
 	now    int64
 	found  cluster.Health
-	shared map[problemKey]int // indexes of found
+	shared map[problemKey]int // the index of each problem in found
 }
 
+// problemKey identifies a problem. Regions whose problems have the same key share one Problem.
 type problemKey struct {
 	store        uint64
 	what, remedy string
@@ -83,16 +85,20 @@ func (v *healthView) add(regionID uint64, p cluster.Problem) {
 	}
 }
 
+// checkStore adds the problems of a store.
 func (v *healthView) checkStore(s *cluster.StoreInfo) {
+	const critical, warning = true, false
 	id := s.Store.ID
 	stats := &s.Stats
 	empty := s.Load.Replicas == 0
-	add := func(kind cluster.Kind, critical bool, what, remedy string) {
-		v.add(0, cluster.Problem{Kind: kind, Critical: critical, Store: id, What: what, Remedy: remedy})
+	add := func(kind cluster.Kind, isCritical bool, what, remedy string) {
+		v.add(0, cluster.Problem{Kind: kind, Critical: isCritical, Store: id, What: what, Remedy: remedy})
 	}
-	if s.Store.State == cluster.Tombstone || (s.Store.State == cluster.Offline && empty) {
-		return // the cluster doesn't need it
+	isDrained := s.Store.State == cluster.Offline && empty
+	if s.Store.State == cluster.Tombstone || isDrained {
+		return // the cluster doesn't need this store
 	}
+
 	if silence := v.silence(s, v.now); silence >= min(disconnectedAfter, v.opts.DownAfter) {
 		replace := fmt.Sprintf("if its data is lost, run kv shell drain %d and start a new store", id)
 		kind := cluster.Disconnected
@@ -103,71 +109,87 @@ func (v *healthView) checkStore(s *cluster.StoreInfo) {
 			remedy = fmt.Sprintf("start it; %s; when its replicas have moved, run kv shell remove-store %d",
 				replace, id)
 		}
-		add(kind, !empty, fmt.Sprintf("no heartbeat for %v", silence.Round(time.Second)), remedy)
-		return // its last report is old
+		isCritical := !empty
+		add(kind, isCritical, fmt.Sprintf("no heartbeat for %v", silence.Round(time.Second)), remedy)
+		return // the checks below need a recent heartbeat
 	}
+
 	for _, p := range stats.Problems {
 		add(p.Kind, p.Critical, p.What, p.Remedy)
 	}
-	free := fmt.Sprintf("its disk has %d MiB free, and it needs %d", stats.Available>>20, 2*stats.Reserve()>>20)
+
+	needed := 2 * stats.Reserve() // with fewer free bytes, the store is low on space
+	free := fmt.Sprintf("its disk has %d MiB free, and it needs %d", stats.Available>>20, needed>>20)
 	switch {
 	case stats.IsOutOfSpace():
-		add(cluster.OutOfSpace, true, free, "make room, delete data, or add a store; "+
+		add(cluster.OutOfSpace, critical, free, "make room, delete data, or add a store; "+
 			"it refuses puts, and its leaders and replicas move to stores that have room")
 	case stats.IsLowOnSpace():
-		add(cluster.LowSpace, false, free, "make room, or add a store; it gets no more replicas")
+		add(cluster.LowSpace, warning, free, "make room, or add a store; it gets no more replicas")
 	}
+
+	// ClockMillis is the store's time in its last heartbeat. LastMillis is the scheduler's time
+	// when that heartbeat arrived.
 	offset := time.Duration(stats.ClockMillis-s.LastMillis) * time.Millisecond
 	if stats.ClockMillis != 0 && offset.Abs() > maxClockOffset {
-		add(cluster.ClockOffset, false,
+		add(cluster.ClockOffset, warning,
 			fmt.Sprintf("its clock differs from the scheduler's by %v", offset.Round(time.Second)),
 			"set both clocks: times to live depend on them")
 	}
 }
 
+// checkRegion adds the problems of a region, of its peers and of its operator.
 func (v *healthView) checkRegion(r *cluster.RegionInfo) {
-	add := func(kind cluster.Kind, critical bool, what, remedy string) {
-		v.add(r.Region.ID, cluster.Problem{Kind: kind, Critical: critical, What: what, Remedy: remedy})
+	const critical, warning = true, false
+	add := func(kind cluster.Kind, isCritical bool, what, remedy string) {
+		v.add(r.Region.ID, cluster.Problem{Kind: kind, Critical: isCritical, What: what, Remedy: remedy})
 	}
+
+	// Without a working leader, the scheduler has no recent report of the region to check further.
 	voters := len(r.Region.Peers) - len(r.Learners)
 	failing := v.failingVoters(r)
 	switch {
 	case 2*len(failing) >= voters:
-		add(cluster.NoMajority, true, "no majority without store "+strings.Join(failing, ", store "),
+		add(cluster.NoMajority, critical, "no majority without store "+strings.Join(failing, ", store "),
 			"start these stores; if they are lost for good, the last resort is kv remove-failed-stores "+
 				strings.Join(failing, ","))
 		return
 	case !v.IsLed(v.c, r, v.now):
-		add(cluster.NoLeader, true, fmt.Sprintf("no working leader has reported for %v", disconnectedAfter),
+		add(cluster.NoLeader, critical, fmt.Sprintf("no working leader has reported for %v", disconnectedAfter),
 			"a majority of the replicas must reach each other, and their leader must reach the scheduler: "+
 				"check the network")
 		return
 	case r.Reported == 0 && r.Term == 0:
-		add(cluster.Unreported, false, "no leader has reported to this scheduler yet", "wait for the next heartbeat")
+		add(cluster.Unreported, warning, "no leader has reported to this scheduler yet", "wait for the next heartbeat")
 		return
 	}
+
 	for _, p := range r.Region.Peers {
 		v.checkPeer(r, p)
 	}
 	v.checkOperator(r.Region.ID)
+
+	// The number of replicas. For a missing replica, the remedy depends on whether a learner is on
+	// its way or some store can take one.
 	if voters == v.opts.Replicas {
 		return
 	}
 	what := fmt.Sprintf("%d of %d replicas", voters, v.opts.Replicas)
 	switch {
 	case voters > v.opts.Replicas && v.running[r.Region.ID] == nil:
-		add(cluster.ExtraPeer, false, what,
+		add(cluster.ExtraPeer, warning, what,
 			"the scheduler removes one; after an election or a change by hand it waits a minute")
 	case voters < v.opts.Replicas && (len(r.Learners) > 0 || v.all.lacksReplica(v.all.peersOf(r))):
-		add(cluster.MissPeer, false, what, "the scheduler adds one")
+		add(cluster.MissPeer, warning, what, "the scheduler adds one")
 	case voters < v.opts.Replicas:
-		add(cluster.MissPeer, false, what,
+		add(cluster.MissPeer, warning, what,
 			"too few stores can take a replica: add stores, repair them, or lower max-replicas")
 	}
 }
 
-// failingVoters returns the stores of the voters that can't take part in a majority, in ascending
-// order. A store that the scheduler doesn't hear counts as working while a working leader hears it.
+// failingVoters returns the store ids of the voters that can't take part in a majority, as text and
+// in ascending order. A voter whose store is silent towards the scheduler still counts as working
+// if the region has a working leader and the voter responds to that leader.
 func (v *healthView) failingVoters(r *cluster.RegionInfo) (names []string) {
 	led := v.IsLed(v.c, r, v.now)
 	var ids []uint64
@@ -184,11 +206,13 @@ func (v *healthView) failingVoters(r *cluster.RegionInfo) (names []string) {
 	return names
 }
 
+// checkPeer adds the problems of one replica of a region.
 func (v *healthView) checkPeer(r *cluster.RegionInfo, p region.Peer) {
-	add := func(kind cluster.Kind, critical bool, what, remedy string) {
+	const critical, warning = true, false
+	add := func(kind cluster.Kind, isCritical bool, what, remedy string) {
 		v.add(r.Region.ID, cluster.Problem{
 			Kind:     kind,
-			Critical: critical,
+			Critical: isCritical,
 			Store:    p.StoreID,
 			What:     fmt.Sprintf("the replica on store %d %s", p.StoreID, what),
 			Remedy:   remedy,
@@ -198,22 +222,25 @@ func (v *healthView) checkPeer(r *cluster.RegionInfo, p region.Peer) {
 	votes := isVoter(r, p)
 	if s.lost || s.outOfSpace {
 		remedy := "the scheduler moves it"
-		if votes && len(r.Region.Peers) <= v.opts.Replicas && !v.all.hasSpare(r) {
+		needsReplacement := votes && len(r.Region.Peers) <= v.opts.Replicas
+		if needsReplacement && !v.all.hasSpare(r) {
 			remedy = "no other store can take it: add a store"
 		}
-		add(cluster.OfflinePeer, false, "must leave", remedy)
+		add(cluster.OfflinePeer, warning, "must leave", remedy)
 	}
 	switch {
-	case !votes: // it catches up, or checkOperator reports it
+	case !votes: // a learner may be behind; if it takes too long, checkOperator reports that
 	case slices.Contains(r.Down, p.ID):
-		add(cluster.DownPeer, true, "doesn't respond to the leader",
+		add(cluster.DownPeer, critical, "doesn't respond to the leader",
 			fmt.Sprintf("check that store and its network; after %v the scheduler replaces the replica",
 				v.opts.DownAfter))
 	case slices.Contains(r.Pending, p.ID):
-		add(cluster.PendingPeer, false, "is behind", "the leader sends it a snapshot")
+		add(cluster.PendingPeer, warning, "is behind", "the leader sends it a snapshot")
 	}
 }
 
+// checkOperator adds a problem if the region's operator is slow, or if a step for the region has
+// recently timed out.
 func (v *healthView) checkOperator(regionID uint64) {
 	add := func(what, remedy string) {
 		v.add(regionID, cluster.Problem{Kind: cluster.SlowOperator, What: what, Remedy: remedy})

@@ -1,5 +1,6 @@
-// Hot regions: writes are work for all replicas, so replicas move. Reads are work for the leader,
-// so a transfer is often enough.
+// Hot regions: the balancer spreads their heat, which is their traffic in bytes per second, over
+// the stores. A write is work for every replica, so only moving a replica spreads writes. A read is
+// work for the leader alone, so a transfer of the leadership is often enough to spread reads.
 
 package balance
 
@@ -10,21 +11,23 @@ import (
 )
 
 const (
-	// hotTolerance is the difference in heat that is left alone. Flows vary much more than sizes
-	// do.
+	// hotTolerance is the relative difference in heat that is left alone. It is much larger than
+	// the tolerance for bytes, because traffic varies much more than sizes do.
 	hotTolerance = 0.2
 	// patrolHotRegions is how many hot regions one patrol looks at.
 	patrolHotRegions = 20
 )
 
-// relieves reports whether the target's heat after a move (to+moved) is clearly below the source's
-// heat before it (from). A region that alone makes its store hot stays: it would make any other
-// store as hot.
+// relieves reports whether it is worth moving a region with the heat moved from a store with the
+// heat from to a store with the heat to. The target's heat after the move must be clearly below the
+// source's heat before the move. So a region that alone makes its store hot stays: it would make
+// any other store just as hot.
 func relieves(from, to, moved int64) bool {
 	return moved > 0 && float64(to+moved)*(1+hotTolerance) < float64(from)
 }
 
-// overheats reports whether a move makes the heat of two stores less even.
+// overheats reports whether a move makes the heat of two stores less even. It has the same
+// arguments as relieves.
 func overheats(from, to, moved int64) bool { return moved > 0 && to+moved > from }
 
 // spreadHeat returns an operator that moves the work for a hot region to a cooler store, or nil.
@@ -38,14 +41,15 @@ func (all *stores) spreadHeat(r *cluster.RegionInfo) *Operator {
 	return all.spreadReads(r)
 }
 
-// spreadWrites moves a replica between the two stores whose writes differ most.
+// spreadWrites returns an operator that moves a replica of r, or nil. Of all moves that are
+// allowed, it takes the move between the two stores whose writes differ most.
 func (all *stores) spreadWrites(r *cluster.RegionInfo) *Operator {
 	var from, to *store
 	peers := all.peersOf(r)
 	heat := all.heat[r.Region.ID]
 	for _, source := range peers {
 		if source.policy == cluster.GrantLeaders {
-			continue
+			continue // an administrator wants this store to lead, so its replica stays
 		}
 		for _, target := range all.accepting {
 			if !relieves(source.heat.Write, target.heat.Write, heat.Write) {
@@ -64,29 +68,36 @@ func (all *stores) spreadWrites(r *cluster.RegionInfo) *Operator {
 	return all.operator(r, "spread hot writes", from, to)
 }
 
-// spreadReads transfers the leadership to the follower with the fewest reads. If no follower is
-// cool enough, the leader moves to another store.
+// spreadReads returns an operator that transfers the leadership to the follower whose store has the
+// fewest reads. If no follower is cool enough, the operator moves the leader's replica, with the
+// leadership, to another store. If no store is cool enough, spreadReads returns nil.
 func (all *stores) spreadReads(r *cluster.RegionInfo) *Operator {
 	const reason = "spread hot reads"
 	var to *store
 	from := all.get(r.Leader.StoreID)
 	peers := all.peersOf(r)
 	heat := all.heat[r.Region.ID]
-	isBest := func(t *store) bool {
+	isBestSoFar := func(t *store) bool {
 		return relieves(from.heat.Read, t.heat.Read, heat.Read) && (to == nil || t.heat.Read < to.heat.Read)
 	}
+
 	for _, t := range all.successors(r) {
-		if isBest(t) {
+		if isBestSoFar(t) {
 			to = t
 		}
 	}
 	if to != nil {
 		return transfer(r, reason, to)
 	}
+
+	// A new replica also brings the region's writes to its store.
 	for _, t := range all.accepting {
 		mayLead := t.policy >= from.policy
 		tooManyWrites := overheats(from.heat.Write, t.heat.Write, heat.Write)
-		if isBest(t) && mayLead && !tooManyWrites && all.canReplace(from, t, peers) {
+		if !mayLead || tooManyWrites {
+			continue
+		}
+		if isBestSoFar(t) && all.canReplace(from, t, peers) {
 			to = t
 		}
 	}
@@ -100,6 +111,10 @@ func (all *stores) spreadReads(r *cluster.RegionInfo) *Operator {
 // canReplace reports whether a replica can move to a store now, and would be at least as far from
 // the other replicas as before.
 func (all *stores) canReplace(from, to *store, peers []*store) bool {
-	return to.adding < all.addLimit && !slices.Contains(peers, to) &&
-		shared(to, from, peers) <= shared(from, from, peers)
+	if to.adding >= all.addLimit || slices.Contains(peers, to) {
+		return false
+	}
+	sharedAfter := shared(to, from, peers)
+	sharedBefore := shared(from, from, peers)
+	return sharedAfter <= sharedBefore
 }

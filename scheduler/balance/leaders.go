@@ -1,5 +1,6 @@
-// Leaders that must not be balanced by number: they leave a disk that is in trouble, and on request
-// they are evicted from a store, granted to a store, or scattered.
+// The exceptions to the rule that all stores lead equally many regions. Leaders leave a store whose
+// disk is in trouble. An administrator can evict the leaders from a store, grant them to a store,
+// or scatter the leaders of a range.
 
 package balance
 
@@ -15,8 +16,12 @@ import (
 // store is always the last choice.
 const evictedLeaders = 1 << 30
 
-// leaderPolicy returns the policy that the balancer follows for a store. A store whose disk is in
-// trouble ranks below all policies of administrators, so it leads nothing while another store can.
+// leaderPolicy returns the policy that the balancer follows for a store. Among a region's stores, a
+// store with the greatest policy value should lead.
+//
+// A store whose disk is in trouble gets a value below EvictLeaders, which is the lowest value that
+// an administrator can set. The worse the trouble, the lower the value. So such a store leads
+// nothing while another store can.
 func leaderPolicy(info *cluster.StoreInfo) cluster.LeaderPolicy {
 	if trouble := info.Stats.DiskTrouble(); trouble != cluster.DiskWorks {
 		return cluster.EvictLeaders - cluster.LeaderPolicy(trouble)
@@ -24,8 +29,9 @@ func leaderPolicy(info *cluster.StoreInfo) cluster.LeaderPolicy {
 	return info.Store.Leaders
 }
 
-// waitsForBadDisk reports whether an operator waits for a snapshot from a disk that is in trouble,
-// although a better store could lead. A snapshot of a damaged file would never arrive.
+// waitsForBadDisk reports whether the operator o waits for a learner's snapshot from a leader whose
+// disk is in trouble, although a better store could lead. The snapshot would never arrive if the
+// leader had to read it from a damaged file. o may be nil.
 func (all *stores) waitsForBadDisk(r *cluster.RegionInfo, o *Operator) bool {
 	if o == nil || o.Steps[0].Kind != AddLearner {
 		return false
@@ -68,7 +74,11 @@ func (all *stores) successors(r *cluster.RegionInfo) (found []*store) {
 		return nil
 	}
 	for _, p := range r.Region.Peers {
-		if s := all.get(p.StoreID); s != leader && s.policy >= leader.policy && all.isHealthyVoter(r, p) {
+		s := all.get(p.StoreID)
+		if s == leader || s.policy < leader.policy {
+			continue
+		}
+		if all.isHealthyVoter(r, p) {
 			found = append(found, s)
 		}
 	}
@@ -77,9 +87,11 @@ func (all *stores) successors(r *cluster.RegionInfo) (found []*store) {
 
 func (all *stores) isHealthyVoter(r *cluster.RegionInfo, p region.Peer) bool {
 	s := all.get(p.StoreID)
-	return s.responds && !s.lost && isVoter(r, p) && keepsUp(r, p)
+	storeWorks := s.responds && !s.lost
+	return storeWorks && isVoter(r, p) && keepsUp(r, p)
 }
 
+// transfer returns an operator whose only step transfers the leadership of r to a store.
 func transfer(r *cluster.RegionInfo, reason string, to *store) *Operator {
 	return &Operator{RegionID: r.Region.ID, Reason: reason, Steps: []Step{{TransferLeader, to.id}}}
 }
@@ -91,7 +103,7 @@ func transfer(r *cluster.RegionInfo, reason string, to *store) *Operator {
 func (b *Balancer) ScatterLeaders(c *cluster.Cluster, keys region.Range, now int64) (started []Operator) {
 	all := b.survey(c, now)
 	regions := c.ScanRegions(keys, math.MaxInt)
-	leaders := map[uint64]int{}
+	leaders := map[uint64]int{} // how many regions of the range each store leads
 	for i := range regions {
 		leaders[regions[i].Leader.StoreID]++
 	}
@@ -103,6 +115,7 @@ func (b *Balancer) ScatterLeaders(c *cluster.Cluster, keys region.Range, now int
 		}
 		b.leaveAlone(r.Region.ID, now)
 		to := slices.MinFunc(successors, func(a, b *store) int { return leaders[a.id] - leaders[b.id] })
+		// With a difference of only 1, a transfer would merely swap the two counts.
 		if leaders[r.Leader.StoreID] >= leaders[to.id]+2 {
 			leaders[r.Leader.StoreID]--
 			leaders[to.id]++

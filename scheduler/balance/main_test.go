@@ -1,3 +1,5 @@
+// What the tests share. They run a balancer in a simulated cluster (package balancetest).
+
 package balance_test
 
 import (
@@ -6,7 +8,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// test lets a simulation report to a test.
+const (
+	fixedSeed         = 1 // the seed of a test that runs only one simulation
+	replicasPerRegion = 3
+	oneTiB            = 1 << 40 // the capacity of each store that balancetest.New creates
+)
+
+// storesWithoutZone returns the locations for balancetest.New: count stores, all in the zone "".
+// The stores get the ids 1 to count.
+func storesWithoutZone(count int) []string { return make([]string, count) }
+
+// test implements balancetest.Test. It fails t when the simulation finds a broken invariant.
 type test struct{ t *testing.T }
 
 func (test) Logf(string, ...any) {}

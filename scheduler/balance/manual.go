@@ -1,6 +1,8 @@
-// What administrators order: single operators, and pauses. These operators take only safe steps, as
-// all others do (B1). A method that starts one returns it, or changes nothing and returns an error:
-// ErrNotNow, or cluster.ErrInvalid if a retry is pointless.
+// What administrators order: single operators, and pauses. Like all operators, an administrator's
+// operator takes only safe steps (B1 in doc.go).
+//
+// A method that starts an operator returns that operator. If the method fails, it changes nothing.
+// Its error is ErrNotNow if a retry may succeed, and otherwise cluster.ErrInvalid.
 
 package balance
 
@@ -58,6 +60,8 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 	if to == 0 && from == r.Leader.StoreID && len(r.Region.Peers) == 1 {
 		return nil, invalid("region %d has only one replica: add another one first", regionID)
 	}
+
+	// Check the source store and the target store.
 	all := b.survey(c, now)
 	var source, target *store
 	if from != 0 {
@@ -80,7 +84,10 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 				"or a learner has just failed there", to)
 		}
 	}
-	// If the target has no peer, existing.ID is 0, and every learner counts.
+
+	// Moving the leader's replica includes a transfer of the leadership, and stores.operator might
+	// choose a learner for it. A learner on the target store is no obstacle, because it is promoted
+	// first. If the target has no peer, existing.ID is 0, and every learner counts.
 	hasOtherLearner := slices.ContainsFunc(r.Learners, func(id uint64) bool { return id != existing.ID })
 	if from == r.Leader.StoreID && hasOtherLearner {
 		return nil, notNow("region %d has a learner, which can't be the next leader: transfer the leadership first",
@@ -105,7 +112,8 @@ func (b *Balancer) MergeInto(c *cluster.Cluster, sourceID, targetID uint64, now 
 	}
 	all := b.survey(c, now)
 	steps := all.mergeSteps(r, target)
-	if steps == nil || b.isBusy(targetID) || !all.isHealthy(r) || !all.isHealthy(target) {
+	canMove := steps != nil && !b.isBusy(targetID)
+	if !canMove || !all.isHealthy(r) || !all.isHealthy(target) {
 		return nil, notNow(
 			"regions %d and %d each need %d healthy replicas, and the stores of the second must accept more",
 			sourceID, targetID, all.replicas)
@@ -114,6 +122,8 @@ func (b *Balancer) MergeInto(c *cluster.Cluster, sourceID, targetID uint64, now 
 	return b.startManual(c, all, r, merge, now)
 }
 
+// precedes reports whether right begins exactly where left ends. An empty End is the end of the key
+// space, where no region begins.
 func precedes(left, right *cluster.RegionInfo) bool {
 	return len(left.Region.Range.End) > 0 && bytes.Equal(left.Region.Range.End, right.Region.Range.Start)
 }
@@ -133,12 +143,15 @@ func (b *Balancer) Cancel(regionID uint64, now int64) bool {
 // lack, and follow leader policies.
 func (b *Balancer) PauseUntil(end int64) { b.pausedUntil = end }
 
-// IsPaused reports whether a pause lasts.
+// IsPaused reports whether now is before the end that PauseUntil has set.
 func (b *Balancer) IsPaused(now int64) bool { return now < b.pausedUntil }
 
-// idleRegion returns a region that can get an administrator's operator. The new operator may
-// replace a running one only while the running one waits for a learner. That wait takes minutes if
-// the learner's store is dead. Other steps end soon.
+// idleRegion returns the region with this id, or an error if the region can't get an
+// administrator's operator now.
+//
+// The region must have no operator, with one exception: an operator that waits for a learner to
+// catch up may be replaced. That wait takes minutes if the learner's store is dead. Other steps end
+// soon.
 func (b *Balancer) idleRegion(c *cluster.Cluster, id uint64) (*cluster.RegionInfo, error) {
 	r, known := c.RegionByID(id)
 	o := b.running[id]
@@ -154,6 +167,8 @@ func (b *Balancer) idleRegion(c *cluster.Cluster, id uint64) (*cluster.RegionInf
 	return &r, nil
 }
 
+// startManual starts an administrator's operator o, which replaces any running operator of r. It
+// returns ErrNotNow if o is nil or not safe.
 func (b *Balancer) startManual(
 	c *cluster.Cluster, all *stores, r *cluster.RegionInfo, o *Operator, now int64,
 ) ([]Operator, error) {

@@ -22,22 +22,29 @@ func (b *Balancer) checkMerge(c *cluster.Cluster, all *stores, r *cluster.Region
 		return nil
 	}
 	if len(b.targets) >= mergeLimit {
+		// Too many merges run. Queue the region for resumeMerges, unless that queue is full.
 		if len(b.small) < patrolRegions {
 			b.small = append(b.small, r.Region.ID)
 		}
 		return nil
 	}
+
 	var neighbours []cluster.RegionInfo
 	if left, known := c.PreviousRegion(r.Region.Range.Start); known {
 		neighbours = append(neighbours, left)
 	}
-	if right, known := c.RegionByKey(r.Region.Range.End); known && len(r.Region.Range.End) > 0 {
+	isLastRegion := len(r.Region.Range.End) == 0
+	if right, known := c.RegionByKey(r.Region.Range.End); known && !isLastRegion {
 		neighbours = append(neighbours, right)
 	}
+
 	for i := range neighbours {
 		target := &neighbours[i]
-		if target.ApproximateSize < r.ApproximateSize || !b.mayMerge(all, target, now) || wouldSplit(c, r, target) {
-			continue // the smaller region moves
+		if target.ApproximateSize < r.ApproximateSize {
+			continue // r's replicas would move to the target's stores, so r must not be the larger region
+		}
+		if !b.mayMerge(all, target, now) || wouldSplit(c, r, target) {
+			continue
 		}
 		steps := all.mergeSteps(r, target)
 		if steps != nil && (best == nil || len(steps) < len(best.Steps)) {
@@ -64,7 +71,8 @@ func (b *Balancer) resumeMerges(c *cluster.Cluster, all *stores, now int64) (sta
 		id := b.small[0]
 		b.small = b.small[1:]
 		if r, known := c.RegionByID(id); known {
-			started = b.start(started, all, &r, b.checkMerge(c, all, &r, now), now)
+			o := b.checkMerge(c, all, &r, now)
+			started = b.start(started, all, &r, o, now)
 		}
 	}
 	return started
@@ -77,7 +85,10 @@ func (b *Balancer) mayMerge(all *stores, r *cluster.RegionInfo, now int64) bool 
 	limitMiB := b.opts.MaxMergeMiB
 	isSmall := r.ApproximateSize>>20 < limitMiB && r.ApproximateKeys/mergeKeysPerMiB < limitMiB
 	isHot := all.heat[id] != cluster.Heat{}
-	if !isSmall || isHot || b.isBusy(id) || !b.isSettled(r, now) {
+	if !isSmall || isHot {
+		return false
+	}
+	if b.isBusy(id) || !b.isSettled(r, now) {
 		return false
 	}
 	sinceSplit := now - b.seen[id].split // isSettled has just updated b.seen
@@ -87,12 +98,14 @@ func (b *Balancer) mayMerge(all *stores, r *cluster.RegionInfo, now int64) bool 
 // mergeSteps returns the steps that move a region to the stores of the target, and merge it. It
 // returns nil if that is impossible at present.
 func (all *stores) mergeSteps(r, target *cluster.RegionInfo) (steps []Step) {
-	has, wants := all.peersOf(r), all.peersOf(target)
-	if len(has) != len(wants) {
+	current, wanted := all.peersOf(r), all.peersOf(target)
+	if len(current) != len(wanted) {
 		return nil
 	}
-	for _, s := range wants {
-		if slices.Contains(has, s) {
+
+	// Add a voter on each wanted store that has no replica yet.
+	for _, s := range wanted {
+		if slices.Contains(current, s) {
 			continue
 		}
 		if !s.accepts || s.adding >= all.addLimit {
@@ -100,11 +113,13 @@ func (all *stores) mergeSteps(r, target *cluster.RegionInfo) (steps []Step) {
 		}
 		steps = append(steps, Step{AddLearner, s.id}, Step{Promote, s.id})
 	}
-	if !slices.Contains(wants, all.get(r.Leader.StoreID)) {
+
+	// Remove the other replicas. If the leader is among them, transfer the leadership first.
+	if !slices.Contains(wanted, all.get(r.Leader.StoreID)) {
 		steps = append(steps, Step{TransferLeader, target.Leader.StoreID})
 	}
-	for _, s := range has {
-		if !slices.Contains(wants, s) {
+	for _, s := range current {
+		if !slices.Contains(wanted, s) {
 			steps = append(steps, Step{Remove, s.id})
 		}
 	}

@@ -17,7 +17,7 @@ type StepKind uint8
 // The kinds of steps.
 const (
 	AddLearner     StepKind = iota // add a replica without a vote; done when it has the data
-	Promote                        // give it a vote
+	Promote                        // give a learner a vote
 	TransferLeader                 // make a store's replica the leader
 	Remove                         // remove a replica; a voter is demoted first (Operator.Demotes)
 	Merge                          // merge the region into the operator's target; it names no store
@@ -50,9 +50,10 @@ func (s Step) String() string {
 type Operator struct {
 	RegionID uint64
 	Reason   string
-	Steps    []Step        // not yet done, never empty
+	Steps    []Step        // the steps that are not done yet; never empty
 	Target   region.Region // the neighbour, if the last step is a Merge
 
+	// The progress of the first step, Steps[0]. beginStep resets it for each step.
 	version  uint64 // the Version of the region's epoch
 	confVer  uint64 // the ConfVer of the region's epoch, before the first step changes it
 	demoting bool   // the first step began with a demotion
@@ -61,8 +62,8 @@ type Operator struct {
 	repeat   int64  // when to order it again; 0: only after a heartbeat
 }
 
-// limit is the time for a step. A learner may wait for a large snapshot. A transfer succeeds at
-// once, unless its target doesn't respond.
+// limit returns how long a step may take. A learner may wait for a large snapshot. A transfer
+// succeeds at once, unless its target doesn't respond.
 func (s Step) limit() time.Duration {
 	switch s.Kind {
 	case AddLearner:
@@ -74,7 +75,9 @@ func (s Step) limit() time.Duration {
 	}
 }
 
-// changed reports whether the step has changed the membership of a region.
+// changed reports whether the members of r already show the change that the step makes. It is
+// always false for a transfer and for a merge, which change no members. A step that has changed the
+// members is also done, except AddLearner, which then waits for the data.
 func (s Step) changed(r *cluster.RegionInfo) bool {
 	peer, has := r.Region.PeerOn(s.Store)
 	switch s.Kind {
@@ -89,6 +92,7 @@ func (s Step) changed(r *cluster.RegionInfo) bool {
 	}
 }
 
+// done reports whether the operator can go on to its next step. A Merge is never done: see isVoid.
 func (s Step) done(r *cluster.RegionInfo) bool {
 	switch s.Kind {
 	case AddLearner:
@@ -105,7 +109,7 @@ func (s Step) done(r *cluster.RegionInfo) bool {
 // left, or if the next step would remove the leader. That happens if the leadership has moved
 // meanwhile; the next operator then transfers it.
 func (o *Operator) advance(r *cluster.RegionInfo, now int64) bool {
-	isNewStep := o.deadline == 0
+	isNewStep := o.deadline == 0 // the operator has just been created
 	for len(o.Steps) > 0 && o.Steps[0].done(r) {
 		o.Steps = o.Steps[1:]
 		isNewStep = true
@@ -132,17 +136,21 @@ func (o *Operator) beginStep(r *cluster.RegionInfo, now int64) {
 	o.ordered = 0
 }
 
-// isVoid reports whether the region was changed by anyone else, or the step takes too long. A merge
-// ends in this way, too: it changes the epoch.
+// isVoid reports whether the operator must end, because something other than its step has changed
+// the region's epoch, or because the step takes too long. A merge ends in this way, too: it changes
+// the epoch.
 func (o *Operator) isVoid(r *cluster.RegionInfo, now int64) bool {
-	confVer := o.confVer // what the region has if only this operator has changed it
+	// confVer is the ConfVer that the region has if only this operator has changed it.
+	confVer := o.confVer
 	if o.Steps[0].changed(r) {
 		confVer++
 	}
-	if o.demoting && !o.Demotes(r) && r.Region.Epoch.ConfVer > confVer {
+	hasLostVote := o.demoting && !o.Demotes(r) // the replica to remove was a voter, and no longer is
+	if hasLostVote && r.Region.Epoch.ConfVer > confVer {
 		confVer++ // the demotion before a removal is a change of its own
 	}
-	return r.Region.Epoch.Version != o.version || r.Region.Epoch.ConfVer != confVer || now > o.deadline
+	changedByOthers := r.Region.Epoch.Version != o.version || r.Region.Epoch.ConfVer != confVer
+	return changedByOthers || now > o.deadline
 }
 
 // Replaced returns the voter that loses its vote in the first step, or false. If that step promotes
@@ -151,19 +159,22 @@ func (o *Operator) isVoid(r *cluster.RegionInfo, now int64) bool {
 func (o *Operator) Replaced(r *cluster.RegionInfo) (region.Peer, bool) {
 	for _, step := range o.Steps {
 		peer, has := r.Region.PeerOn(step.Store)
-		if o.Steps[0].Kind == Promote && step.Kind == Remove && has && !slices.Contains(r.Learners, peer.ID) {
+		removesVoter := step.Kind == Remove && has && isVoter(r, peer)
+		if o.Steps[0].Kind == Promote && removesVoter {
 			return peer, true
 		}
 	}
 	return region.Peer{}, false
 }
 
-// Demotes reports whether the first step removes a replica that still votes. The order for it is to
-// make that replica a learner, and the next order removes the learner.
+// Demotes reports whether the first step removes a replica that still votes. Such a step takes two
+// orders: the first makes the replica a learner, and the second removes the learner.
 //
-// A removed replica is destroyed. If its leader then fails, the other voters may not know yet that
-// the removal is committed, and still need its vote. A learner can give that vote. Once its removal
-// is committed, a majority of the voters knows that it no longer votes.
+// Removing a voter directly could leave the region without a leader. A removed replica is
+// destroyed. If the leader fails just then, the other voters may not know yet that the removal is
+// committed, so they may still need the destroyed replica's vote. A demoted replica still exists,
+// and can give that vote. By the time that the learner's removal is committed, a majority of the
+// voters knows of the demotion.
 func (o *Operator) Demotes(r *cluster.RegionInfo) bool {
 	peer, has := r.Region.PeerOn(o.Steps[0].Store)
 	return o.Steps[0].Kind == Remove && has && !slices.Contains(r.Learners, peer.ID)

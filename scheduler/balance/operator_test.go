@@ -1,4 +1,4 @@
-// The life of operators, in small clusters.
+// Tests of how operators start, advance and end, in small simulated clusters.
 
 package balance_test
 
@@ -14,22 +14,25 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// moving returns a cluster whose only region is moving a replica from store 3 to a new store 4. The
-// balancer has just ordered the learner to be added.
+// moving returns a cluster whose only region is moving a replica from store 3 to a new, fourth
+// store. The learner on the new store has just been added, and has no data yet. It is the region's
+// Peers[3].
 func moving(t *testing.T) *balancetest.Simulation {
 	t.Helper()
-	s := balancetest.New(test{t}, 1, balance.Options{}, "", "", "")
-	s.AddRegions(1, 3)
-	s.Join("", 1<<40)
+	s := balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
+	s.AddRegions(1, replicasPerRegion)
+	s.Join("", oneTiB)
 	s.Drain(3)
 	s.Step()
 	require.Equal(t, 1, s.Moves)
 	return s
 }
 
+// The scheduler is suspended for an hour, which is longer than Options.DownAfter. When it
+// continues, it must not move the replicas of the stores whose next heartbeat has yet to arrive.
 func TestSuspendedSchedulerTakesNoStoreForLost(t *testing.T) {
-	s := balancetest.New(test{t}, 1, balance.Options{}, make([]string, 4)...)
-	s.AddRegions(4, 3)
+	s := balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(4)...)
+	s.AddRegions(4, replicasPerRegion)
 	s.Settle()
 	s.Now += time.Hour.Milliseconds()
 	// The other stores have not reported yet.
@@ -49,19 +52,20 @@ func TestOperatorEndsWhenTheRegionSplits(t *testing.T) {
 }
 
 // A heartbeat may bring the result of an order together with a split, which ends the operator. A
-// region that waited a minute after that would keep a replica too many, and could not be scattered.
+// new operator must then complete the move at once. If the region were left alone for a minute, it
+// would keep a replica too many, and could not be scattered.
 func TestMoveThatASplitInterruptsIsCompletedAtOnce(t *testing.T) {
 	for seed := range uint64(50) {
-		s := balancetest.New(test{t}, seed, balance.Options{}, "", "", "")
-		s.AddRegions(1, 3)
+		s := balancetest.New(test{t}, seed, balance.Options{}, storesWithoutZone(3)...)
+		s.AddRegions(1, replicasPerRegion)
 		s.Step()
 		id := s.Regions()[0].Region.ID
 		from := 1 + s.Random.Uint64N(3)
-		s.Join("", 1<<40)
+		s.Join("", oneTiB)
 		s.Drain(from)
 		for range 20 {
 			s.Step()
-			if s.Random.IntN(3) == 0 {
+			if s.Random.IntN(3) == 0 { // the region reports a split
 				r, _ := s.View.RegionByID(id)
 				r.Region.Epoch.Version++
 				s.Report(r)
@@ -74,6 +78,8 @@ func TestMoveThatASplitInterruptsIsCompletedAtOnce(t *testing.T) {
 	}
 }
 
+// A learner has ten minutes to catch up. The operator still runs after nine minutes, and has ended
+// after eleven.
 func TestOperatorEndsWhenAStepTakesTooLong(t *testing.T) {
 	s := moving(t)
 	id := s.Regions()[0].Region.ID
@@ -90,7 +96,7 @@ func TestOperatorEndsWhenAStepTakesTooLong(t *testing.T) {
 
 func TestInterruptedMoveIsCompletedByAnotherScheduler(t *testing.T) {
 	s := moving(t)
-	s.Balancer = balance.New(balance.Options{}, s.Now)
+	s.Balancer = balance.New(balance.Options{}, s.Now) // it knows nothing of the old operator
 	s.Settle()
 	info, err := s.View.Store(3)
 	require.NoError(t, err)
@@ -101,18 +107,24 @@ func TestInterruptedMoveIsCompletedByAnotherScheduler(t *testing.T) {
 func TestLearnerIsNotPromotedIfTheQuorumWouldBeLost(t *testing.T) {
 	s := moving(t)
 	r := s.Regions()[0]
+	learner, voter := r.Learners[0], r.Region.Peers[0].ID
+
+	// The learner has the data, but after its promotion two of the four voters would be down.
 	r.Pending = nil
-	r.Down = []uint64{r.Learners[0], r.Region.Peers[0].ID} // two of four voters
+	r.Down = []uint64{learner, voter}
 	s.Report(r)
 	_, ok := s.Balancer.Order(s.View, r.Region.ID, s.Now)
 	assert.False(t, ok)
-	r.Down = r.Down[1:]
+
+	// The learner responds again, so three of the four voters would work.
+	r.Down = []uint64{voter}
 	s.Report(r)
 	order, ok := s.Balancer.Order(s.View, r.Region.ID, s.Now)
 	assert.True(t, ok)
 	assert.Equal(t, balance.Step{Kind: balance.Promote, Store: r.Region.Peers[3].StoreID}, order)
 }
 
+// When the learner has the data, the step that promotes it also demotes the voter on store 3.
 func TestMovePromotesAndDemotesInOneStep(t *testing.T) {
 	s := moving(t)
 	r := s.Regions()[0]
@@ -125,11 +137,13 @@ func TestMovePromotesAndDemotesInOneStep(t *testing.T) {
 	assert.Equal(t, uint64(3), voter.StoreID)
 }
 
-// An operator may start while the removal of its target is being saved.
+// The removal of a store is decided, but takes effect only with Commit, after it has been saved. In
+// between, an operator may start with that store as its target. The operator must then end without
+// adding a learner.
 func TestRemovedStoreGetsNoLearner(t *testing.T) {
-	s := balancetest.New(test{t}, 1, balance.Options{}, "", "", "")
-	s.AddRegions(1, 3)
-	target := s.Join("", 1<<40)
+	s := balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
+	s.AddRegions(1, replicasPerRegion)
+	target := s.Join("", oneTiB)
 	removal, err := s.View.RemoveStore(target)
 	require.NoError(t, err)
 	id := s.Regions()[0].Region.ID
@@ -141,15 +155,17 @@ func TestRemovedStoreGetsNoLearner(t *testing.T) {
 	assert.Empty(t, s.Balancer.Operators())
 }
 
+// The leader never executes a transfer. The wait doubles with each repetition of the order, until
+// the step times out after ten seconds.
 func TestOrderWithoutAResultIsRepeatedLessAndLessOften(t *testing.T) {
-	s := balancetest.New(test{t}, 1, balance.Options{}, "", "", "")
-	s.AddRegions(1, 3)
+	s := balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
+	s.AddRegions(1, replicasPerRegion)
 	r := s.Regions()[0]
 	_, err := s.Balancer.MoveLeader(s.View, r.Region.ID, r.Region.Peers[1].StoreID, s.Now)
 	require.NoError(t, err)
 	_, ordered := s.Balancer.Order(s.View, r.Region.ID, s.Now)
 	require.True(t, ordered)
-	var repeated []int64
+	var repeated []int64 // the times of the repetitions, in milliseconds after the first order
 	for after := int64(0); after < 20_000; after += 100 {
 		for _, id := range s.Balancer.Overdue(s.Now + after) {
 			if _, ordered := s.Balancer.Order(s.View, id, s.Now+after); ordered {
@@ -163,7 +179,9 @@ func TestOrderWithoutAResultIsRepeatedLessAndLessOften(t *testing.T) {
 func TestAdministratorRemovesALearnerThatDoesNotCatchUp(t *testing.T) {
 	s := moving(t)
 	id := s.Regions()[0].Region.ID
-	_, err := s.Balancer.MoveReplica(s.View, id, s.Regions()[0].Region.Peers[3].StoreID, 0, s.Now)
+	learnerStore := s.Regions()[0].Region.Peers[3].StoreID
+	const noTarget = 0
+	_, err := s.Balancer.MoveReplica(s.View, id, learnerStore, noTarget, s.Now)
 	require.NoError(t, err)
 	s.CarryOut()
 	assert.Empty(t, s.Regions()[0].Learners)
@@ -173,10 +191,10 @@ func TestAdministratorRemovesALearnerThatDoesNotCatchUp(t *testing.T) {
 // Random requests arrive between the steps of other operators. The simulation checks each order,
 // and that the cluster comes to rest.
 func TestRequestsOfAdministratorsAreSafeAtAnyTime(t *testing.T) {
-	accepted := map[int]int{}
+	accepted := map[int]int{} // the number of accepted requests, by kind
 	for seed := range uint64(30) {
-		s := balancetest.New(test{t}, seed, balance.Options{}, make([]string, 5)...)
-		s.AddRegions(6, 3)
+		s := balancetest.New(test{t}, seed, balance.Options{}, storesWithoutZone(5)...)
+		s.AddRegions(6, replicasPerRegion)
 		for range 150 {
 			regions := s.Regions()
 			id := regions[s.Random.IntN(len(regions))].Region.ID

@@ -104,7 +104,7 @@ func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 // lacksReplica reports whether a region should get another replica. It avoids even numbers: four
 // replicas tolerate only one failure, just as three do, and two tolerate none.
 func (all *stores) lacksReplica(peers []*store) bool {
-	possible := len(peers)
+	possible := len(peers) // the number of replicas that the region could have
 	for _, s := range all.accepting {
 		if !slices.Contains(peers, s) {
 			possible++
@@ -171,7 +171,8 @@ func (all *stores) nextLeader(r *cluster.RegionInfo, added *store) *store {
 	return next
 }
 
-// gain is how much a move improves a placement. The first field that is not zero decides.
+// gain is how much a move improves a placement. Two gains are compared field by field, and the
+// first field that differs decides.
 type gain struct {
 	rescued  int     // 1: the replica leaves a lost store
 	isolated int     // by how much the result of shared falls for the replica
@@ -189,6 +190,7 @@ func (g gain) compare(o gain) int {
 // each possible target, not only to the best one.
 func (all *stores) bestMove(r *cluster.RegionInfo, peers []*store) (from, to *store, reason string) {
 	var best gain
+	// Try the move from each store f of the region to each store t that accepts replicas.
 	for _, f := range peers {
 		for _, t := range all.accepting {
 			if t.adding >= all.addLimit || slices.Contains(peers, t) {
@@ -246,6 +248,7 @@ func (all *stores) bestTarget(peers []*store) (best *store) {
 // worst returns the replica that a region needs least: one on a lost store, or else the one that
 // shares most of its location with the others, or else the one on the fullest store.
 func (all *stores) worst(peers []*store) *store {
+	// A replica's badness is what the region would gain by removing the replica.
 	badness := func(s *store) gain {
 		g := gain{isolated: shared(s, s, peers), balanced: s.load()}
 		if s.lost {
@@ -257,8 +260,11 @@ func (all *stores) worst(peers []*store) *store {
 }
 
 // shared measures how much of its location the store s has in common with the stores in peers. The
-// store except and lost stores don't count. Each label weighs 100 times as much as the next one, so
-// a common zone counts more than any number of common racks.
+// store passed as except doesn't count, and neither do lost stores. Each label weighs 100 times as
+// much as the next one, so a common zone counts more than any number of common racks.
+//
+// Example: the labels are zone and rack. A peer in the same zone as s adds 100. A peer in the same
+// zone and the same rack adds 101. A peer in another zone adds nothing.
 func shared(s, except *store, peers []*store) (total int) {
 	if len(s.location) == 0 {
 		return 0

@@ -33,7 +33,8 @@ type doubt struct {
 // counts only from the start of this balancer.
 func (b *Balancer) isFailing(c *cluster.Cluster, storeID uint64, now int64) bool {
 	info, _ := c.Store(storeID) // an unknown store has been silent since the start
-	return b.silence(&info, now) >= disconnectedAfter || info.Stats.IsStuck() || info.Store.State == cluster.Tombstone
+	isSilent := b.silence(&info, now) >= disconnectedAfter
+	return isSilent || info.Stats.IsStuck() || info.Store.State == cluster.Tombstone
 }
 
 // downFor returns for how long a peer has not responded to its leader.
@@ -44,16 +45,19 @@ func downFor(r *cluster.RegionInfo, p region.Peer, now int64) time.Duration {
 	return time.Duration(now-r.DownSince) * time.Millisecond
 }
 
-// isHopeless reports whether a region's replica on a store, which may not exist yet, won't get the
-// data or a vote soon.
+// isHopeless reports whether the replica of r on a store won't get the data or a vote soon. The
+// replica needn't exist yet.
 func (b *Balancer) isHopeless(c *cluster.Cluster, r *cluster.RegionInfo, storeID uint64, now int64) bool {
 	info, _ := c.Store(storeID)
 	peer, _ := r.Region.PeerOn(storeID)
-	return b.isFailing(c, storeID, now) || info.Stats.IsOutOfSpace() || isRetired(c, peer) ||
-		downFor(r, peer, now) >= disconnectedAfter
+	if b.isFailing(c, storeID, now) || info.Stats.IsOutOfSpace() {
+		return true
+	}
+	return isRetired(c, peer) || downFor(r, peer, now) >= disconnectedAfter
 }
 
-// hasEnded reports whether an operator is void, or can't succeed (B2). It records a timeout.
+// hasEnded reports whether an operator is void, or can't succeed (B2 in doc.go). If the operator's
+// step has missed its deadline, hasEnded also records that in b.timeouts.
 func (b *Balancer) hasEnded(c *cluster.Cluster, o *Operator, now int64) bool {
 	r, known := c.RegionByID(o.RegionID)
 	if !known {
@@ -76,6 +80,7 @@ func (b *Balancer) hasEnded(c *cluster.Cluster, o *Operator, now int64) bool {
 	return false
 }
 
+// forgetFailures deletes the records of failures that are older than failureMemory.
 func (b *Balancer) forgetFailures(now int64) {
 	before := now - failureMemory.Milliseconds()
 	maps.DeleteFunc(b.timeouts, func(_ uint64, t timeout) bool { return t.at <= before })
@@ -91,9 +96,11 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 	for _, p := range r.Region.Peers {
 		s := all.get(p.StoreID)
 		reason := b.whyLeave(c, all, r, p, now)
-		if reason == "" || s.lost { // check moves the replicas of a lost store
+		if reason == "" || s.lost { // stores.check moves the replicas of a lost store
 			continue
 		}
+
+		// A learner is simply removed, and its store gets no replicas for a while.
 		if slices.Contains(r.Learners, p.ID) {
 			b.avoided[s.id] = now
 			return all.operator(r, reason, s, nil)
@@ -107,7 +114,7 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 		}
 
 		// Without another store, the replica must be removed first, and then added again on the
-		// same store. This is the exception to B4.
+		// same store. This is the exception to B4 (doc.go).
 		if !b.canReplaceInPlace(c, all, r, s, now) {
 			continue
 		}
@@ -141,7 +148,7 @@ func (b *Balancer) canReplaceInPlace(c *cluster.Cluster, all *stores, r *cluster
 }
 
 // failsSecondLeader reports whether a peer has responded neither to an earlier leader nor to the
-// present leader.
+// present leader. Then the fault is probably in the peer, and not in one link.
 func (b *Balancer) failsSecondLeader(r *cluster.RegionInfo, p region.Peer) bool {
 	d, doubted := b.doubts[p.ID]
 	return doubted && d.leader != r.Leader.StoreID && slices.Contains(r.Down, p.ID)

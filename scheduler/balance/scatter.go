@@ -14,8 +14,8 @@ import (
 const scatterReason = "scatter-region"
 
 // Scatter adds regions to the group and spreads them over the stores. It returns the new operators,
-// and the regions that can't be scattered at present: they have no leader, lack replicas, or are
-// changing, or their target store has reached its limit of incoming replicas.
+// and in left the regions that can't be scattered at present. Such a region has no leader, lacks
+// replicas or is changing, or its target store has reached its limit of incoming replicas.
 func (b *Balancer) Scatter(
 	c *cluster.Cluster, group string, ids []uint64, now int64,
 ) (started []Operator, left []uint64) {
@@ -25,6 +25,8 @@ func (b *Balancer) Scatter(
 	for _, id := range ids {
 		b.groups[group][id] = true
 	}
+
+	// Count the group's replicas and leaders on each store, as if all running operators were done.
 	g := groupLoad{replicas: map[uint64]int{}, leaders: map[uint64]int{}}
 	for id := range b.groups[group] {
 		r, known := c.RegionByID(id)
@@ -61,12 +63,19 @@ func (b *Balancer) Scatter(
 func (all *stores) scatter(r *cluster.RegionInfo, g *groupLoad) (steps []Step, ok bool) {
 	peers := all.peersOf(r)
 	leader := all.get(r.Leader.StoreID)
-	if r.Term == 0 || !leader.responds || len(r.Learners) > 0 || len(peers) > all.replicas || all.lacksReplica(peers) {
-		return nil, false
+	if r.Term == 0 || !leader.responds {
+		return nil, false // no leader could execute the steps
 	}
+	if len(r.Learners) > 0 || len(peers) > all.replicas || all.lacksReplica(peers) {
+		return nil, false // a patrol must first correct the region's replicas
+	}
+
+	// The steps add all new replicas, then transfer the leadership, and then remove the old
+	// replicas.
 	var removals []Step
 	for i, from := range peers {
 		to := all.scatterTarget(r, from, peers, g)
+		// With a difference of only 1, a move would merely swap the two counts.
 		if to == nil || g.replicas[from.id] < g.replicas[to.id]+2 {
 			continue
 		}
@@ -102,6 +111,7 @@ func (all *stores) scatterTarget(r *cluster.RegionInfo, from *store, peers []*st
 // groupLoad counts a group's replicas and leaders on each store.
 type groupLoad struct{ replicas, leaders map[uint64]int }
 
+// add counts the replicas and the leader of one more region.
 func (g *groupLoad) add(r *cluster.RegionInfo) {
 	for _, p := range r.Region.Peers {
 		g.replicas[p.StoreID]++
@@ -124,7 +134,7 @@ func (g *groupLoad) bestLeader(leader *store, peers []*store) *store {
 			continue
 		}
 		leadsFewer := s.policy == best.policy && othersLed(s) < othersLed(best)
-		bestLeaves := !slices.Contains(peers, best)
+		bestLeaves := !slices.Contains(peers, best) // best is the old leader, whose replica moves away
 		if bestLeaves || s.policy > best.policy || leadsFewer {
 			best = s
 		}

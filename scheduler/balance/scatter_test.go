@@ -1,4 +1,4 @@
-// Regions of a table are spread over all stores.
+// Tests of Scatter, which spreads a group of regions, such as a table, over all stores.
 
 package balance_test
 
@@ -13,12 +13,16 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
+// Thirty regions begin on three stores, and six more stores join. After scattering, each of the
+// nine stores has about 90/9 replicas and 30/9 leaders.
 func TestScatteredRegionsAreOnAllStores(t *testing.T) {
-	s := balancetest.New(test{t}, 1, balance.Options{}, "", "", "")
-	s.AddRegions(30, 3)
+	s := balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
+	s.AddRegions(30, replicasPerRegion)
 	for range 6 {
-		s.Join("", 1<<40)
+		s.Join("", oneTiB)
 	}
+
+	// Repeat Scatter until every region is scattered and all operators are done. No patrol runs.
 	var left []uint64
 	for _, r := range s.Regions() {
 		left = append(left, r.Region.ID)
@@ -29,6 +33,7 @@ func TestScatteredRegionsAreOnAllStores(t *testing.T) {
 		s.Now += balancetest.Tick
 		s.ReportStores()
 	}
+
 	replicas, leaders := map[uint64]int{}, map[uint64]int{}
 	for _, r := range s.Regions() {
 		leaders[r.Leader.StoreID]++
@@ -42,10 +47,14 @@ func TestScatteredRegionsAreOnAllStores(t *testing.T) {
 	}
 }
 
+// When Scatter moves a replica away from a store, that store must not become the target for another
+// replica of the same region. The store's replica is removed only at the end of the operator, so
+// the region would lose a replica.
 func TestScatteredRegionKeepsItsNumberOfReplicas(t *testing.T) {
-	s := balancetest.New(test{t}, 1, balance.Options{}, "", "", "", "", "")
-	// Stores 1, 2 and 3 have 2, 4 and 6 regions of the group. So each of them is a better place for
-	// the replica on the next one.
+	s := balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(5)...)
+	// Stores 1, 2 and 3 have 2, 4 and 6 regions of the group. So store 1 looks like a better place
+	// for a replica on store 2, and store 2 for a replica on store 3. Each list has the stores of
+	// one region.
 	var ids []uint64
 	for i, stores := range [][]uint64{{1, 2, 3}, {1, 2, 3}, {2, 3, 5}, {2, 3, 5}, {3, 5}, {3, 5}} {
 		r := region.Region{ID: s.NewID(), Epoch: region.Epoch{ConfVer: 1, Version: 1}}
@@ -62,7 +71,7 @@ func TestScatteredRegionKeepsItsNumberOfReplicas(t *testing.T) {
 		s.Now += balancetest.Tick
 		s.ReportStores()
 	}
-	for _, r := range s.Regions()[:4] {
+	for _, r := range s.Regions()[:4] { // the regions that began with three replicas
 		assert.Len(t, r.Region.Peers, 3, "region %d", r.Region.ID)
 	}
 }

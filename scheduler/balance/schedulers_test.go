@@ -1,5 +1,6 @@
-// Leader policies, hot regions and merges. Settle fails if one scheduler keeps undoing the work of
-// another.
+// Tests of leader policies, hot regions and merges. PD calls each such kind of decision a
+// scheduler. Simulation.Settle runs until the cluster is at rest, and fails if one scheduler keeps
+// undoing the work of another.
 
 package balance_test
 
@@ -16,18 +17,21 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
+// simulation adds the helpers of these tests to a balancetest.Simulation.
 type simulation struct{ *balancetest.Simulation }
 
-// settled returns a cluster of 36 regions at rest.
+// settled returns a cluster of 36 regions at rest. It has one store for each element of zones, with
+// the ids 1, 2, and so on.
 func settled(t *testing.T, seed uint64, opts balance.Options, zones ...string) simulation {
 	opts.LocationLabels = []string{"zone"}
 	s := balancetest.New(test{t}, seed, opts, zones...)
-	s.AddRegions(36, 3)
+	s.AddRegions(36, replicasPerRegion)
 	s.Settle()
 	s.Moves, s.Transfers = 0, 0
 	return simulation{s}
 }
 
+// commit applies a change of a store, and runs until the cluster is at rest again.
 func (s simulation) commit(change cluster.Change, err error) {
 	s.Must("change a store", err)
 	s.View.Commit(change)
@@ -45,11 +49,13 @@ func (s simulation) ledBy(store uint64) (led []cluster.RegionInfo) {
 	return led
 }
 
+// Flows that make a region hot.
 var (
 	reads  = cluster.Flow{Read: cluster.Rate{Keys: 5000}, Measured: true}
 	writes = cluster.Flow{Written: cluster.Rate{Bytes: 1 << 20}, Measured: true}
 )
 
+// heat lets the regions report this flow.
 func (s simulation) heat(flow cluster.Flow, regions ...cluster.RegionInfo) {
 	for _, r := range regions {
 		r.Flow = flow
@@ -58,7 +64,7 @@ func (s simulation) heat(flow cluster.Flow, regions ...cluster.RegionInfo) {
 	}
 }
 
-// hot returns the leaders and the replicas of hot regions, by store.
+// hot counts the leaders and the replicas of hot regions, by store.
 func (s simulation) hot() (leaders, replicas map[uint64]int) {
 	leaders, replicas = map[uint64]int{}, map[uint64]int{}
 	for _, h := range s.View.HotRegions() {
@@ -71,6 +77,7 @@ func (s simulation) hot() (leaders, replicas map[uint64]int) {
 	return leaders, replicas
 }
 
+// shrink lets the regions report a size of 1 KiB, which is small enough to merge.
 func (s simulation) shrink(regions ...cluster.RegionInfo) {
 	for _, r := range regions {
 		r.ApproximateSize = 1 << 10
@@ -79,35 +86,39 @@ func (s simulation) shrink(regions ...cluster.RegionInfo) {
 }
 
 func TestLeadersAreEvictedUntilThePolicyEnds(t *testing.T) {
-	s := settled(t, 1, balance.Options{}, "", "", "")
+	s := settled(t, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
 	s.commit(s.View.SetLeaderPolicy(1, cluster.EvictLeaders))
 	assert.Zero(t, s.load(1).Leaders)
-	assert.Equal(t, 18, s.load(2).Leaders)
+	assert.Equal(t, 18, s.load(2).Leaders) // two stores share the 36 leaders
 	s.commit(s.View.SetLeaderPolicy(1, cluster.BalanceLeaders))
-	assert.InDelta(t, 12, s.load(1).Leaders, 1)
+	assert.InDelta(t, 12, s.load(1).Leaders, 1) // three stores share them again
 }
 
 func TestGrantedStoreLeadsAllItsRegions(t *testing.T) {
-	s := settled(t, 1, balance.Options{}, "", "", "", "")
+	s := settled(t, fixedSeed, balance.Options{}, storesWithoutZone(4)...)
 	s.commit(s.View.SetLeaderPolicy(1, cluster.GrantLeaders))
 	assert.Equal(t, s.load(1).Replicas, s.load(1).Leaders)
 }
 
 func TestLeaderPolicySurvivesARestartOfTheStore(t *testing.T) {
-	s := settled(t, 1, balance.Options{}, "", "", "")
+	s := settled(t, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
 	registration := s.View.Stores()[0].Store
 	s.commit(s.View.SetLeaderPolicy(1, cluster.EvictLeaders))
-	s.commit(s.View.PutStore(registration))
+	s.commit(s.View.PutStore(registration)) // a store registers again when it restarts
 	assert.Zero(t, s.load(1).Leaders)
 }
 
+// Each store leads twelve consecutive regions, so the cluster as a whole is balanced.
+// ScatterLeaders must still spread the first twelve regions, all led by store 1, over the three
+// stores.
 func TestLeadersOfARangeAreScattered(t *testing.T) {
-	s := settled(t, 1, balance.Options{}, "", "", "")
+	s := settled(t, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
 	for i, r := range s.Regions() {
 		r.Leader, _ = r.Region.PeerOn(uint64(1 + i/12))
 		s.Report(r)
 	}
-	s.Balancer.ScatterLeaders(s.View, region.Range{End: s.Regions()[12].Region.Range.Start}, s.Now)
+	firstTwelve := region.Range{End: s.Regions()[12].Region.Range.Start}
+	s.Balancer.ScatterLeaders(s.View, firstTwelve, s.Now)
 	s.Settle()
 	leaders := map[uint64]int{}
 	for _, r := range s.Regions()[:12] {
@@ -117,15 +128,17 @@ func TestLeadersOfARangeAreScattered(t *testing.T) {
 }
 
 func TestUndrainedStoreGetsReplicasAgain(t *testing.T) {
-	s := settled(t, 1, balance.Options{}, "", "", "", "")
+	s := settled(t, fixedSeed, balance.Options{}, storesWithoutZone(4)...)
 	s.commit(s.View.DrainStore(1))
 	require.Zero(t, s.load(1).Replicas)
 	s.commit(s.View.UndrainStore(1))
-	assert.InDelta(t, 27, s.load(1).Replicas, 3)
+	assert.InDelta(t, 27, s.load(1).Replicas, 3) // four stores share 36*3 replicas
 }
 
+// All regions without a replica on store 1 shrink. The stores still have equally many replicas, but
+// store 1 has the most bytes. The balancer must even out the bytes.
 func TestStoresAreBalancedByBytes(t *testing.T) {
-	s := settled(t, 1, balance.Options{}, make([]string, 6)...)
+	s := settled(t, fixedSeed, balance.Options{}, storesWithoutZone(6)...)
 	for _, r := range s.Regions() {
 		if _, has := r.Region.PeerOn(1); !has {
 			s.shrink(r)
@@ -138,33 +151,38 @@ func TestStoresAreBalancedByBytes(t *testing.T) {
 }
 
 func TestHotReadsAreSpreadByTransfers(t *testing.T) {
-	s := settled(t, 1, balance.Options{}, "", "", "")
+	s := settled(t, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
 	s.heat(reads, s.ledBy(1)[:6]...)
 	s.Settle()
 	leaders, _ := s.hot()
 	assert.Equal(t, map[uint64]int{1: 2, 2: 2, 3: 2}, leaders)
 }
 
+// Four regions are hot, but only three stores have replicas. A fourth store joins, and must get the
+// leader of one hot region.
 func TestHotReadsMoveToStoresWithoutAReplica(t *testing.T) {
-	s := settled(t, 1, balance.Options{}, "", "", "")
+	s := settled(t, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
 	s.heat(reads, s.Regions()[:4]...)
-	s.Join("", 1<<30) // too small for a share of the bytes
+	s.Join("", 1<<30) // 1 GiB: the balancer moves no replica here to even out bytes
 	s.Settle()
 	leaders, _ := s.hot()
 	assert.Len(t, leaders, 4)
 }
 
+// Each region has one replica in each zone. The four hot regions spread over the four stores of
+// zone a. Zones b and c have only one store each, which keeps all four.
 func TestHotWritesAreSpreadWithinZones(t *testing.T) {
-	s := settled(t, 1, balance.Options{}, "a", "a", "a", "a", "b", "c")
+	s := settled(t, fixedSeed, balance.Options{}, "a", "a", "a", "a", "b", "c")
 	s.heat(writes, s.ledBy(1)[:4]...)
 	s.Settle()
 	_, replicas := s.hot()
 	assert.Equal(t, map[uint64]int{1: 1, 2: 1, 3: 1, 4: 1, 5: 4, 6: 4}, replicas)
 }
 
+// Moving the only hot region would just make another store hot.
 func TestSingleHotRegionStays(t *testing.T) {
 	for _, flow := range []cluster.Flow{reads, writes} {
-		s := settled(t, 1, balance.Options{}, "", "", "", "")
+		s := settled(t, fixedSeed, balance.Options{}, storesWithoutZone(4)...)
 		s.heat(flow, s.Regions()[0])
 		s.Settle()
 		assert.Zero(t, s.Moves+s.Transfers)
@@ -172,26 +190,30 @@ func TestSingleHotRegionStays(t *testing.T) {
 }
 
 func TestSmallNeighboursMergeAfterTheInterval(t *testing.T) {
-	s := settled(t, 1, balance.Options{MaxMergeMiB: 20, SplitMergeInterval: 10 * time.Minute}, make([]string, 7)...)
+	opts := balance.Options{MaxMergeMiB: 20, SplitMergeInterval: 10 * time.Minute}
+	s := settled(t, fixedSeed, opts, storesWithoutZone(7)...)
 	s.shrink(s.Regions()[10:20]...)
 	s.Pass(5 * time.Minute)
 	assert.Len(t, s.Regions(), 36)
 	s.Pass(5 * time.Minute)
 	s.Settle()
-	assert.Len(t, s.Regions(), 27)
+	assert.Len(t, s.Regions(), 27) // the ten small regions have become one
 }
 
+// The first two regions become small enough to merge. Each case changes the first region in a way
+// that must prevent the merge.
 func TestSmallRegionsThatDoNotMerge(t *testing.T) {
 	for name, change := range map[string]func(r *cluster.RegionInfo){
 		"hot":            func(r *cluster.RegionInfo) { r.Flow = reads },
-		"many keys":      func(r *cluster.RegionInfo) { r.ApproximateKeys = 200_000 },
+		"many keys":      func(r *cluster.RegionInfo) { r.ApproximateKeys = 200_000 }, // the limit for 20 MiB
 		"a peer is down": func(r *cluster.RegionInfo) { r.Down = []uint64{r.Region.Peers[0].ID} },
 		"just split": func(r *cluster.RegionInfo) {
 			r.Region.Range.Start = []byte("0")
 			r.Region.Epoch.Version = 2
 		},
 	} {
-		s := settled(t, 1, balance.Options{MaxMergeMiB: 20, SplitMergeInterval: 5 * time.Minute}, "", "", "")
+		opts := balance.Options{MaxMergeMiB: 20, SplitMergeInterval: 5 * time.Minute}
+		s := settled(t, fixedSeed, opts, storesWithoutZone(3)...)
 		s.Pass(5 * time.Minute)
 		r := s.Regions()[0]
 		change(&r)
@@ -202,7 +224,8 @@ func TestSmallRegionsThatDoNotMerge(t *testing.T) {
 }
 
 func TestMergeEndsWhenItsTargetChanges(t *testing.T) {
-	s := settled(t, 1, balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}, "", "", "")
+	opts := balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}
+	s := settled(t, fixedSeed, opts, storesWithoutZone(3)...)
 	s.shrink(s.Regions()[:2]...)
 	started := s.Balancer.Patrol(s.View, s.Now)
 	require.Len(t, started, 1)
@@ -213,6 +236,8 @@ func TestMergeEndsWhenItsTargetChanges(t *testing.T) {
 	assert.False(t, ordered)
 }
 
+// Each seed mixes small regions, hot regions, a new store and changing leader policies. The test
+// has no assertion of its own: commit fails if the cluster doesn't come to rest.
 func TestAllSchedulersTogetherComeToRest(t *testing.T) {
 	for seed := range uint64(40) {
 		opts := balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}
@@ -227,19 +252,23 @@ func TestAllSchedulersTogetherComeToRest(t *testing.T) {
 				s.heat(cluster.Flow{Read: rate(), Written: rate(), Measured: true}, r)
 			}
 		}
-		s.Join("a", 1<<40)
+		s.Join("a", oneTiB)
 		for range 4 {
 			store := 1 + s.Random.Uint64N(7)
-			policy := cluster.EvictLeaders + cluster.LeaderPolicy(s.Random.IntN(3))
+			policy := cluster.EvictLeaders + cluster.LeaderPolicy(s.Random.IntN(3)) // evict, balance or grant
 			s.commit(s.View.SetLeaderPolicy(store, policy))
 		}
 	}
 }
 
+// A patrol looks at 1000 regions, so a round over all regions takes three patrols. Nothing merges
+// in the first round, because a region that is seen for the first time counts as just split. In the
+// second round, only the first patrol passes the small regions, but each of the three patrols must
+// start eight merges, the most that run at a time.
 func TestMergesContinueWhileThePatrolIsElsewhere(t *testing.T) {
 	opts := balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}
-	s := simulation{balancetest.New(test{t}, 1, opts, "", "", "")}
-	s.AddRegions(3000, 3) // three patrols
+	s := simulation{balancetest.New(test{t}, fixedSeed, opts, storesWithoutZone(3)...)}
+	s.AddRegions(3000, replicasPerRegion)
 	s.shrink(s.Regions()[:100]...)
 	for range 6 {
 		s.Step()

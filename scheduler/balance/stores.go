@@ -17,38 +17,42 @@ const (
 	unknownCapacity = 1 << 40
 )
 
+// store is what a patrol knows about one store. Its bytes, leaders and heat already include the
+// effects of the running operators.
 type store struct {
 	id       uint64
-	location []string // its values of the location labels
-	capacity int64    // bytes
-	bytes    int64    // the size of its replicas
-	leaders  int
+	location []string     // its values of the location labels
+	capacity int64        // bytes
+	bytes    int64        // the size of its replicas
+	leaders  int          // the number of regions that it leads, plus evictedLeaders if it should lead none
 	adding   int          // replicas that operators are adding
 	heat     cluster.Heat // the traffic of its hot regions
 	policy   cluster.LeaderPolicy
 
-	responds bool
+	responds bool // it has sent a heartbeat recently
 	lost     bool // its replicas must leave
-	accepts  bool // it may get replicas
+	accepts  bool // it may get new replicas
 
-	outOfSpace bool // its replicas must leave, but work meanwhile
+	outOfSpace bool // its replicas must leave, but they keep working until then
 }
 
-// load says how full a store is.
+// load says how full a store is: 0 is empty, and 1 is full.
 func (s *store) load() float64 { return float64(s.bytes) / float64(s.capacity) }
 
+// stores is what a patrol knows about all stores. Balancer.survey builds it anew for each patrol.
 type stores struct {
-	replicas, addLimit int
+	replicas, addLimit int // Options.Replicas and Options.AddLimit
 	byID               map[uint64]*store
-	accepting          []*store // ascending by id
+	accepting          []*store // the stores that may get new replicas, ascending by id
 	saturated          []*store // the accepting stores that are receiving addLimit replicas
 
-	hasPolicy bool                    // leaders are evicted from a store, or granted to one
+	hasPolicy bool                    // some store has a policy other than BalanceLeaders
 	hot       []cluster.HotRegion     // the hottest first
 	heat      map[uint64]cluster.Heat // the heat of the hot regions, by region
 
-	byLoad     []*store // accepting, as findCandidates has last sorted it
-	candidates []*store // the emptiest first; nil after a load has changed
+	// The results of findCandidates (candidates.go), each with the emptiest store first.
+	byLoad     []*store // the accepting stores
+	candidates []*store // the stores that can be the best target; nil after a load has changed
 }
 
 // survey returns the stores with the load that they will have when the running operators are done.
@@ -72,7 +76,10 @@ func (b *Balancer) survey(c *cluster.Cluster, now int64) *stores {
 		all.hasPolicy = all.hasPolicy || s.policy != cluster.BalanceLeaders
 		all.byID[s.id] = s
 		s.outOfSpace = s.responds && info.Stats.IsOutOfSpace()
-		s.accepts = isUp && s.responds && !info.Stats.IsLowOnSpace() && !info.Stats.Busy && b.avoided[s.id] == 0
+		works := isUp && s.responds
+		canTakeMore := !info.Stats.IsLowOnSpace() && !info.Stats.Busy
+		learnerFailedRecently := b.avoided[s.id] != 0
+		s.accepts = works && canTakeMore && !learnerFailedRecently
 		if s.accepts {
 			all.accepting = append(all.accepting, s)
 		}
@@ -130,12 +137,14 @@ func (all *stores) isHealthy(r *cluster.RegionInfo) bool {
 			return false
 		}
 	}
+	// Fewer replicas than configured are right if the cluster has too few stores for more.
 	n := len(r.Region.Peers)
 	return n == all.replicas || (n < all.replicas && !all.lacksReplica(all.peersOf(r)))
 }
 
-// get returns a store. A store that is not a member, as after the scheduler has lost its data,
-// keeps its replicas.
+// get returns the store with this id, and never nil. A region may have a replica on a store that is
+// not a member, as after the scheduler has lost its data. For such a store, get adds a record that
+// is not lost, so the store keeps its replicas.
 func (all *stores) get(id uint64) *store {
 	s := all.byID[id]
 	if s == nil {
@@ -148,14 +157,15 @@ func (all *stores) get(id uint64) *store {
 // fullestFirst sorts regions by the load of the fullest store that has a replica. If they are
 // checked in this order, no store gives away more than its share.
 func (all *stores) fullestFirst(regions []cluster.RegionInfo) []*cluster.RegionInfo {
-	order := make([]int, len(regions))
-	loads := make([]float64, len(regions))
+	order := make([]int, len(regions))     // indexes of regions
+	loads := make([]float64, len(regions)) // loads[i] is the load of the fullest store of regions[i]
 	for i := range regions {
 		order[i] = i
 		for _, p := range regions[i].Region.Peers {
 			loads[i] = max(loads[i], all.get(p.StoreID).load())
 		}
 	}
+	// The highest load comes first. Regions with equal loads keep their order.
 	slices.SortFunc(order, func(a, b int) int { return cmp.Or(cmp.Compare(loads[b], loads[a]), a-b) })
 	sorted := make([]*cluster.RegionInfo, len(regions))
 	for i, j := range order {
@@ -164,13 +174,14 @@ func (all *stores) fullestFirst(regions []cluster.RegionInfo) []*cluster.RegionI
 	return sorted
 }
 
-// plan changes the load of the stores as the steps will.
+// plan changes the load of the stores as the steps will change it. Later decisions of the patrol
+// then take these steps into account.
 func (all *stores) plan(r *cluster.RegionInfo, steps []Step) {
 	leader := all.get(r.Leader.StoreID)
 	heat := all.heat[r.Region.ID]
 	for _, step := range steps {
 		if step.Kind == AddLearner || step.Kind == Remove {
-			all.candidates = nil
+			all.candidates = nil // a load changes, so the candidates must be found again
 		}
 		s := all.get(step.Store)
 		_, has := r.Region.PeerOn(step.Store)

@@ -1,4 +1,5 @@
-// Wasted work: operators that another one would have to correct.
+// Wasteful operators: the balancer doesn't start an operator that a later operator would have to
+// correct.
 
 package balance
 
@@ -8,7 +9,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// isWasteful reports whether an operator that check returned should not start, for one of two
+// isWasteful reports whether an operator from stores.check should not start, for one of two
 // reasons:
 //
 //   - Its replica would soon move on to a better store, which is at its limit of incoming replicas
@@ -16,7 +17,8 @@ import (
 //   - It only evens out bytes or leaders, at the cost of something more important: even heat, or a
 //     leader policy.
 func (all *stores) isWasteful(r *cluster.RegionInfo, o *Operator) bool {
-	// The store of each kind of step that has yet to change the region.
+	// byKind has, for each kind of step, the store that such a step names. It is nil if o has no
+	// such step, or if the step has already made its change.
 	var byKind [Merge + 1]*store
 	for _, step := range o.Steps {
 		if !step.changed(r) {
@@ -25,24 +27,29 @@ func (all *stores) isWasteful(r *cluster.RegionInfo, o *Operator) bool {
 	}
 	from := byKind[Remove]
 	to := byKind[AddLearner]
-	next := byKind[TransferLeader]
+	nextLeader := byKind[TransferLeader]
 	leader := all.get(r.Leader.StoreID)
 	peers := all.peersOf(r)
 	heat := all.heat[r.Region.ID]
-	misplacesLeader := next != nil &&
-		(next.policy < leader.policy || overheats(leader.heat.Read, next.heat.Read, heat.Read))
+	misplacesLeader := nextLeader != nil &&
+		(nextLeader.policy < leader.policy || overheats(leader.heat.Read, nextLeader.heat.Read, heat.Read))
 	if to == nil { // without a new replica, only a plain transfer can be wasteful
 		return from == nil && misplacesLeader
 	}
 
+	// crowding is how much of its location the new replica shares with the replicas that stay.
 	crowding := shared(to, from, peers)
+	// A repair adds a missing replica, replaces a lost replica, or separates two replicas.
 	repairs := from == nil || from.lost || crowding < shared(from, from, peers)
+
+	// Look for a better target among the stores that are at their limit of incoming replicas.
 	for _, s := range all.saturated {
 		if slices.Contains(peers, s) {
 			continue
 		}
 		crowdingThere := shared(s, from, peers)
-		isEmptier := crowdingThere == crowding && staysFuller(to, s, 0)
+		const movedBytes = 0 // compare the two loads as they are now
+		isEmptier := crowdingThere == crowding && staysFuller(to, s, movedBytes)
 		if crowdingThere < crowding || (isEmptier && !repairs) {
 			return true
 		}

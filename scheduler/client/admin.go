@@ -25,6 +25,7 @@ func (c *Client) AllRegions(ctx context.Context) (all []RegionInfo, err error) {
 		if len(page) == 0 {
 			return all, nil
 		}
+		// The next page begins where this page ends. An empty End is the end of the key space.
 		keys.Start = page[len(page)-1].Region.Range.End
 		if len(keys.Start) == 0 {
 			return all, nil

@@ -13,7 +13,7 @@ func BenchmarkTimestamp(b *testing.B) {
 			n := newNetwork()
 			n.scheduler(b, addr, newMember())
 			c := n.client(b, addr)
-			b.SetParallelism(callers) // times GOMAXPROCS
+			b.SetParallelism(callers) // RunParallel starts callers*GOMAXPROCS goroutines
 			b.RunParallel(func(pb *testing.PB) {
 				for pb.Next() {
 					if _, err := c.Timestamp(b.Context()); err != nil {

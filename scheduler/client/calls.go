@@ -1,4 +1,8 @@
-// Unary calls: members, ids, stores, regions.
+// The calls with one request and one response: members, ids, stores, regions, safe points.
+//
+// Each method passes a function to Client.call. That function makes one attempt at the leader, and
+// may run several times. It stores its results in the variables of the method. The string next to
+// the function says what the call does, for error messages.
 
 package client
 
@@ -39,7 +43,7 @@ func toMember(m *pdpb.Member) Member {
 	return Member{ID: m.GetMemberId(), Name: m.GetName(), URLs: m.GetClientUrls()}
 }
 
-// API returns which clients the cluster is for. It never changes.
+// API returns which clients the cluster is for: TxnAPI or RawAPI. A cluster's API never changes.
 func (c *Client) API(ctx context.Context) (API, error) {
 	api, err := c.setting(ctx, "ask for the API of the cluster", "api")
 	return API(api), err
@@ -51,6 +55,7 @@ func (c *Client) HasTiDB(ctx context.Context) (bool, error) {
 	return has == "true", err
 }
 
+// setting returns the value of an item of the scheduler's global configuration.
 func (c *Client) setting(ctx context.Context, what, name string) (value string, err error) {
 	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, _ *pdpb.RequestHeader) error {
 		res, err := pd.LoadGlobalConfig(ctx, &pdpb.LoadGlobalConfigRequest{Names: []string{name}})
@@ -84,8 +89,8 @@ func (c *Client) IsBootstrapped(ctx context.Context) (yes bool, err error) {
 }
 
 // Bootstrap creates the cluster with a store and a region that covers all keys. It returns false if
-// the cluster exists already: another store, or an earlier attempt whose response was lost, has
-// created it. Then look up the region and join with PutStore.
+// the cluster exists already. Another store may have created the cluster, or an earlier attempt
+// whose response was lost. The caller should then look up the region and join with PutStore.
 func (c *Client) Bootstrap(ctx context.Context, s Store, first region.Region) (created bool, err error) {
 	const what = "bootstrap the cluster"
 	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
@@ -119,6 +124,8 @@ func (c *Client) DrainStore(ctx context.Context, id uint64) error {
 	return c.putStore(ctx, "drain", Store{ID: id, State: Offline})
 }
 
+// putStore sends a PutStore request. s.State tells the scheduler whether to register, drain or
+// remove the store. verb names that action in error messages.
 func (c *Client) putStore(ctx context.Context, verb string, s Store) error {
 	what := fmt.Sprintf("%s store %d", verb, s.ID)
 	return c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
@@ -130,7 +137,9 @@ func (c *Client) putStore(ctx context.Context, verb string, s Store) error {
 // StoreHeartbeat reports the statistics of a store, and returns the problems of that store which
 // only the scheduler sees. Errors: ErrNotBootstrapped, ErrUnknownStore, ErrTombstone.
 func (c *Client) StoreHeartbeat(ctx context.Context, stats StoreStats) (health Health, err error) {
-	report, _ := json.Marshal(stats.StoreReport) // it has only strings and numbers
+	// PD's protocol has no fields for the StoreReport or for the Health in the response. Both
+	// travel as JSON in the gRPC metadata.
+	report, _ := json.Marshal(stats.StoreReport) // can't fail: the report has only strings and numbers
 	ctx = metadata.AppendToOutgoingContext(ctx, cluster.HealthKey, string(report))
 	wireStats := &pdpb.StoreStats{
 		StoreId:     stats.StoreID,
@@ -146,7 +155,8 @@ func (c *Client) StoreHeartbeat(ctx context.Context, stats StoreStats) (health H
 		req := &pdpb.StoreHeartbeatRequest{Header: h, Stats: wireStats}
 		res, err := pd.StoreHeartbeat(ctx, req, grpc.Trailer(&trailer))
 		for _, value := range trailer.Get(cluster.HealthKey) {
-			_ = json.Unmarshal([]byte(value), &health) // the heartbeat has arrived all the same
+			// An unreadable trailer is no error, because the scheduler has received the heartbeat.
+			_ = json.Unmarshal([]byte(value), &health)
 		}
 		return callError(err, res.GetHeader())
 	})
@@ -165,10 +175,16 @@ func (c *Client) Store(ctx context.Context, id uint64) (info StoreInfo, err erro
 }
 
 // Stores returns all stores except tombstones, without their statistics. Error: ErrNotBootstrapped.
-func (c *Client) Stores(ctx context.Context) ([]StoreInfo, error) { return c.stores(ctx, true) }
+func (c *Client) Stores(ctx context.Context) ([]StoreInfo, error) {
+	const noTombstones = true
+	return c.stores(ctx, noTombstones)
+}
 
-// AllStores is Stores with the tombstones.
-func (c *Client) AllStores(ctx context.Context) ([]StoreInfo, error) { return c.stores(ctx, false) }
+// AllStores is like Stores, but includes the tombstones.
+func (c *Client) AllStores(ctx context.Context) ([]StoreInfo, error) {
+	const noTombstones = false
+	return c.stores(ctx, noTombstones)
+}
 
 func (c *Client) stores(ctx context.Context, noTombstones bool) (stores []StoreInfo, err error) {
 	err = c.call(ctx, "list the stores", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
@@ -182,8 +198,9 @@ func (c *Client) stores(ctx context.Context, noTombstones bool) (stores []StoreI
 	return stores, err
 }
 
-// Region returns the region that contains key, and false if it is unknown, as after a restart of
-// the scheduler: retry later. Error: ErrNotBootstrapped.
+// Region returns the region that contains key. It returns false if the scheduler doesn't know that
+// region, as after a restart of the scheduler. The caller should then retry later. Error:
+// ErrNotBootstrapped.
 func (c *Client) Region(ctx context.Context, key []byte) (RegionInfo, bool, error) {
 	return c.lookup(ctx, fmt.Sprintf("look up the region of key %s", quoteKey(key)),
 		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) (*pdpb.GetRegionResponse, error) {
@@ -208,6 +225,8 @@ func (c *Client) RegionByID(ctx context.Context, id uint64) (RegionInfo, bool, e
 		})
 }
 
+// lookup makes a call that returns one region. get sends the request. ok is false if the response
+// has no region.
 func (c *Client) lookup(
 	ctx context.Context, what string,
 	get func(context.Context, pdpb.PDClient, *pdpb.RequestHeader) (*pdpb.GetRegionResponse, error),
@@ -231,13 +250,14 @@ func toRegionInfo(r *metapb.Region, leader *metapb.Peer) RegionInfo {
 	return info
 }
 
-// ScanRegions returns the regions that overlap keys, in key order, at most limit. If limit is not
-// positive, the scheduler chooses.
+// ScanRegions returns at most limit regions that overlap keys, in key order. If limit is not
+// positive, the scheduler chooses the limit.
 func (c *Client) ScanRegions(ctx context.Context, keys region.Range, limit int) (infos []RegionInfo, err error) {
 	what := fmt.Sprintf("list the regions of %v", keys)
+	wireLimit := int32(max(0, min(limit, 1<<20))) // clamped, so that the conversion can't overflow
 	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		res, err := pd.ScanRegions(ctx, &pdpb.ScanRegionsRequest{
-			Header: h, StartKey: keys.Start, EndKey: keys.End, Limit: int32(max(0, min(limit, 1<<20))),
+			Header: h, StartKey: keys.Start, EndKey: keys.End, Limit: wireLimit,
 		})
 		infos = nil
 		for _, r := range res.GetRegions() {
@@ -249,8 +269,8 @@ func (c *Client) ScanRegions(ctx context.Context, keys region.Range, limit int) 
 }
 
 // AskBatchSplit returns ids for a split of a region into count more regions. r is the region as its
-// leader knows it. Errors: ErrNotBootstrapped; ErrInvalid; others if the scheduler knows a newer
-// epoch.
+// leader knows it. Errors: ErrNotBootstrapped, ErrInvalid. The call also fails if the scheduler
+// knows a newer epoch of the region.
 func (c *Client) AskBatchSplit(ctx context.Context, r region.Region, count int) (ids []SplitIDs, err error) {
 	what := fmt.Sprintf("get ids for a split of region %d", r.ID)
 	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
@@ -278,8 +298,8 @@ func (c *Client) ReportBatchSplit(ctx context.Context, parts []region.Region) er
 }
 
 // SplitRegions makes each key the start of a region, and returns the ids of the new regions. done
-// is the percentage of the keys that are region boundaries. It returns an error if no key is a
-// boundary.
+// is the percentage of the keys that are region boundaries afterwards. It is an error if no key has
+// become a boundary.
 func (c *Client) SplitRegions(ctx context.Context, keys [][]byte) (created []uint64, done int, err error) {
 	err = c.call(ctx, "split regions", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		res, err := pd.SplitRegions(ctx, &pdpb.SplitRegionsRequest{Header: h, SplitKeys: keys})

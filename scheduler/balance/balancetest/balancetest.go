@@ -28,7 +28,7 @@ import (
 // Tick is the time between two patrols, in milliseconds.
 const Tick = int64(1000)
 
-// Test uses a simulation.
+// Test is how a simulation reports to the test or the program that runs it.
 type Test interface {
 	Logf(format string, args ...any)    // records what happens
 	Broken(invariant, want, got string) // ends the test. The invariant is "orders" or "rest"
@@ -39,25 +39,26 @@ type Test interface {
 type Simulation struct {
 	Test
 	Random   *rand.Rand
-	View     *cluster.Cluster
+	View     *cluster.Cluster // the scheduler's view; the simulation keeps its regions there, too
 	Balancer *balance.Balancer
-	Now      int64
+	Now      int64 // the virtual time, in milliseconds
 	reported int64 // when the stores sent their last heartbeat
 	lastID   uint64
 	capacity map[uint64]uint64 // by store
-	Dead     map[uint64]bool   // stores
-	caughtUp map[uint64]int64  // when a learner has the data, by peer
+	Dead     map[uint64]bool   // the ids of the stores that are dead
+	caughtUp map[uint64]int64  // when each learner will have the data, by peer id
 
-	Moves     int // replicas added
-	Transfers int // counts transfers of leadership
-	Returns   int // replicas added on a store that the region has left
-	left      map[placement]bool
+	Moves     int                // counts the replicas that were added
+	Transfers int                // counts transfers of leadership
+	Returns   int                // counts the replicas that were added on a store that the region had left
+	left      map[placement]bool // the places from which a replica was removed
 }
 
 // placement is a region and a store.
 type placement struct{ region, store uint64 }
 
-// New returns a cluster without regions. Each store has a location.
+// New returns a cluster without regions. It has one store of 1 TiB for each element of locations,
+// which is that store's zone. The stores get the ids 1, 2, and so on.
 func New(t Test, seed uint64, opts balance.Options, locations ...string) *Simulation {
 	s := &Simulation{
 		Test:     t,
@@ -83,7 +84,8 @@ func (s *Simulation) NewID() uint64 {
 	return s.lastID
 }
 
-// Join adds a store. Its location is the value of the label zone, and any more labels.
+// Join adds a store with a capacity in bytes, and returns its id. The store has the label "zone"
+// with the given value, and the labels in more.
 func (s *Simulation) Join(zone string, capacity uint64, more ...cluster.Label) (id uint64) {
 	id = s.NewID()
 	s.Logf("store %d joins, in zone %q", id, zone)
@@ -114,7 +116,8 @@ func (s *Simulation) ReportStores() {
 	}
 }
 
-// AddRegions adds regions of about 96 MiB, whose replicas are spread evenly.
+// AddRegions divides the whole key space into count regions of 64 to 128 MiB. Each region has the
+// given number of replicas, and the replicas are spread evenly over the stores.
 func (s *Simulation) AddRegions(count, replicas int) {
 	all := s.View.Stores()
 	for i := range count {
@@ -173,13 +176,16 @@ func (s *Simulation) Kill(id uint64) {
 	}
 }
 
+// check reports a broken invariant unless ok is true. want states the rule. got is a format for
+// args, and says what has happened instead.
 func (s *Simulation) check(invariant string, ok bool, want, got string, args ...any) {
 	if !ok {
 		s.Broken(invariant, want, fmt.Sprintf(got, args...))
 	}
 }
 
-// Step lets a second pass: stores send heartbeats, and the balancer patrols.
+// Step lets a second pass. The stores send heartbeats if ten seconds have passed since their last
+// ones. Then the balancer patrols, and the leaders execute its orders.
 func (s *Simulation) Step() {
 	s.Now += Tick
 	if s.Now >= s.reported+10*Tick {
@@ -196,6 +202,7 @@ func (s *Simulation) CarryOut() {
 		if !known {
 			continue // it has merged
 		}
+		// The learners that have caught up by now are no longer pending.
 		r.Pending = slices.DeleteFunc(slices.Clone(r.Pending), func(id uint64) bool {
 			at, known := s.caughtUp[id]
 			return known && at <= s.Now
@@ -225,12 +232,14 @@ func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 	s.check("orders", has == needsReplica,
 		"a replica is added on another store, and changed where there is one", "%v", order)
 
+	// The view shares its slices with r, so they are copied before they change.
 	r.Region.Epoch.ConfVer++
 	r.Region.Peers = slices.Clone(r.Region.Peers)
 	r.Learners = slices.Clone(r.Learners)
 	switch order.Kind {
 	case balance.AddLearner:
 		peer = region.Peer{ID: s.NewID(), StoreID: order.Store}
+		// The learner catches up in one to six seconds, or never if its store is dead.
 		s.caughtUp[peer.ID] = s.Now + Tick + s.Random.Int64N(5*Tick)
 		if s.Dead[order.Store] {
 			s.caughtUp[peer.ID] = math.MaxInt64
@@ -289,14 +298,16 @@ func (s *Simulation) merge(source cluster.RegionInfo) {
 	from := slices.Sorted(slices.Values(stores(&source)))
 	to := slices.Sorted(slices.Values(stores(&target)))
 	s.check("orders", slices.Equal(from, to), "regions that merge are on the same stores", "%v and %v", from, to)
-	keys := &target.Region.Range
-	more := source.Region.Range
-	if len(keys.End) > 0 && bytes.Equal(keys.End, more.Start) {
-		keys.End = more.End
+
+	// The target's range grows to the right or to the left, by the source's range.
+	targetKeys := &target.Region.Range
+	sourceKeys := source.Region.Range
+	if len(targetKeys.End) > 0 && bytes.Equal(targetKeys.End, sourceKeys.Start) {
+		targetKeys.End = sourceKeys.End
 	} else {
-		s.check("orders", len(more.End) > 0 && bytes.Equal(more.End, keys.Start),
-			"regions that merge are neighbours", "%v and %v", more, *keys)
-		keys.Start = more.Start
+		sourceIsLeft := len(sourceKeys.End) > 0 && bytes.Equal(sourceKeys.End, targetKeys.Start)
+		s.check("orders", sourceIsLeft, "regions that merge are neighbours", "%v and %v", sourceKeys, *targetKeys)
+		targetKeys.Start = sourceKeys.Start
 	}
 	target.Region.Epoch.Version = max(target.Region.Epoch.Version, source.Region.Epoch.Version) + 1
 	target.ApproximateSize += source.ApproximateSize
@@ -323,7 +334,7 @@ func (s *Simulation) Drain(id uint64) {
 // Pass lets time pass, in steps of ten seconds.
 func (s *Simulation) Pass(d time.Duration) {
 	for end := s.Now + d.Milliseconds(); s.Now < end; {
-		s.Now += 9 * Tick
+		s.Now += 9 * Tick // Step adds the tenth second
 		s.Step()
 	}
 }
@@ -331,10 +342,16 @@ func (s *Simulation) Pass(d time.Duration) {
 // Settle runs until no operator has run for more than a minute, and the patrols have visited every
 // region in that time.
 func (s *Simulation) Settle() {
-	patrols := max(7, len(s.Regions())/1000+1)
-	for quiet, ticks := 0, 0; quiet <= patrols; ticks++ {
-		s.check("rest", ticks < 20_000, "the cluster comes to rest", "after %d patrols these operators are running: %v",
-			ticks, s.Balancer.Operators())
+	const (
+		quietPatrols     = 7    // patrols without operators are ten seconds apart, so this exceeds a minute
+		regionsPerPatrol = 1000 // as in package balance
+		maxPatrols       = 20_000
+	)
+	patrols := max(quietPatrols, len(s.Regions())/regionsPerPatrol+1)
+	quiet := 0 // the number of consecutive patrols after which no operator was running
+	for ticks := 0; quiet <= patrols; ticks++ {
+		s.check("rest", ticks < maxPatrols, "the cluster comes to rest",
+			"after %d patrols these operators are running: %v", ticks, s.Balancer.Operators())
 		s.Step()
 		if len(s.Balancer.Operators()) > 0 {
 			quiet = 0
