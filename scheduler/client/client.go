@@ -53,23 +53,23 @@ var (
 type Options struct {
 	Addrs       []string          // required: addresses of schedulers, host:port or http://host:port
 	ClusterID   uint64            // 0: use the id from the first scheduler that responds
-	DialOptions []grpc.DialOption // additional ones, such as the TLS options from package security
+	DialOptions []grpc.DialOption // additional options, such as the TLS options from package security
 }
 
 // Client calls the schedulers of one cluster. All methods may be called from any goroutine.
 type Client struct {
 	opts       Options
 	timestamps *batcher
-	follower   sync.WaitGroup
-	checks     singleflight.Group // by address: see watch
+	follower   sync.WaitGroup     // waits for the goroutine that runs followMembers
+	checks     singleflight.Group // the running checks of who leads, by address (see sharedReplaced)
 	ctx        context.Context    // ends with Close
 	close      context.CancelFunc
 
-	mu        sync.Mutex // guards the fields below
-	conns     map[string]*grpc.ClientConn
-	addrs     []string // from Options and from the members
-	leader    string   // its address, or "" if it is unknown
-	clusterID uint64   // 0: unknown yet
+	mu        sync.Mutex                  // guards the fields below
+	conns     map[string]*grpc.ClientConn // by address
+	addrs     []string                    // the known schedulers, from Options and from the list of members
+	leader    string                      // the leader's address, or "" if it is unknown
+	clusterID uint64                      // 0: unknown yet
 }
 
 // New returns a Client. The first call connects it. It is an error to pass no address or an invalid
@@ -117,31 +117,34 @@ func (c *Client) ClusterID() uint64 {
 	return c.clusterID
 }
 
-// attempt is one attempt of a call, at the leader.
+// attempt is one attempt of a call. pd is connected to the leader, and h is the header for the
+// request.
 type attempt func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error
 
-// call repeats an attempt until it succeeds, returns a permanent error, or ctx ends.
+// call repeats the attempt try until it succeeds, until it returns a permanent error, or until ctx
+// ends. what says in an error what the call was for, such as "allocate an id".
 func (c *Client) call(ctx context.Context, what string, try attempt) error {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
 	pause := minBackoff
 	begun := time.Now()
-	var last error
+	var bestErr error // the error that best explains why the attempts so far have failed
 	for {
 		err := c.tryOnce(ctx, try)
 		if err == nil || !retryable(err) {
 			return wrap(what, err)
 		}
 		c.forgetLeader()
-		last = moreTelling(last, err)
+		bestErr = moreTelling(bestErr, err)
 		if !sleep(ctx, pause) {
-			return c.timeoutError(what, ctx, begun, last)
+			return c.timeoutError(what, ctx, begun, bestErr)
 		}
 		pause = min(2*pause, maxBackoff)
 	}
 }
 
-// withDeadline returns a context with a deadline, which also ends when the Client closes.
+// withDeadline returns a context that also ends when the Client closes. If ctx has no deadline, the
+// new context ends after DefaultTimeout.
 func (c *Client) withDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	cancelTimeout := func() {}
 	if _, ok := ctx.Deadline(); !ok {
@@ -156,6 +159,8 @@ func (c *Client) withDeadline(ctx context.Context) (context.Context, context.Can
 	}
 }
 
+// tryOnce makes one attempt at the leader, for at most attemptTimeout. It ends the attempt early if
+// another scheduler becomes the leader meanwhile.
 func (c *Client) tryOnce(ctx context.Context, try attempt) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
@@ -163,20 +168,23 @@ func (c *Client) tryOnce(ctx context.Context, try attempt) error {
 	if err != nil {
 		return err
 	}
-	limited, giveUp := context.WithCancel(ctx)
+
+	watchedCtx, giveUp := context.WithCancel(ctx)
 	defer giveUp()
 	stopWatching := c.watch(leader, giveUp)
 	defer stopWatching()
-	err = try(limited, pd, h)
-	gaveUp := limited.Err() != nil && ctx.Err() == nil
+	err = try(watchedCtx, pd, h)
+
+	// An attempt that watch has cancelled must fail with an error that call retries.
+	gaveUp := watchedCtx.Err() != nil && ctx.Err() == nil
 	if err != nil && gaveUp {
 		return status.Errorf(codes.Unavailable, "the scheduler at %s doesn't respond", leader)
 	}
 	return err
 }
 
-// leaderClient returns a client of the leader, and its address. It looks for the leader if it is
-// unknown.
+// leaderClient returns a gRPC client of the leader, the header for requests, and the leader's
+// address. It looks for the leader if the leader is unknown.
 func (c *Client) leaderClient(ctx context.Context) (pdpb.PDClient, *pdpb.RequestHeader, string, error) {
 	c.mu.Lock()
 	leader, id := c.leader, c.clusterID
@@ -196,9 +204,9 @@ func (c *Client) leaderClient(ctx context.Context) (pdpb.PDClient, *pdpb.Request
 	return pdpb.NewPDClient(conn), &pdpb.RequestHeader{ClusterId: id}, leader, nil
 }
 
-// discover asks the known addresses for the members and the leader, until one responds. It asks the
-// next one when an address has failed or has been silent for hedgeDelay. The address that has
-// responded is the first next time.
+// discover asks the known addresses for the members and the leader, until one address responds, and
+// records the response in c. It asks the next address as soon as an address has failed, or has been
+// silent for hedgeDelay. The next call of discover begins with the address that has responded.
 func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error) {
 	c.mu.Lock()
 	addrs := slices.Clone(c.addrs)
@@ -211,9 +219,10 @@ func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error)
 	answers := make(chan answer, len(addrs))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var last error
+
+	var bestErr error // the error that best explains the failures so far
 	for asked, failed := 0, 0; failed < len(addrs); {
-		var silent <-chan time.Time
+		var silent <-chan time.Time // stays nil, and so never fires, once all addresses are asked
 		if asked < len(addrs) {
 			addr := addrs[asked]
 			go func() {
@@ -224,7 +233,7 @@ func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error)
 			silent = time.After(hedgeDelay)
 		}
 		select {
-		case <-silent:
+		case <-silent: // ask the next address, too
 		case a := <-answers:
 			if a.err == nil {
 				a.err = c.updateMembers(a.addr, a.res)
@@ -235,14 +244,16 @@ func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error)
 			failed++
 			// Another cluster may have taken the address of a former member. So the search goes on,
 			// and returns ErrOtherCluster only if all other addresses fail, too.
-			if !errors.Is(last, ErrOtherCluster) {
-				last = moreTelling(last, a.err)
+			if !errors.Is(bestErr, ErrOtherCluster) {
+				bestErr = moreTelling(bestErr, a.err)
 			}
 		}
 	}
-	return nil, last
+	return nil, bestErr
 }
 
+// membersAt asks the scheduler at addr for the members. It is an error if that scheduler knows no
+// leader.
 func (c *Client) membersAt(ctx context.Context, addr string) (*pdpb.GetMembersResponse, error) {
 	conn, err := c.connect(addr)
 	if err != nil {
@@ -251,7 +262,7 @@ func (c *Client) membersAt(ctx context.Context, addr string) (*pdpb.GetMembersRe
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	res, err := pdpb.NewPDClient(conn).GetMembers(ctx, &pdpb.GetMembersRequest{
-		Header: &pdpb.RequestHeader{ClusterId: c.ClusterID()}, // a scheduler of another cluster logs it
+		Header: &pdpb.RequestHeader{ClusterId: c.ClusterID()}, // a scheduler of another cluster logs this id
 	})
 	if err != nil {
 		return nil, err
@@ -272,13 +283,18 @@ func (c *Client) updateMembers(addr string, res *pdpb.GetMembersResponse) error 
 		return fmt.Errorf("%w: %d at %s instead of %d", ErrOtherCluster, id, addr, c.clusterID)
 	}
 	c.clusterID = id
+
+	// Move addr to the front, so that discover asks it first.
 	others := slices.DeleteFunc(c.addrs, func(a string) bool { return a == addr })
 	c.addrs = slices.Insert(others, 0, addr)
 	c.setMembers(res.GetMembers())
+
+	// Use the leader's first address, unless another of its addresses has just responded.
 	c.leader = ""
-	for _, u := range res.GetLeader().GetClientUrls() {
-		if a := hostPort(u); c.leader == "" || a == addr { // prefer the address that has just responded
-			c.leader = a
+	for _, url := range res.GetLeader().GetClientUrls() {
+		leaderAddr := hostPort(url)
+		if c.leader == "" || leaderAddr == addr {
+			c.leader = leaderAddr
 		}
 	}
 	return nil
@@ -290,6 +306,7 @@ func (c *Client) forgetLeader() {
 	c.leader = ""
 }
 
+// connect returns the connection to addr, and creates it at the first call.
 func (c *Client) connect(addr string) (*grpc.ClientConn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -302,11 +319,11 @@ func (c *Client) connect(addr string) (*grpc.ClientConn, error) {
 	opts := append([]grpc.DialOption{
 		// Without fixed windows, gRPC answers each timestamp with a ping to measure the bandwidth.
 		grpc.WithStaticStreamWindowSize(1 << 20), grpc.WithStaticConnWindowSize(1 << 20),
-		// Only pings end a stream of heartbeats to a scheduler that hangs or is cut off, because
-		// heartbeats need no response.
+		// Region heartbeats get no response, so their sender can't notice that the scheduler hangs
+		// or is cut off. An unanswered keepalive ping ends their stream.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval, Timeout: attemptTimeout}),
-		// By default gRPC waits up to two minutes between two attempts to connect. The pauses of
-		// this package suffice.
+		// By default gRPC waits up to two minutes between two attempts to connect. Use the shorter
+		// pauses of this package instead.
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{
 				BaseDelay:  minBackoff,

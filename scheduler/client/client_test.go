@@ -1,4 +1,5 @@
-// The client with real servers and with faulty ones, over connections in memory.
+// Tests of the client against real schedulers and against fake ones that misbehave. The connections
+// are in memory.
 
 package client_test
 
@@ -54,6 +55,7 @@ func (n *network) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return lis.DialContext(ctx)
 }
 
+// client returns a Client that knows these addresses. It is closed when the test ends.
 func (n *network) client(t testing.TB, addrs ...string) *client.Client {
 	t.Helper()
 	c, err := client.New(client.Options{
@@ -64,9 +66,11 @@ func (n *network) client(t testing.TB, addrs ...string) *client.Client {
 	return c
 }
 
+// newMember returns the records and the election of a new scheduler at addr, both in memory. Each
+// new member begins a new cluster.
 func newMember() *server.Memory { return server.NewMemory("http://" + addr) }
 
-// scheduler runs a real server at addr.
+// scheduler runs a real server at addr, until the test calls stop or ends.
 func (n *network) scheduler(t testing.TB, addr string, m server.Member) (stop func()) {
 	t.Helper()
 	s, err := server.New(t.Context(), server.Options{Member: m})
@@ -102,7 +106,13 @@ func (n *network) fake(t *testing.T, addr string, pd pdpb.PDServer) {
 	t.Cleanup(g.Stop)
 }
 
+// addr is the scheduler's address in most tests.
 const addr = "pd1:2379"
+
+const (
+	fakeClusterID = 42 // the cluster id of the fake schedulers
+	allocatedID   = 77 // the id that the fake leader allocates
+)
 
 func firstRegion() region.Region {
 	return region.Region{ID: 2, Epoch: region.Epoch{ConfVer: 1, Version: 1}, Peers: []region.Peer{{ID: 3, StoreID: 1}}}
@@ -116,6 +126,8 @@ func bootstrap(t *testing.T, c *client.Client) {
 	require.True(t, created)
 }
 
+// The client's first address belongs to a scheduler of another cluster. The client must go on to
+// its second address.
 func TestAnotherClusterAtOneAddressIsSkipped(t *testing.T) {
 	n := newNetwork()
 	n.scheduler(t, addr, newMember())
@@ -139,6 +151,7 @@ func TestStoreLifecycle(t *testing.T) {
 	n.scheduler(t, addr, newMember())
 	c := n.client(t, "http://"+addr)
 
+	// Before the bootstrap there are no stores, but the scheduler already allocates ids.
 	yes, err := c.IsBootstrapped(ctx)
 	require.NoError(t, err)
 	require.False(t, yes)
@@ -152,10 +165,14 @@ func TestStoreLifecycle(t *testing.T) {
 		require.False(t, ids[id], "id %d after %v: %v", id, ids, err)
 		ids[id] = true
 	}
+
+	// Only the first bootstrap creates the cluster.
 	bootstrap(t, c)
 	created, err := c.Bootstrap(ctx, client.Store{ID: 9, Address: "kv9:1"}, firstRegion())
 	assert.False(t, created)
 	assert.NoError(t, err)
+
+	// Store 1 registers again with a new address, and sends a heartbeat.
 	labels := []client.Label{{Key: "zone", Value: "eu1"}}
 	store := client.Store{ID: 1, Address: "kv1:20161", Labels: labels, Version: "0.1"}
 	require.NoError(t, c.PutStore(ctx, store))
@@ -167,6 +184,8 @@ func TestStoreLifecycle(t *testing.T) {
 	assert.Equal(t, "eu1", got.Store.Labels[0].Value)
 	assert.Equal(t, uint64(900), got.Stats.Available)
 	assert.LessOrEqual(t, time.Since(time.UnixMilli(got.LastMillis)), time.Minute)
+
+	// Store 8 doesn't exist, and store 5 has no address. So store 1 remains the only store.
 	_, err = c.Store(ctx, 8)
 	assert.ErrorIs(t, err, client.ErrUnknownStore)
 	assert.ErrorIs(t, c.PutStore(ctx, client.Store{ID: 5}), client.ErrInvalid)
@@ -182,7 +201,8 @@ func TestRegionHeartbeatsUpdateLookups(t *testing.T) {
 	c := n.client(t, addr)
 	bootstrap(t, c)
 
-	hb := c.Heartbeats(nil, nil)
+	// Heartbeats report a split at "m": region 2 keeps the left part, and region 4 is new.
+	hb := c.Heartbeats(nil, nil) // no log, and no orders are expected
 	defer hb.Close()
 	left, right := firstRegion(), firstRegion()
 	left.Range.End = []byte("m")
@@ -194,9 +214,14 @@ func TestRegionHeartbeatsUpdateLookups(t *testing.T) {
 		require.NoError(t, hb.Send(ctx, client.RegionInfo{Region: r, Leader: r.Peers[0]}))
 	}
 	eventually(t, func() bool {
-		infos, err := c.ScanRegions(ctx, region.Range{}, 0)
-		return err == nil && len(infos) == 2 && infos[1].Leader.ID == 5
+		const defaultLimit = 0
+		infos, err := c.ScanRegions(ctx, region.Range{}, defaultLimit)
+		if err != nil {
+			return false
+		}
+		return len(infos) == 2 && infos[1].Leader.ID == 5
 	})
+
 	info, ok, err := c.Region(ctx, []byte("z"))
 	require.NoError(t, err)
 	require.True(t, ok)
@@ -217,7 +242,7 @@ func TestRegionHeartbeatsUpdateLookups(t *testing.T) {
 	assert.False(t, ok)
 }
 
-// eventually waits for what another goroutine is about to do.
+// eventually polls ok until it returns true, and fails the test after a minute.
 func eventually(t *testing.T, ok func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(time.Minute)
@@ -255,7 +280,8 @@ func TestConcurrentTimestampsAreUnique(t *testing.T) {
 	wg.Wait()
 }
 
-// slowTSO counts requests and delays the responses until the test continues.
+// slowTSO is a fake scheduler that counts requests for timestamps. It holds its responses back
+// until the test closes let.
 type slowTSO struct {
 	leads
 	requests atomic.Int32
@@ -278,7 +304,7 @@ func (f *slowTSO) Tso(stream grpc.BidiStreamingServer[pdpb.TsoRequest, pdpb.TsoR
 	}
 }
 
-// leads answers GetMembers with the server at url as the leader.
+// leads is a fake scheduler that names the server at url as the leader. The other fakes embed it.
 type leads struct {
 	pdpb.UnimplementedPDServer
 	url string
@@ -286,10 +312,11 @@ type leads struct {
 
 func (f leads) GetMembers(context.Context, *pdpb.GetMembersRequest) (*pdpb.GetMembersResponse, error) {
 	m := &pdpb.Member{Name: "fake", MemberId: 1, ClientUrls: []string{f.url}}
-	header := &pdpb.ResponseHeader{ClusterId: 42}
+	header := &pdpb.ResponseHeader{ClusterId: fakeClusterID}
 	return &pdpb.GetMembersResponse{Header: header, Members: []*pdpb.Member{m}, Leader: m}, nil
 }
 
+// A hundred callers queue while one request waits for its response. They must share requests.
 func TestTimestampRequestsAreBatched(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -304,7 +331,7 @@ func TestTimestampRequestsAreBatched(t *testing.T) {
 			assert.NoError(t, err)
 		}
 		wg.Go(request)
-		eventually(t, func() bool { return pd.requests.Load() == 1 }) // one is on its way
+		eventually(t, func() bool { return pd.requests.Load() == 1 }) // the first request has arrived
 		for range callers {
 			wg.Go(request)
 		}
@@ -315,6 +342,7 @@ func TestTimestampRequestsAreBatched(t *testing.T) {
 	})
 }
 
+// The first caller gives up before its response comes. The next caller must still get a timestamp.
 func TestCancelledTimestampDoesNotBlockOthers(t *testing.T) {
 	n := newNetwork()
 	pd := &slowTSO{leads: leads{url: "http://" + addr}, let: make(chan struct{})}
@@ -348,14 +376,15 @@ func TestTimestampsIncreaseAcrossRestart(t *testing.T) {
 	assert.Greater(t, next, id)
 }
 
-// deposed answers like a scheduler that has lost its leadership.
+// deposed is a fake scheduler that has lost its leadership.
 type deposed struct{ leads }
 
 func (deposed) AllocID(context.Context, *pdpb.AllocIDRequest) (*pdpb.AllocIDResponse, error) {
 	return nil, status.Error(codes.Unknown, "not leader")
 }
 
-// moving names one leader in its first response, and another one later.
+// moving is a deposed scheduler whose first GetMembers response still names itself as the leader.
+// Later responses name second.
 type moving struct {
 	deposed
 	second leads
@@ -369,15 +398,18 @@ func (m *moving) GetMembers(ctx context.Context, r *pdpb.GetMembersRequest) (*pd
 	return m.second.GetMembers(ctx, r)
 }
 
+// leader is a fake scheduler that leads, and allocates ids.
 type leader struct{ leads }
 
 func (leader) AllocID(_ context.Context, r *pdpb.AllocIDRequest) (*pdpb.AllocIDResponse, error) {
-	if r.GetHeader().GetClusterId() != 42 {
+	if r.GetHeader().GetClusterId() != fakeClusterID {
 		return nil, status.Error(codes.FailedPrecondition, "mismatch cluster id")
 	}
-	return &pdpb.AllocIDResponse{Header: &pdpb.ResponseHeader{ClusterId: 42}, Id: 77}, nil
+	return &pdpb.AllocIDResponse{Header: &pdpb.ResponseHeader{ClusterId: fakeClusterID}, Id: allocatedID}, nil
 }
 
+// The client knows only pd1, which refuses the call with "not leader". The client must ask for the
+// leader again, and repeat the call at pd2.
 func TestClientFollowsLeader(t *testing.T) {
 	n := newNetwork()
 	first := leads{url: "http://pd1:2379"}
@@ -387,7 +419,7 @@ func TestClientFollowsLeader(t *testing.T) {
 	c := n.client(t, "pd1:2379")
 	id, err := c.AllocID(t.Context())
 	require.NoError(t, err)
-	assert.Equal(t, uint64(77), id)
+	assert.Equal(t, uint64(allocatedID), id)
 }
 
 func TestUnreachableAddressIsSkipped(t *testing.T) {
@@ -416,6 +448,7 @@ func TestTimeoutNamesAddressAndRemedy(t *testing.T) {
 	}
 }
 
+// The scheduler restarts without its records, and so begins a new cluster at the same address.
 func TestOtherClusterIsAnError(t *testing.T) {
 	n := newNetwork()
 	stop := n.scheduler(t, addr, newMember())

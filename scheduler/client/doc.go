@@ -13,11 +13,11 @@
 //	         response, or a permanent error
 //
 // It also asks for the members every few seconds, so all schedulers can be replaced while it runs.
-// While an attempt takes long, it asks twice a second, and leaves a leader that hangs as soon as
-// the others have elected a new one.
+// While an attempt takes long, the Client asks twice a second. If the leader hangs, the Client thus
+// gives up the attempt as soon as the other schedulers have elected a new leader.
 //
-// Timestamps are requested in batches: callers that wait during a request share the next one, on
-// one stream. So their rate is not limited by the round trip time.
+// Timestamps are requested in batches, on one stream. All callers that arrive while a request is on
+// its way share the next request. So the round trip time doesn't limit the rate of timestamps.
 //
 // Invariants:
 //

@@ -32,7 +32,9 @@ func retryable(err error) bool {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.ResourceExhausted, codes.Aborted:
 		return true
 	case codes.FailedPrecondition:
-		return true // a scheduler of another cluster has this address now; the next attempt returns ErrOtherCluster
+		// A scheduler of another cluster has this address now. The next attempt looks for the
+		// leader again, and returns ErrOtherCluster if it finds none in the Client's cluster.
+		return true
 	case codes.Unknown, codes.Internal:
 		for _, text := range notLeaderTexts {
 			if strings.Contains(s.Message(), text) {
@@ -43,7 +45,8 @@ func retryable(err error) bool {
 	return false
 }
 
-// headerError translates the error in a response header.
+// headerError translates the error in a response header into an error of this package. It returns
+// nil if the header has no error.
 func headerError(h *pdpb.ResponseHeader) error {
 	e := h.GetError()
 	switch {
@@ -70,6 +73,7 @@ type serverError struct {
 func (t serverError) Error() string { return t.text }
 func (t serverError) Unwrap() error { return t.kind }
 
+// wrap puts what, the purpose of a call, in front of the text of err. It returns nil if err is nil.
 func wrap(what string, err error) error {
 	if err == nil {
 		return nil
@@ -83,8 +87,10 @@ func wrap(what string, err error) error {
 // isTimeout reports whether an attempt has ended only because its time was over.
 func isTimeout(err error) bool {
 	code := status.Code(err)
-	return code == codes.DeadlineExceeded || code == codes.Canceled ||
-		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+	if code == codes.DeadlineExceeded || code == codes.Canceled {
+		return true
+	}
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
 // isExplanation reports whether a scheduler has responded, and has said why it doesn't serve.
@@ -94,8 +100,11 @@ func isExplanation(err error) bool {
 		strings.Contains(text, cluster.ErrNoScheduler.Error())
 }
 
-// moreTelling returns the error that tells more about why a call fails, or else the later one.
-// earlier may be nil.
+// moreTelling chooses which of two attempts' errors the caller should see. earlier may be nil.
+//
+// A later error wins if it is permanent, or if it is a scheduler's explanation. Otherwise an
+// earlier explanation stays, and a mere timeout never replaces an earlier error. In all other cases
+// the later error wins.
 func moreTelling(earlier, later error) error {
 	isPermanent := !retryable(later) && !isTimeout(later)
 	switch {
@@ -108,10 +117,12 @@ func moreTelling(earlier, later error) error {
 }
 
 // blameAfter is how long a scheduler must have been silent before an error says that it doesn't
-// respond. A call that had less time may only be the last of several that shared a deadline.
+// respond. If a call times out sooner, the scheduler may be fine: earlier calls may have used up
+// most of a deadline that they shared with this call.
 const blameAfter = 500 * time.Millisecond
 
-// timeoutError returns the error of a call whose context ended before an attempt succeeded.
+// timeoutError returns the error of a call whose context ended before an attempt succeeded. begun
+// is when the call began, and last is the most telling error of its attempts.
 func (c *Client) timeoutError(what string, ctx context.Context, begun time.Time, last error) error {
 	if cause := context.Cause(ctx); errors.Is(cause, ErrClosed) {
 		return fmt.Errorf("%s: %w", what, ErrClosed)
@@ -129,6 +140,9 @@ func (c *Client) timeoutError(what string, ctx context.Context, begun time.Time,
 	if isExplanation(last) {
 		return serverError{fmt.Sprintf("%s: %s", what, text), ctx.Err()}
 	}
+
+	// Go's TLS errors contain "tls: ". gRPC mentions the "server preface" if the other side doesn't
+	// begin as a gRPC server does, for example because it expects TLS.
 	advice := "is it running, and is the address right?"
 	if strings.Contains(text, "tls: ") || strings.Contains(text, "server preface") {
 		advice += " If one side uses TLS, both need --ca-path, --cert-path and --key-path of the same CA"

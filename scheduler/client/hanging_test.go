@@ -1,3 +1,6 @@
+// Tests with a scheduler that hangs: it accepts calls, but never responds. They run in virtual
+// time.
+
 package client_test
 
 import (
@@ -15,14 +18,16 @@ import (
 	"tinykv/scheduler/client"
 )
 
-// member is one of two schedulers. pd1 leads until it hangs. pd2 goes on naming it, until it is
-// elected itself.
+// member is one of two fake schedulers, pd1 and pd2. pd1 leads at first, and stops responding at
+// the time hangs. pd2 goes on naming pd1 as the leader until the time elected, and then names
+// itself.
 type member struct {
 	pdpb.UnimplementedPDServer
 	url            string
 	hangs, elected time.Time
 }
 
+// hang blocks until ctx ends, if m is pd1 and its time to hang has come.
 func (m member) hang(ctx context.Context) {
 	if m.url == "http://pd1:2379" && !time.Now().Before(m.hangs) {
 		<-ctx.Done()
@@ -56,6 +61,8 @@ func (m member) Tso(stream pdpb.PD_TsoServer) error {
 	}
 }
 
+// The test runs checkFailover for a unary call and for the stream of timestamps, with a short and a
+// long deadline, and with many delays between the hang and the election.
 func TestClientLeavesAHangingScheduler(t *testing.T) {
 	for name, call := range map[string]func(context.Context, *client.Client) error{
 		"id":        func(ctx context.Context, c *client.Client) error { _, err := c.AllocID(ctx); return err },
@@ -73,8 +80,9 @@ func TestClientLeavesAHangingScheduler(t *testing.T) {
 	}
 }
 
-// checkFailover lets the leader hang, and repeats a call with a deadline until it succeeds. That
-// must happen within a second after the election of the next leader.
+// checkFailover lets the leader hang, and repeats a call with a deadline until the call succeeds.
+// election is how long after the hang the next leader is elected. The call must succeed within a
+// second after that election.
 func checkFailover(t *testing.T, call func(context.Context, *client.Client) error, deadline, election time.Duration) {
 	n := newNetwork()
 	hangs := time.Now().Add(time.Second)
@@ -97,8 +105,10 @@ func checkFailover(t *testing.T, call func(context.Context, *client.Client) erro
 	assert.WithinRange(t, time.Now(), elected, elected.Add(time.Second), "the first success")
 }
 
+// The scheduler hangs from the start, so every call times out. The error may ask whether the
+// scheduler is running only if the call had enough time left to get a response.
 func TestOnlyASilentSchedulerIsBlamedForADeadline(t *testing.T) {
-	for left, blamed := range map[time.Duration]bool{0: false, time.Millisecond: false, time.Second: true} {
+	for timeLeft, blamed := range map[time.Duration]bool{0: false, time.Millisecond: false, time.Second: true} {
 		virtualtime.Test(t, func(t *testing.T) {
 			n := newNetwork()
 			n.fake(t, "pd1:2379", member{url: "http://pd1:2379", hangs: time.Now()})
@@ -107,11 +117,12 @@ func TestOnlyASilentSchedulerIsBlamedForADeadline(t *testing.T) {
 				func(ctx context.Context) error { _, err := c.Members(ctx); return err },
 				func(ctx context.Context) error { _, err := c.Timestamp(ctx); return err },
 			} {
-				ctx, cancel := context.WithTimeout(t.Context(), left)
+				ctx, cancel := context.WithTimeout(t.Context(), timeLeft)
 				err := call(ctx)
 				cancel()
 				require.ErrorIs(t, err, context.DeadlineExceeded)
-				assert.Equal(t, blamed, strings.Contains(err.Error(), "is it running"), "with %v left: %v", left, err)
+				blames := strings.Contains(err.Error(), "is it running")
+				assert.Equal(t, blamed, blames, "with %v left: %v", timeLeft, err)
 			}
 		})
 	}

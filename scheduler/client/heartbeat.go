@@ -1,4 +1,5 @@
-// Region heartbeats.
+// Region heartbeats. A store sends the heartbeats of the regions that it leads on one stream, and
+// receives the scheduler's orders on the same stream.
 
 package client
 
@@ -27,8 +28,8 @@ type Heartbeats struct {
 	mu     sync.Mutex // guards the fields below
 	stream grpc.BidiStreamingClient[pdpb.RegionHeartbeatRequest, pdpb.RegionHeartbeatResponse]
 	header *pdpb.RequestHeader
-	cancel context.CancelFunc
-	done   chan struct{} // closed when the stream's receiver has ended
+	cancel context.CancelFunc // ends the stream
+	done   chan struct{}      // closed when the stream's receiver has ended
 }
 
 // Heartbeats returns a stream; the first Send opens it. Errors that the scheduler reports are
@@ -87,10 +88,12 @@ func (h *Heartbeats) Send(ctx context.Context, report RegionInfo) error {
 	return nil
 }
 
-// open opens the stream. The caller holds mu.
+// open opens the stream. Client.call runs it as an attempt. The caller holds mu.
 func (h *Heartbeats) open(attempt context.Context, pd pdpb.PDClient, header *pdpb.RequestHeader) error {
+	// The stream must outlive the attempt, so it has a context of its own. The end of the attempt
+	// cancels that context only while the stream is being opened.
 	ctx, cancel := context.WithCancel(h.client.ctx)
-	detach := context.AfterFunc(attempt, cancel) // the attempt limits the opening, but not the stream
+	detach := context.AfterFunc(attempt, cancel)
 	defer detach()
 	stream, err := pd.RegionHeartbeat(ctx)
 	if err != nil {
@@ -123,7 +126,8 @@ func (h *Heartbeats) receive(
 	}
 }
 
-// toOrder returns the order in a response, or false for one that this client doesn't know.
+// toOrder returns the order in a response. It returns false if the response has no order, or if
+// this client doesn't know the order's kind.
 func toOrder(res *pdpb.RegionHeartbeatResponse) (Order, bool) {
 	order := Order{RegionID: res.GetRegionId(), Epoch: regionpb.ToEpoch(res.GetRegionEpoch())}
 	if t := res.GetTransferLeader(); t != nil {
@@ -136,13 +140,17 @@ func toOrder(res *pdpb.RegionHeartbeatResponse) (Order, bool) {
 		order.Target = m.GetTarget().GetId()
 		return order, true
 	}
+
+	// The only joint change that this client knows promotes a learner and demotes a voter.
 	if joint := res.GetChangePeerV2().GetChanges(); len(joint) == 2 {
+		promotion, demotion := joint[0], joint[1]
 		order.Kind = Promote
-		order.Peer = regionpb.ToPeer(joint[0].GetPeer())
-		order.Demote = regionpb.ToPeer(joint[1].GetPeer())
-		return order, joint[0].GetChangeType() == eraftpb.ConfChangeType_AddNode &&
-			joint[1].GetChangeType() == eraftpb.ConfChangeType_AddLearnerNode
+		order.Peer = regionpb.ToPeer(promotion.GetPeer())
+		order.Demote = regionpb.ToPeer(demotion.GetPeer())
+		return order, promotion.GetChangeType() == eraftpb.ConfChangeType_AddNode &&
+			demotion.GetChangeType() == eraftpb.ConfChangeType_AddLearnerNode
 	}
+
 	change := res.GetChangePeer()
 	order.Peer = regionpb.ToPeer(change.GetPeer())
 	switch change.GetChangeType() {
@@ -155,7 +163,7 @@ func toOrder(res *pdpb.RegionHeartbeatResponse) (Order, bool) {
 	default:
 		return order, false
 	}
-	return order, change != nil
+	return order, change != nil // the getters return zero values if the response has no change
 }
 
 // Close ends the stream. Heartbeats in flight may be lost.
@@ -165,6 +173,7 @@ func (h *Heartbeats) Close() {
 	h.drop()
 }
 
+// drop ends the stream if it is open, and waits for its receiver. The caller holds mu.
 func (h *Heartbeats) drop() {
 	if h.stream == nil {
 		return

@@ -31,6 +31,8 @@ func (c lossyConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
+// Send doesn't wait for a response, so only gRPC's keepalive pings can notice a dead connection.
+// The pings must end the stream while the connection is cut, and must leave an idle stream open.
 func TestHeartbeatStreamEndsWhenTheSchedulerIsSilent(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		n, ctx := newNetwork(), t.Context()
@@ -44,7 +46,7 @@ func TestHeartbeatStreamEndsWhenTheSchedulerIsSilent(t *testing.T) {
 		require.NoError(t, err)
 		defer c.Close()
 		bootstrap(t, c)
-		hb := c.Heartbeats(nil, nil)
+		hb := c.Heartbeats(nil, nil) // no log, and no orders are expected
 		defer hb.Close()
 		report := client.RegionInfo{Region: firstRegion(), Leader: firstRegion().Peers[0]}
 		require.NoError(t, hb.Send(ctx, report))

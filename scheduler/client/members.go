@@ -11,19 +11,21 @@ import (
 	"tinykv/proto/pdpb"
 )
 
-// membersInterval is shorter than the five seconds that etcd demands between the start of a member
-// and the next change. So a client knows each new member before the next old one is removed.
+// membersInterval is how often a Client asks for the members. It is shorter than the five seconds
+// that etcd demands between the start of a member and the next change of the members. So a client
+// learns of each new member before the next old member is removed.
 const membersInterval = 3 * time.Second
 
-// followMembers asks the leader for the members until the Client closes. Without it, a client would
-// ask only after its leader has failed, when no address that it knows may be left.
+// followMembers asks for the members regularly, until the Client closes. Without followMembers, a
+// client would ask only after its leader has failed. By then, all schedulers that it knows may have
+// been replaced.
 func (c *Client) followMembers() {
 	for sleep(c.ctx, membersInterval) {
 		if c.ClusterID() == 0 {
 			continue // no call has connected the Client yet
 		}
 		ctx, cancel := context.WithTimeout(c.ctx, attemptTimeout)
-		_, _ = c.discover(ctx) // calls report a failure
+		_, _ = c.discover(ctx) // if no scheduler responds, the next call reports that
 		cancel()
 	}
 }
@@ -32,9 +34,12 @@ func (c *Client) followMembers() {
 // time between two checks.
 const checkInterval = 500 * time.Millisecond
 
-// watch calls giveUp when the members name another leader, or after attemptTimeout, unless stop is
-// called first. So an attempt at a scheduler that hangs ends soon after the election, and an
-// attempt at a slow one has its full time.
+// watch supervises an attempt at the scheduler whose address is leader. It calls giveUp when the
+// members name another leader, or after attemptTimeout. The caller calls stop when the attempt has
+// ended.
+//
+// So an attempt at a scheduler that hangs ends soon after a new leader is elected. An attempt at a
+// scheduler that is only slow gets its full time.
 func (c *Client) watch(leader string, giveUp func()) (stop func()) {
 	var stopped atomic.Bool
 	deadline := time.Now().Add(attemptTimeout)
@@ -45,7 +50,7 @@ func (c *Client) watch(leader string, giveUp func()) (stop func()) {
 				giveUp()
 				return
 			}
-			replaced = c.sharedReplaced(leader)
+			replaced = c.sharedReplaced(leader) // takes checkInterval unless the result is true
 		}
 	})
 	return func() {
@@ -54,13 +59,15 @@ func (c *Client) watch(leader string, giveUp func()) (stop func()) {
 	}
 }
 
-// sharedReplaced calls replaced once for all attempts that wait for the same leader.
+// sharedReplaced returns the result of c.replaced. Attempts that wait for the same leader at the
+// same time share one call of c.replaced.
 func (c *Client) sharedReplaced(leader string) bool {
 	replaced, _, _ := c.checks.Do(leader, func() (any, error) { return c.replaced(leader), nil })
 	return replaced.(bool)
 }
 
-// replaced reports whether the members name another leader. If not, it returns after checkInterval.
+// replaced reports whether the members name a leader with another address than leader. If they
+// don't, replaced returns only after checkInterval, so that watch can call it in a loop.
 func (c *Client) replaced(leader string) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, checkInterval)
 	defer cancel()
@@ -73,8 +80,9 @@ func (c *Client) replaced(leader string) bool {
 	return false
 }
 
-// setMembers replaces the addresses of former members. The addresses from Options stay: they may be
-// other names of members. The addresses that remain keep their order. The caller holds mu.
+// setMembers updates c.addrs. It removes the addresses of former members, and appends the new
+// members' addresses. The addresses from Options always stay, because they may be other names of
+// members. The addresses that remain keep their order. The caller holds mu.
 func (c *Client) setMembers(members []*pdpb.Member) {
 	var current []string
 	for _, a := range c.opts.Addrs {

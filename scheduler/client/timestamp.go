@@ -23,30 +23,33 @@ const (
 
 // Timestamp returns a timestamp that is greater than all timestamps received before this call.
 func (c *Client) Timestamp(ctx context.Context) (Timestamp, error) {
-	// The first attempt derives no context, because that would cost several times as much as the
-	// timestamp. attemptTimeout bounds each batch.
+	// The first attempt runs without withDeadline, because deriving a context would cost several
+	// times as much as the timestamp. The attempt still ends, because attemptTimeout bounds each
+	// batch.
 	begun := time.Now()
 	ts, err := c.timestamps.get(ctx)
 	if err == nil {
 		return ts, nil
 	}
+
+	// Retry, as Client.call does for other requests.
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
-	var last error
+	var bestErr error // the error that best explains why the attempts so far have failed
 	for pause := minBackoff; err != nil; pause = min(2*pause, maxBackoff) {
 		const what = "get a timestamp"
-		last = moreTelling(last, err)
+		bestErr = moreTelling(bestErr, err)
 		if c.ctx.Err() != nil {
 			return Timestamp{}, wrap(what, ErrClosed)
 		}
 		if ctx.Err() != nil {
-			return Timestamp{}, c.timeoutError(what, ctx, begun, last)
+			return Timestamp{}, c.timeoutError(what, ctx, begun, bestErr)
 		}
 		if !retryable(err) {
 			return Timestamp{}, wrap(what, err)
 		}
 		if !sleep(ctx, pause) {
-			return Timestamp{}, c.timeoutError(what, ctx, begun, last)
+			return Timestamp{}, c.timeoutError(what, ctx, begun, bestErr)
 		}
 		ts, err = c.timestamps.get(ctx)
 	}
@@ -58,8 +61,8 @@ func (c *Client) Timestamp(ctx context.Context) (Timestamp, error) {
 type batcher struct {
 	client   *Client
 	requests chan timestampRequest
-	done     sync.WaitGroup
-	start    sync.Once
+	done     sync.WaitGroup // waits for the goroutine
+	start    sync.Once      // starts the goroutine at the first request
 }
 
 type timestampRequest struct {
@@ -82,17 +85,17 @@ func (b *batcher) get(ctx context.Context) (Timestamp, error) {
 		b.done.Add(1)
 		go b.run()
 	})
-	got := make(chan timestampResult, 1)
+	result := make(chan timestampResult, 1)
 	select {
-	case b.requests <- timestampRequest{ctx, got}:
+	case b.requests <- timestampRequest{ctx, result}:
 	case <-ctx.Done():
 		return Timestamp{}, ctx.Err()
 	case <-b.client.ctx.Done():
 		return Timestamp{}, ErrClosed
 	}
 	select {
-	case a := <-got:
-		return a.ts, a.err
+	case answer := <-result:
+		return answer.ts, answer.err
 	case <-ctx.Done():
 		return Timestamp{}, ctx.Err()
 	case <-b.client.ctx.Done():
@@ -106,6 +109,7 @@ func (b *batcher) wait() {
 	b.done.Wait()
 }
 
+// run is the batcher's goroutine. It sends one request for each batch, until the Client closes.
 func (b *batcher) run() {
 	defer b.done.Done()
 	var s tsoStream
@@ -120,10 +124,12 @@ func (b *batcher) run() {
 			s.close()
 			b.client.forgetLeader()
 		}
-		for i, c := range batch {
+
+		// The callers get consecutive timestamps, or all get the same error.
+		for i, caller := range batch {
 			ts := first
 			ts.Logical += int64(i)
-			c.result <- timestampResult{ts, err}
+			caller.result <- timestampResult{ts, err}
 		}
 	}
 }
@@ -133,22 +139,22 @@ func (b *batcher) run() {
 func (b *batcher) nextBatch() []timestampRequest {
 	var batch []timestampRequest
 	for {
-		var c timestampRequest
+		var req timestampRequest
 		if len(batch) == 0 {
 			select {
-			case c = <-b.requests:
+			case req = <-b.requests:
 			case <-b.client.ctx.Done():
 				return nil
 			}
 		} else {
 			select {
-			case c = <-b.requests:
+			case req = <-b.requests:
 			default:
 				return batch
 			}
 		}
-		if c.ctx.Err() == nil { // skip callers that have given up
-			batch = append(batch, c)
+		if req.ctx.Err() == nil { // skip callers that have given up
+			batch = append(batch, req)
 		}
 		if len(batch) == maxTimestampBatch {
 			return batch
@@ -174,13 +180,16 @@ func (s *tsoStream) request(c *Client, count uint32) (Timestamp, error) {
 	stopWatching := c.watch(s.leader, s.cancel)
 	defer stopWatching()
 	if err := s.tso.Send(&pdpb.TsoRequest{Header: s.header, Count: count}); err != nil {
-		_, err = s.tso.Recv() // Recv returns the reason
+		_, err = s.tso.Recv() // Recv returns the reason why the stream has ended
 		return Timestamp{}, streamError(err)
 	}
 	res, err := s.tso.Recv()
 	if err != nil {
 		return Timestamp{}, streamError(err)
 	}
+
+	// The response has the last of count timestamps. They differ only in their logical parts, and
+	// the first logical part must not be negative.
 	if res.GetCount() != count || res.GetTimestamp().GetLogical() < int64(count)-1 {
 		err := status.Errorf(codes.Internal, "requested %d timestamps, the scheduler returned %v", count, res)
 		return Timestamp{}, err
@@ -189,6 +198,7 @@ func (s *tsoStream) request(c *Client, count uint32) (Timestamp, error) {
 	return Timestamp{Physical: last.GetPhysical(), Logical: last.GetLogical() - int64(count) + 1}, nil
 }
 
+// open finds the leader, and opens the stream to it.
 func (s *tsoStream) open(c *Client) error {
 	findCtx, done := context.WithTimeout(c.ctx, attemptTimeout)
 	defer done()
@@ -218,7 +228,8 @@ func (s *tsoStream) close() {
 	*s = tsoStream{}
 }
 
-// streamError makes the end of a stream retryable, because the scheduler may still be there.
+// streamError turns the error of a stream that has merely ended or was cancelled into an error that
+// is retried, because a new stream may work. It returns other gRPC errors unchanged.
 func streamError(err error) error {
 	s, ok := status.FromError(err)
 	if !ok || s.Code() == codes.Canceled {

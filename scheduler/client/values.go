@@ -68,7 +68,7 @@ type Order struct {
 	RegionID uint64
 	Epoch    region.Epoch // the order is void if the region has a different epoch
 	Kind     OrderKind
-	Peer     region.Peer
+	Peer     region.Peer // the peer that the order concerns; zero in a Merge
 	Target   uint64      // in a Merge: the id of a neighbour
 	Demote   region.Peer // with Promote: a voter that becomes a learner in the same joint change; may be zero
 }
@@ -79,13 +79,14 @@ type OrderKind uint8
 // The kinds of orders.
 const (
 	AddLearner     OrderKind = iota // add a replica without a vote
-	Promote                         // give it a vote
-	TransferLeader                  // make it the leader
+	Promote                         // give the learner a vote
+	TransferLeader                  // make the peer the leader
 	Remove                          // remove the replica
 	Merge                           // merge the region into the target
 )
 
-// SplitIDs are the ids of one new region and of its peers, in the order of the old region's peers.
+// SplitIDs are the ids for one new region of a split: the region's id, and an id for each of its
+// peers. Peers has the same order as the peers of the old region.
 type SplitIDs struct {
 	Region uint64
 	Peers  []uint64

@@ -4,12 +4,13 @@ package cluster
 
 import "errors"
 
-// API says at which keys the regions of a cluster begin. It is chosen when the cluster is created,
-// and never changes.
+// API says which clients a cluster is for, and so at which keys its regions may begin. It is chosen
+// when the cluster is created, and never changes.
 //
-// Transactional clients decode the boundaries of regions, and fail if a boundary is not an encoded
-// key. Between most raw keys there is no encoded key, so a cluster with only raw pairs splits far
-// better with RawAPI.
+// Transactional clients decode the boundaries of regions, and fail if a boundary is not a key in
+// the memcomparable encoding. So with TxnAPI, a region splits only at an encoded key. Between most
+// raw keys there is no encoded key. A cluster with only raw pairs therefore splits far better with
+// RawAPI.
 type API string
 
 // The APIs.

@@ -16,8 +16,8 @@ type Meta struct {
 	Stores       []Store // ascending by id
 }
 
-// Change is a decision that must become durable. The caller does, in this order: IDs.Skip(LastID);
-// save Regions if there are any; save Meta; Commit.
+// Change is a decision that must become durable before it takes effect. The caller must, in this
+// order, call IDs.Skip(LastID), save Regions if there are any, save Meta, and call Cluster.Commit.
 type Change struct {
 	Meta    Meta
 	Regions []region.Region // the first region of a cluster; otherwise empty
@@ -32,16 +32,16 @@ type Cluster struct {
 	hot     map[uint64]recentHeat // by region; only regions with recent heat
 }
 
-// New restores the cluster from saved state. Saved regions that contradict each other are resolved
-// like heartbeats; later heartbeats correct the rest. Error: ErrInvalid if meta can't have been
-// saved by this program.
+// New restores the cluster from saved state. If saved regions contradict each other, the newer
+// region wins, as with heartbeats. Later heartbeats correct whatever is outdated. Error: ErrInvalid
+// if this program can't have saved meta.
 func New(meta Meta, saved []region.Region) (*Cluster, error) {
 	if meta.ClusterID == 0 {
 		return nil, fmt.Errorf("%w: cluster id 0", ErrInvalid)
 	}
 	c := &Cluster{stores: map[uint64]StoreInfo{}, regions: newRegions(), hot: map[uint64]recentHeat{}}
 	for _, s := range meta.Stores {
-		// Another store may have the address of a tombstone.
+		// A tombstone may fail the check, because another store may have taken over its address.
 		if err := c.checkStore(s); err != nil && s.State != Tombstone {
 			return nil, err
 		}
@@ -49,13 +49,13 @@ func New(meta Meta, saved []region.Region) (*Cluster, error) {
 	}
 	c.meta = meta
 	if !meta.Bootstrapped {
-		return c, nil // a crash during the bootstrap may have left regions
+		return c, nil // ignore any regions that a crash during the bootstrap has left
 	}
 	for _, r := range saved {
 		if err := checkRegion(RegionInfo{Region: r}); err != nil {
 			return nil, err
 		}
-		_, _ = c.regions.update(RegionInfo{Region: r}) // an error means that a newer one was saved, too
+		_, _ = c.regions.update(RegionInfo{Region: r}) // an error means that a newer region was saved, too
 	}
 	return c, nil
 }
@@ -66,9 +66,10 @@ func (c *Cluster) ID() uint64 { return c.meta.ClusterID }
 // Bootstrapped reports whether the cluster has its first store and region.
 func (c *Cluster) Bootstrapped() bool { return c.meta.Bootstrapped }
 
-// Bootstrap creates the cluster with its first store and its first region, which covers all keys
-// and has a peer on that store. The other peers may be on stores that join later: all of them
-// propose the same region, and the first one succeeds. Errors: ErrBootstrapped, ErrInvalid.
+// Bootstrap returns the change that creates the cluster, with its first store s and its first
+// region. That region must cover all keys, and have a peer on s. Its other peers may be on stores
+// that join later. All of these stores call Bootstrap with the same region, and only the first call
+// succeeds. Errors: ErrBootstrapped, ErrInvalid.
 func (c *Cluster) Bootstrap(s Store, first region.Region) (Change, error) {
 	if c.meta.Bootstrapped {
 		return Change{}, ErrBootstrapped
@@ -86,12 +87,13 @@ func (c *Cluster) Bootstrap(s Store, first region.Region) (Change, error) {
 	if _, ok := first.PeerOn(s.ID); !ok {
 		return Change{}, fmt.Errorf("%w: the first region must have a peer on store %d", ErrInvalid, s.ID)
 	}
-	last := max(s.ID, first.ID)
+
+	lastID := max(s.ID, first.ID)
 	for _, p := range first.Peers {
-		last = max(last, p.ID, p.StoreID)
+		lastID = max(lastID, p.ID, p.StoreID)
 	}
 	meta := Meta{ClusterID: c.meta.ClusterID, API: c.meta.API, Bootstrapped: true, Stores: []Store{s}}
-	return Change{Meta: meta, Regions: []region.Region{first}, LastID: last}, nil
+	return Change{Meta: meta, Regions: []region.Region{first}, LastID: lastID}, nil
 }
 
 // Commit applies a durable change. No other change may be decided between a decision and its

@@ -1,4 +1,7 @@
-// Bootstrap, stores, restarts and ids.
+// Tests of the bootstrap, stores, restarts and ids.
+//
+// A text such as "1 .-. 1/1 11 11 5" describes a region: id 1, all keys, epoch 1/1, the peer 11 on
+// store 1, led by peer 11 in term 5. The function report in region_test.go parses it.
 
 package cluster_test
 
@@ -44,13 +47,15 @@ func TestBootstrapTakesEffectAtCommit(t *testing.T) {
 	assert.ErrorIs(t, err, cluster.ErrBootstrapped, "the second bootstrap")
 }
 
+// The first region has peers on the stores 1, 2 and 3. Any of these stores may bootstrap the
+// cluster.
 func TestBootstrapWithSeveralPeers(t *testing.T) {
 	first := report(t, "1 .-. 1/1 11,12,13 12 5").Region
 	for _, comesFirst := range []uint64{1, 2, 3} {
 		c, _ := cluster.New(cluster.Meta{ClusterID: clusterID}, nil)
 		change, err := c.Bootstrap(cluster.Store{ID: comesFirst, Address: "a:1"}, first)
 		require.NoError(t, err, "store %d", comesFirst)
-		assert.Equal(t, uint64(13), change.LastID)
+		assert.Equal(t, uint64(13), change.LastID) // peer 13 has the greatest id
 		c.Commit(change)
 		got := c.Regions()
 		require.Len(t, got, 1, "store %d", comesFirst)
@@ -61,7 +66,7 @@ func TestBootstrapWithSeveralPeers(t *testing.T) {
 
 func TestInvalidBootstrapIsRefused(t *testing.T) {
 	good := cluster.Store{ID: 1, Address: "127.0.0.1:1"}
-	for name, c := range map[string]struct {
+	for name, test := range map[string]struct {
 		store cluster.Store
 		text  string
 	}{
@@ -76,7 +81,7 @@ func TestInvalidBootstrapIsRefused(t *testing.T) {
 		"epoch that begins at 0": {good, "1 .-. 0/0 11 11 5"},
 	} {
 		empty, _ := cluster.New(cluster.Meta{ClusterID: clusterID}, nil)
-		_, err := empty.Bootstrap(c.store, report(t, c.text).Region)
+		_, err := empty.Bootstrap(test.store, report(t, test.text).Region)
 		assert.ErrorIs(t, err, cluster.ErrInvalid, name)
 	}
 }
@@ -90,6 +95,9 @@ func TestPutStore(t *testing.T) {
 		}
 		return err
 	}
+
+	// Store 2 joins, sends a heartbeat at the time 5000, and registers again. The second
+	// registration changes its address, but can't change its state.
 	labels := []cluster.Label{{Key: "zone", Value: "eu1"}}
 	err := put(cluster.Store{ID: 2, Address: "b:2", Labels: labels})
 	require.NoError(t, err)
@@ -101,9 +109,13 @@ func TestPutStore(t *testing.T) {
 	assert.Equal(t, cluster.Up, got.Store.State)
 	assert.Equal(t, uint64(100), got.Stats.Capacity)
 	assert.Equal(t, int64(5000), got.LastMillis)
+
+	// Invalid stores are refused.
 	assert.ErrorIs(t, put(cluster.Store{ID: 3, Address: "b:3"}), cluster.ErrInvalid, "an address that is taken")
 	assert.ErrorIs(t, put(cluster.Store{Address: "c:1"}), cluster.ErrInvalid, "store id 0")
 	assert.Len(t, c.Stores(), 2)
+
+	// Store 9 is unknown. TiKV's clients recognise that error by its text.
 	_, err = c.Store(9)
 	assert.ErrorIs(t, err, cluster.ErrUnknownStore, "an unknown store")
 	assert.ErrorContains(t, err, "invalid store ID")
@@ -154,7 +166,8 @@ func TestOnlyAStoreWithoutReplicasIsRemoved(t *testing.T) {
 	c.Commit(change)
 	assert.ErrorIs(t, c.StoreHeartbeat(cluster.StoreStats{StoreID: 2}, 1), cluster.ErrTombstone)
 
-	// After a recovery the scheduler learns the regions from the stores.
+	// After a recovery the scheduler knows no regions until the stores report them. Until then it
+	// can't tell whether a store has replicas.
 	c, err = cluster.New(change.Meta, nil)
 	require.NoError(t, err)
 	_, err = c.RemoveStore(1)
@@ -172,7 +185,7 @@ func TestRestoreFromSavedState(t *testing.T) {
 	assert.Len(t, again.Stores(), 2)
 	assert.Equal(t, uint64(clusterID), again.ID())
 	info, _ := again.RegionByKey([]byte("a"))
-	assert.Equal(t, region.Peer{}, info.Leader)
+	assert.Equal(t, region.Peer{}, info.Leader) // leaders are not saved
 }
 
 func TestInterruptedBootstrapIsIgnored(t *testing.T) {
@@ -183,18 +196,24 @@ func TestInterruptedBootstrapIsIgnored(t *testing.T) {
 	assert.Empty(t, layout(c))
 }
 
+// idStep is so small that a few requests use up the ids below a saved bound.
+const idStep = 5
+
+// The allocator restarts twenty times from the saved bound, and each run makes more requests than
+// the run before. Every id must be greater than all earlier ids, and less than the saved bound.
 func TestIDsAreUniqueAcrossCrashes(t *testing.T) {
-	durable, last := uint64(0), uint64(0)
+	durable := uint64(0) // the bound on the disk
+	last := uint64(0)    // the greatest id so far
 	for restart := range uint64(20) {
-		ids := cluster.NewIDs(durable, 5)
+		ids := cluster.NewIDs(durable, idStep)
 		for i := range restart {
-			count := 1 + i%7
+			count := 1 + i%7 // some requests are larger than idStep
 			bound, save, err := ids.Need(count)
 			require.NoError(t, err)
 			if save {
 				durable = bound
 				if i%3 == 2 {
-					break // a crash after the write
+					break // sometimes the scheduler crashes right after it has saved the bound
 				}
 				ids.Saved(bound)
 			}
@@ -208,7 +227,7 @@ func TestIDsAreUniqueAcrossCrashes(t *testing.T) {
 }
 
 func TestRequestForMoreIDsThanAStep(t *testing.T) {
-	ids := cluster.NewIDs(0, 5)
+	ids := cluster.NewIDs(0, idStep)
 	bound, save, err := ids.Need(100)
 	require.NoError(t, err)
 	require.True(t, save)
@@ -219,6 +238,7 @@ func TestRequestForMoreIDsThanAStep(t *testing.T) {
 	assert.False(t, save, "a step should be available")
 }
 
+// A request must be for at least one id, and must not overflow. The next id is 1<<40.
 func TestInvalidIDCountIsRefused(t *testing.T) {
 	ids := cluster.NewIDs(1<<40, 0)
 	for _, count := range []uint64{0, math.MaxUint64, math.MaxUint64 - 1<<40} {
@@ -228,7 +248,7 @@ func TestInvalidIDCountIsRefused(t *testing.T) {
 }
 
 func TestSkippedIDsAreNotAllocated(t *testing.T) {
-	ids := cluster.NewIDs(0, 5)
+	ids := cluster.NewIDs(0, idStep)
 	bound, save, err := ids.NeedSkip(7)
 	require.NoError(t, err)
 	require.True(t, save)

@@ -15,9 +15,11 @@
 // So if two different regions claim the same key, the one with the smaller version is outdated.
 // This gives the rule for heartbeats:
 //
-//	A heartbeat is stale if the view has a newer epoch of that region (in either number), the same epoch
-//	with a greater term, or another region that overlaps it and has the same or a greater version.
-//	Otherwise it replaces the region, and all regions that it overlaps.
+//	A heartbeat is stale if the view has any of these:
+//	  - a newer epoch of that region: a greater Version, or a greater ConfVer
+//	  - the same epoch of that region, with a greater term
+//	  - another region that overlaps the heartbeat's range, and has the same or a greater version
+//	Otherwise the heartbeat replaces the region, and all regions that it overlaps.
 //
 // Invariants:
 //
@@ -26,7 +28,7 @@
 //	C3  an epoch has one range and one set of peers: a heartbeat with an equal epoch changes neither
 //	C4  once the leader of every region has reported its current state, the view is correct, whatever arrived before
 //	C5  a cluster is bootstrapped once
-//	C6  an id is allocated once, also across restarts (type IDs), and never if a store has brought it along
+//	C6  an id is allocated once, also across restarts (type IDs), and never if a store has chosen it itself
 //	C7  the load of a store is the sum of the regions that have a peer on it
 //
 // Cluster is plain data without a clock, a lock or a disk. Changes that must be durable first are

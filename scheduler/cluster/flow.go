@@ -20,7 +20,7 @@ type Rate struct{ Bytes, Keys uint64 }
 // Flow is what clients read and write in a region.
 type Flow struct {
 	Read, Written Rate
-	Measured      bool // false: the leader is too new to know
+	Measured      bool // false: the leader is too new to have measured the rates
 }
 
 // Heat is the work that a hot region causes, in bytes per second. Reads are work for the leader,
@@ -33,8 +33,9 @@ type HotRegion struct {
 	Heat
 }
 
-// heat returns 0 for a rate that is not worth a move. The upper limits keep sums of forged rates
-// from overflowing.
+// heat returns the work that the rate causes, in bytes per second. It returns 0 below minHeat,
+// where a move is not worth its cost. It caps both parts of the rate, so that sums of heat can't
+// overflow even if a store reports absurd rates.
 func (r Rate) heat() int64 {
 	h := int64(min(r.Bytes, 1<<40) + keyCost*min(r.Keys, 1<<32))
 	if h >= minHeat {
@@ -46,15 +47,24 @@ func (r Rate) heat() int64 {
 // recentHeat is the heat in the last heartbeats of a region, the newest first.
 type recentHeat [3]Heat
 
-// median ignores a single burst or pause.
+// median returns the median of the three heats, for reads and for writes separately. So a single
+// burst or pause doesn't count.
 func (h recentHeat) median() Heat {
-	median := func(a, b, c int64) int64 { return max(min(a, b), min(max(a, b), c)) }
-	return Heat{median(h[0].Read, h[1].Read, h[2].Read), median(h[0].Write, h[1].Write, h[2].Write)}
+	middle := func(a, b, c int64) int64 {
+		low, high := min(a, b), max(a, b)
+		return max(low, min(high, c)) // c, limited to the range from low to high
+	}
+	return Heat{
+		Read:  middle(h[0].Read, h[1].Read, h[2].Read),
+		Write: middle(h[0].Write, h[1].Write, h[2].Write),
+	}
 }
 
-// updateWithFlow updates the regions and their heat. A region keeps its flow until a new leader has
-// measured it: otherwise a hot region would look idle after each transfer. After a split or a merge
-// the flow is unknown.
+// updateWithFlow applies a heartbeat to c.regions, and updates the region's heat.
+//
+// If the heartbeat has no measured flow, the region keeps its old flow. Otherwise a hot region
+// would look idle after each transfer of its leadership. After a split or a merge, the old flow and
+// the old heat are dropped, because they belong to another range.
 func (c *Cluster) updateWithFlow(info RegionInfo) (HeartbeatResult, error) {
 	id := info.Region.ID
 	reported := info.Flow
@@ -65,10 +75,12 @@ func (c *Cluster) updateWithFlow(info RegionInfo) (HeartbeatResult, error) {
 			info.Flow = old.Flow
 		}
 	}
+
 	result, err := c.regions.update(info)
 	if err != nil {
 		return result, err
 	}
+
 	for _, removed := range result.Removed {
 		delete(c.hot, removed)
 	}

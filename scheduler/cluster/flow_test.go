@@ -10,8 +10,9 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// Each letter is a heartbeat: h is hot, c is cold, u is unmeasured, s comes after a split, and m
-// comes from a neighbour after a merge.
+// Each case is a series of heartbeats of one region, and the number of hot regions afterwards. Each
+// letter is a heartbeat: h is hot, c is cold, and u has no measured flow. s comes after a split. m
+// comes from another region, which has taken over all keys by merges.
 func TestRegionIsHotInTwoOfThreeHeartbeats(t *testing.T) {
 	for heartbeats, want := range map[string]int{
 		"h":     0,
@@ -29,7 +30,7 @@ func TestRegionIsHotInTwoOfThreeHeartbeats(t *testing.T) {
 			r.Flow = cluster.Flow{Measured: letter == 'h' || letter == 'c'}
 			switch letter {
 			case 'h':
-				r.Flow.Read.Keys = 1000
+				r.Flow.Read.Keys = 1000 // a region is hot from 256 keys per second
 			case 's':
 				r.Region.Epoch.Version++
 			case 'm':

@@ -7,16 +7,16 @@ import (
 	"math"
 )
 
-// DefaultIDStep is how many ids one disk write makes available. A restart skips the unused ones;
-// there are 2^64.
+// DefaultIDStep is how many ids one disk write makes available. A restart skips the ids that were
+// available but unused. That does no harm, because there are 2^64 ids.
 const DefaultIDStep = 1000
 
-// IDs allocates ids below a durable bound, as package tso allocates timestamps. The first id of a
-// cluster is 1.
+// IDs allocates ids below a durable bound, as package tso allocates timestamps. After a restart it
+// continues at the bound, so no id is allocated twice. The first id of a cluster is 1.
 type IDs struct {
 	next  uint64 // the next id
 	bound uint64 // durable; all allocated ids are less than it
-	step  uint64
+	step  uint64 // how far a new bound is beyond the last id that is needed
 }
 
 // NewIDs continues after the ids that were allocated before a restart. saved is the greatest bound
@@ -29,9 +29,9 @@ func NewIDs(saved, step uint64) *IDs {
 	return &IDs{next: saved, bound: saved, step: step}
 }
 
-// Need returns the bound that must be durable before count more ids can be taken, and whether it
-// must still be saved. The caller saves it and calls Saved. Error: ErrInvalid for a count of zero,
-// or one that is too large.
+// Need returns the bound that must be durable before count more ids can be taken. If save is true,
+// that bound is not durable yet: the caller must save it, and then call Saved. Error: ErrInvalid
+// for a count of zero, or a count that is too large.
 func (a *IDs) Need(count uint64) (bound uint64, save bool, err error) {
 	if count == 0 || count > math.MaxUint64-a.next-a.step {
 		return 0, false, fmt.Errorf("%w: request for %d ids", ErrInvalid, count)
@@ -39,7 +39,8 @@ func (a *IDs) Need(count uint64) (bound uint64, save bool, err error) {
 	if a.next+count <= a.bound {
 		return a.bound, false, nil
 	}
-	return a.next + count - 1 + a.step, true, nil
+	lastNeeded := a.next + count - 1
+	return lastNeeded + a.step, true, nil
 }
 
 // Saved records that bound is durable.
@@ -67,8 +68,9 @@ func (a *IDs) NeedSkip(last uint64) (bound uint64, save bool, err error) {
 	return last + a.step, true, nil
 }
 
-// Skip prevents the allocation of ids up to last, which others have chosen, as the first stores of
-// a cluster do. First call NeedSkip and save its bound.
+// Skip prevents the allocation of all ids up to last. It is for ids that were not allocated here:
+// the first stores of a cluster, for example, choose their own ids. First call NeedSkip and save
+// its bound.
 func (a *IDs) Skip(last uint64) {
 	if last >= a.bound {
 		panic("cluster: C6: ids skipped beyond the durable bound")

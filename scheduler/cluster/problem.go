@@ -1,5 +1,5 @@
-// Problems: what is not as it should be. Stores and schedulers find their own, and package balance
-// finds the others.
+// Problems: what is wrong in a cluster. Stores and schedulers find their own problems, and package
+// balance finds the others. The list of all problems is called the view of health.
 
 package cluster
 
@@ -26,12 +26,12 @@ type Problem struct {
 	Regions   []uint64 `json:"regions,omitempty"`
 
 	What string `json:"what"` // what is wrong
-	// Remedy is what the scheduler does about it, or what a person must do. It has no figures that
-	// change while the problem lasts.
+	// Remedy is what the scheduler does about the problem, or what a person must do. It must have
+	// no figures that change while the problem lasts, because Continues compares it.
 	Remedy string `json:"remedy"`
 }
 
-// namedRegions is how many regions a subject names.
+// namedRegions is how many regions Problem.Subject names at most.
 const namedRegions = 3
 
 // Subject returns what has the problem, such as "store 2" or "regions 4, 7, 9 and 20 more".
@@ -121,17 +121,17 @@ func (h Health) LogChanges(log *slog.Logger, earlier Health) {
 // StoreReport is the part of a store's heartbeat for which PD's protocol has no fields.
 type StoreReport struct {
 	Problems    Health // the problems that the store finds in itself
-	ClockMillis int64  // its clock, in milliseconds since 1970; 0: unknown
+	ClockMillis int64  // the store's clock, in milliseconds since 1970; 0: unknown
 	// A region with more bytes or keys splits; 0: unknown.
 	MaxRegionBytes, MaxRegionKeys uint64
 
-	// Retired has the ids of some of its peers that have contradicted their leader, and must be
+	// Retired has the ids of some of the store's peers that contradicted their leader, and must be
 	// replaced.
 	Retired []uint64 `json:",omitempty"`
-	// HighestID is the highest id of a store, a region or a peer that it knows.
+	// HighestID is the highest id of a store, a region or a peer that the store knows.
 	HighestID uint64
-	// HighestMillis is the physical part of the highest timestamp that it knows. It is 0, except in
-	// the heartbeat that answers the problem Recovering.
+	// HighestMillis is the physical part of the highest timestamp that the store knows. It is 0,
+	// unless the scheduler has asked for it by sending the problem Recovering.
 	HighestMillis int64 `json:",omitempty"`
 }
 
@@ -142,16 +142,17 @@ var ErrNoScheduler = errors.New("no scheduler leads")
 var ErrRecovering = errors.New(
 	"the scheduler has lost its records, and waits for the reports of the stores: start them")
 
-// MaxAdvance is how far ahead of the clock timestamps may be moved: ten years. Timestamps never go
-// back, so a later one is taken for a mistake.
+// MaxAdvance is how far ahead of the clock timestamps may be moved: ten years. A request to move
+// them further is taken for a mistake, which could not be undone, because timestamps never go back.
 const MaxAdvance = 10 * 365 * 24 * time.Hour
 
 // IsStuck reports whether the disk of the store hangs.
 func (r *StoreReport) IsStuck() bool { return r.Problems.Has(StuckDisk) }
 
-// HealthKey is the key of gRPC metadata, in JSON. The header of a store's heartbeat has a
-// StoreReport, and the trailer of the response has the Health of that store, and the problem
-// OutOfSpace of other stores.
+// HealthKey is the key of the gRPC metadata that goes with a store's heartbeat. The values are
+// JSON. In the header of the request, the value is a StoreReport. In the trailer of the response,
+// the value is a Health: the problems of that store, and an OutOfSpace problem for each other store
+// that is out of space.
 const HealthKey = "tinykv-health-bin"
 
 // Reserve returns how many bytes a store must keep free, for its raft log and for compactions. That
@@ -159,7 +160,8 @@ const HealthKey = "tinykv-health-bin"
 // don't count: a large disk that they have nearly filled may still have room for all replicas.
 func (s *StoreStats) Reserve() uint64 { return max((s.UsedSize+s.Available)/10, s.MinReserve()) }
 
-// MinReserve returns 64 MiB in bytes, or a tenth of a tiny disk.
+// MinReserve returns the lower limit of Reserve, in bytes: 64 MiB, or a tenth of the disk's
+// capacity if that is less.
 func (s *StoreStats) MinReserve() uint64 { return min(s.Capacity/10, 64<<20) }
 
 // IsLowOnSpace reports whether the store should get no more replicas.

@@ -1,11 +1,12 @@
-// The kinds of problems that the view of health can name.
+// The kinds of problems. See Problem and Health in problem.go.
 
 package cluster
 
 import "slices"
 
-// Kind is a kind of Problem. Only this file can make one, so Kinds lists them all. Each needs a row
-// in doc/when-something-breaks.md, and a test that follows its remedy (kv/node/remedies_test.go).
+// Kind is a kind of Problem. All kinds are created in this file by newKind, so Kinds lists them
+// all. Each kind needs a row in doc/when-something-breaks.md, and a test that follows its remedy
+// (kv/node/remedies_test.go).
 type Kind struct{ name string }
 
 // Problems that a store finds in itself.

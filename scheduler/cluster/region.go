@@ -9,7 +9,7 @@ import (
 	"tinykv/kv/region"
 )
 
-// The limits of a region in a heartbeat. With them, its record has a limited size.
+// The limits of a region in a heartbeat. They bound the size of the region's saved record.
 const (
 	MaxPeers    = 255
 	maxKeyBytes = 16 << 10 // stores don't split at a longer key (engine.MaxKeySize)
@@ -26,12 +26,12 @@ type RegionInfo struct {
 
 	// Ids of peers. Usually all three are empty.
 	Learners []uint64 // have no vote
-	Pending  []uint64 // miss log entries, and can't replace another peer yet
+	Pending  []uint64 // lack log entries, and can't replace another peer yet
 	Down     []uint64 // don't respond to the leader
 
 	// Times by the scheduler's clock, in milliseconds since 1970; 0: unknown.
 	Reported  int64 // when this heartbeat arrived
-	DownSince int64 // when a heartbeat first had this Down; RegionHeartbeat sets it
+	DownSince int64 // since when Down has had exactly these peers; RegionHeartbeat sets it
 }
 
 // HeartbeatResult is what a heartbeat has changed.
@@ -95,6 +95,7 @@ func (c *Cluster) Regions() []region.Region {
 	return all
 }
 
+// checkSize returns ErrInvalid if a region exceeds maxKeyBytes or MaxPeers.
 func checkSize(r region.Region) error {
 	if n := max(len(r.Range.Start), len(r.Range.End)); n > maxKeyBytes {
 		return fmt.Errorf("%w: region %d has a key of %d bytes: use at most %d", ErrInvalid, r.ID, n, maxKeyBytes)
@@ -122,10 +123,10 @@ func checkRegion(info RegionInfo) error {
 		if p.ID == 0 || p.StoreID == 0 {
 			return fmt.Errorf("%w: peer %v of region %d", ErrInvalid, p, r.ID)
 		}
-		for _, o := range r.Peers[:i] {
-			if o.ID == p.ID || o.StoreID == p.StoreID {
-				return fmt.Errorf("%w: peers %v and %v of region %d have the same id or store", ErrInvalid, o,
-					p, r.ID)
+		for _, earlier := range r.Peers[:i] {
+			if earlier.ID == p.ID || earlier.StoreID == p.StoreID {
+				return fmt.Errorf("%w: peers %v and %v of region %d have the same id or store",
+					ErrInvalid, earlier, p, r.ID)
 			}
 		}
 	}

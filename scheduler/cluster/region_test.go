@@ -16,8 +16,13 @@ import (
 
 const clusterID = 7
 
-// report parses "id start-end confVer/version peer,peer leader term", such as "2 g-p 1/3 21,22 21
-// 5". "." is an open end of the key space. The last digit of a peer's id is its store.
+// report parses the text of a region heartbeat:
+//
+//	id  start-end  confVer/version  peers  leader  term
+//	2   g-p        1/3              21,22  21      5
+//
+// "." is an open end of the key space. The last digit of a peer's id is its store. A leader of 0 is
+// an unknown leader.
 func report(t *testing.T, text string) cluster.RegionInfo {
 	t.Helper()
 	var bounds, peers string
@@ -60,6 +65,7 @@ func layout(c *cluster.Cluster) string {
 	return strings.Join(words, " ")
 }
 
+// dot returns the key as text, or "." for an open end of the key space.
 func dot(key []byte) string {
 	if len(key) == 0 {
 		return "."
@@ -67,6 +73,7 @@ func dot(key []byte) string {
 	return string(key)
 }
 
+// errorKind returns the word for err that the tables of the tests use.
 func errorKind(err error) string {
 	switch {
 	case err == nil:

@@ -11,12 +11,12 @@ import (
 	"tinykv/kv/region"
 )
 
-// regions indexes the regions by id and by key range. They never overlap (C1), so the order of
-// their start keys is also the order of their end keys.
+// regions indexes the regions by id and by key range. They never overlap (invariant C1 in doc.go),
+// so the order of their start keys is also the order of their end keys.
 type regions struct {
 	byID    map[uint64]*RegionInfo
-	ordered []*RegionInfo
-	loads   map[uint64]Load // by store, also of stores that are not members yet (C7)
+	ordered []*RegionInfo   // the same records as in byID, in key order
+	loads   map[uint64]Load // by store id, including stores that are not members yet (C7)
 }
 
 func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads: map[uint64]Load{}} }
@@ -241,6 +241,7 @@ func (rs *regions) scan(keys region.Range, limit int) []RegionInfo {
 	return found
 }
 
+// found returns a copy of the record, or false if info is nil.
 func found(info *RegionInfo) (RegionInfo, bool) {
 	if info == nil {
 		return RegionInfo{}, false

@@ -12,11 +12,12 @@ import (
 // 0, so nothing may be deleted until it advances.
 const GCWorker = "gc_worker"
 
-// RestoreService holds the safe point back from the first write of "kv restore" until its end,
-// without a time limit. So the scheduler knows that the cluster has only a part of a backup.
+// RestoreService is the service that holds the safe point back from the first write of "kv restore"
+// until its end, without a time limit. While this service is listed, the scheduler knows that the
+// cluster has only a part of a backup.
 const RestoreService = "restore"
 
-// SafePoints are the safe point, and what holds it back. Both only advance.
+// SafePoints are the safe point, and the services that hold it back. The safe point only advances.
 //
 //	backup      ────────────────● 20
 //	gc_worker   ──────────────────────● 30         the collector wants to go to 30, and may go to 20
@@ -32,12 +33,16 @@ type ServiceSafePoint struct {
 	Expires int64 // in seconds since 1970
 }
 
-// Least returns the service that holds the safe point back the furthest.
+// Least returns the service with the earliest At, which holds the safe point back the furthest. It
+// ignores services that have expired at now, in seconds since 1970. GCWorker never expires.
 func (p SafePoints) Least(now int64) (service string, least ServiceSafePoint) {
 	service = GCWorker
 	least = ServiceSafePoint{At: p.Services[GCWorker].At, Expires: math.MaxInt64}
 	for name, s := range p.Services {
-		if name != GCWorker && s.Expires > now && s.At < least.At {
+		if name == GCWorker || s.Expires <= now {
+			continue
+		}
+		if s.At < least.At {
 			service, least = name, s
 		}
 	}
@@ -46,8 +51,10 @@ func (p SafePoints) Least(now int64) (service string, least ServiceSafePoint) {
 
 // Hold returns the safe points after a service has asked to keep the versions that it needs for ttl
 // seconds. The argument at is the earliest timestamp at which the service reads. A ttl of 0 or less
-// ends an earlier request. It changes nothing if some of these versions may be deleted already,
-// because at is below Least.
+// ends an earlier request, except for GCWorker.
+//
+// If at is below the result of Least, some of the versions that the service needs may be deleted
+// already. Then Hold ignores the request.
 func (p SafePoints) Hold(service string, at uint64, ttl, now int64) SafePoints {
 	p = p.WithoutExpired(now)
 	if ttl <= 0 {
@@ -62,7 +69,8 @@ func (p SafePoints) Hold(service string, at uint64, ttl, now int64) SafePoints {
 	if p.Services == nil {
 		p.Services = map[string]ServiceSafePoint{}
 	}
-	p.Services[service] = ServiceSafePoint{At: at, Expires: now + min(ttl, math.MaxInt64-now)}
+	expires := now + min(ttl, math.MaxInt64-now) // a huge ttl must not overflow
+	p.Services[service] = ServiceSafePoint{At: at, Expires: expires}
 	return p
 }
 

@@ -9,7 +9,10 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
+// Each step is a call of Hold. After the step, the service named in least must hold the safe point
+// back the furthest, at leastAt.
 func TestServicesHoldTheSafePointBack(t *testing.T) {
+	const start = 1000 // the time of all steps, in seconds
 	var p cluster.SafePoints
 	least := func(now int64) (string, uint64) {
 		service, s := p.Least(now)
@@ -31,12 +34,12 @@ func TestServicesHoldTheSafePointBack(t *testing.T) {
 		// The GC worker's safe point can't be removed.
 		{service: cluster.GCWorker, ttl: 0, least: "feed", leastAt: 25},
 	} {
-		p = p.Hold(step.service, step.at, step.ttl, 1000)
-		service, at := least(1000)
+		p = p.Hold(step.service, step.at, step.ttl, start)
+		service, at := least(start)
 		assert.Equal(t, step.least, service, "%v", step)
 		assert.Equal(t, step.leastAt, at, "%v", step)
 	}
-	service, at := least(1050) // the feed has gone
+	service, at := least(start + 50) // the ttl of "feed" has run out
 	assert.Equal(t, cluster.GCWorker, service)
 	assert.Equal(t, uint64(30), at)
 }

@@ -12,7 +12,8 @@ import (
 	"tinykv/kv/region"
 )
 
-// MaxNewRegions is how many regions one split may create. A split is one entry of the region's log.
+// MaxNewRegions is how many regions one split may create. The whole split is a single entry in the
+// region's log.
 const MaxNewRegions = 256
 
 // CheckSplit returns an error if r, as its leader describes it, can't be split into count more
@@ -36,16 +37,22 @@ func (c *Cluster) CheckSplit(r region.Region, count int) error {
 	return nil
 }
 
-// ReportSplit updates the view with all regions that a split has left, in key order. It reports
-// whether the view has changed. The new regions are probably led by the store that led the old one;
-// their heartbeats correct this. Errors: ErrNotBootstrapped, ErrInvalid.
+// ReportSplit updates the view after a split. parts are all regions that result from the split, in
+// key order. It reports whether the view has changed.
+//
+// ReportSplit assumes that the store that led the old region leads all parts. If that is wrong,
+// their heartbeats correct it. Errors: ErrNotBootstrapped, ErrInvalid.
 func (c *Cluster) ReportSplit(parts []region.Region) (changed bool, err error) {
-	var before RegionInfo // the region that was split
+	// Find the record of the region that was split. One of the parts has kept its id.
+	var before RegionInfo
 	for _, r := range parts {
 		if known := c.regions.byID[r.ID]; known != nil && before.Leader.StoreID == 0 {
 			before = *known
 		}
 	}
+
+	// Apply a heartbeat for each part. Its leader and its learners are on the same stores as the
+	// leader and the learners of the old region.
 	for _, r := range parts {
 		info := RegionInfo{Region: r, Reported: before.Reported}
 		info.Leader, _ = r.PeerOn(before.Leader.StoreID)
@@ -56,7 +63,7 @@ func (c *Cluster) ReportSplit(parts []region.Region) (changed bool, err error) {
 			}
 		}
 		result, err := c.RegionHeartbeat(info)
-		if err != nil && !errors.Is(err, ErrStale) { // a heartbeat may have come earlier
+		if err != nil && !errors.Is(err, ErrStale) { // stale: the part's own heartbeat came first
 			return changed, err
 		}
 		changed = changed || result.Meta
@@ -70,9 +77,9 @@ type Split struct {
 	Keys [][]byte
 }
 
-// SplitsAt returns splits after which each key is the start of a region, except for the keys in
-// left: their region is unknown, or must split more than once. A key that already starts a region
-// appears in neither result.
+// SplitsAt returns the splits that make each key the start of a region. It returns in left the keys
+// that these splits don't cover: the key's region is unknown, or the region's split has
+// MaxNewRegions keys already. A key that already starts a region appears in neither result.
 func (c *Cluster) SplitsAt(keys [][]byte) (splits []Split, left [][]byte) {
 	keys = slices.SortedFunc(slices.Values(keys), bytes.Compare)
 	keys = slices.CompactFunc(keys, bytes.Equal)
@@ -85,6 +92,7 @@ func (c *Cluster) SplitsAt(keys [][]byte) (splits []Split, left [][]byte) {
 		if bytes.Equal(info.Region.Range.Start, key) {
 			continue
 		}
+		// The keys are sorted, so the keys of one region follow each other.
 		if len(splits) == 0 || splits[len(splits)-1].Region.ID != info.Region.ID {
 			splits = append(splits, Split{RegionInfo: info})
 		}

@@ -1,4 +1,8 @@
-// Splits: what is refused, what a report changes, and which regions must split at given keys.
+// Tests of splits: which are refused, what a report of a split changes, and which regions must
+// split at given keys.
+//
+// A text such as "2 g-p 1/3 21 21 5" describes a region: its id, range, epoch, peers, leader and
+// term. The function report in region_test.go parses it.
 
 package cluster_test
 
@@ -14,8 +18,8 @@ import (
 )
 
 func TestSplitOfAnOutdatedRegionIsRefused(t *testing.T) {
-	c := threeRegions(t)
-	for _, q := range []struct {
+	c := threeRegions(t) // region 2 has the range g-p and the epoch 1/3
+	for _, test := range []struct {
 		text  string
 		count int
 		want  string
@@ -27,13 +31,15 @@ func TestSplitOfAnOutdatedRegionIsRefused(t *testing.T) {
 		{"2 g-. 1/2 21 21 5", 1, "stale"},
 		{"2 g-p 1/3 21 21 5", 0, "invalid"},
 		{"2 g-p 1/3 21 21 5", cluster.MaxNewRegions + 1, "invalid"},
-		{"2 g-p 1/0 21 21 5", 1, "invalid"},
+		{"2 g-p 1/0 21 21 5", 1, "invalid"}, // versions begin at 1
 	} {
-		err := c.CheckSplit(report(t, q.text).Region, q.count)
-		assert.Equal(t, q.want, errorKind(err), "%s into %d", q.text, q.count)
+		err := c.CheckSplit(report(t, test.text).Region, test.count)
+		assert.Equal(t, test.want, errorKind(err), "%s into %d", test.text, test.count)
 	}
 }
 
+// A region with its leader on store 2 and a learner on store 1 splits into three parts. Each part
+// must have its leader and its learner on the same stores.
 func TestReportedSplitReplacesTheRegion(t *testing.T) {
 	c := bootstrapped(t)
 	before := report(t, "1 .-. 2/1 11,12 12 5")
@@ -52,17 +58,23 @@ func TestReportedSplitReplacesTheRegion(t *testing.T) {
 	for _, id := range []uint64{1, 2, 3} {
 		info, _ := c.RegionByID(id)
 		assert.Equal(t, uint64(2), info.Leader.StoreID, "the leader of region %d", id)
-		assert.Equal(t, []uint64{10*id + 1}, info.Learners, "region %d", id)
+		peerOnStore1 := 10*id + 1
+		assert.Equal(t, []uint64{peerOnStore1}, info.Learners, "region %d", id)
 	}
+
+	// Region 2 reports a leader on store 1. A late repetition of the split's report must not undo
+	// that.
 	_, err = c.RegionHeartbeat(report(t, "2 g-p 2/3 21,22 21 6"))
 	require.NoError(t, err)
-	changed, err = c.ReportSplit(parts) // late
+	changed, err = c.ReportSplit(parts)
 	require.NoError(t, err)
 	assert.False(t, changed)
 	info, _ := c.RegionByID(2)
 	assert.Equal(t, uint64(1), info.Leader.StoreID)
 }
 
+// The view has region 1 up to "g", region 2 from "g" to "p", a gap, and region 4 from "t". The keys
+// are unsorted, and "a" occurs twice. The empty key and "g" already start regions.
 func TestSplitsAtGroupsKeysByRegion(t *testing.T) {
 	splits, left := threeRegions(t).SplitsAt([][]byte{
 		[]byte("h"), []byte("a"), []byte("g"), []byte("z"), nil, []byte("q"), []byte("b"), []byte("a"),

@@ -14,7 +14,7 @@ type StoreState uint8
 
 // The states, with the numbers of the wire protocol.
 const (
-	Up        StoreState = iota // serves
+	Up        StoreState = iota // the store serves
 	Offline                     // its replicas are moving to other stores
 	Tombstone                   // removed permanently
 )
@@ -25,9 +25,9 @@ type LeaderPolicy int8
 
 // The policies, with the names of PD's schedulers.
 const (
-	EvictLeaders   LeaderPolicy = iota - 1 // as few regions as possible (evict-leader-scheduler)
-	BalanceLeaders                         // its share (balance-leader-scheduler)
-	GrantLeaders                           // as many as possible (grant-leader-scheduler)
+	EvictLeaders   LeaderPolicy = iota - 1 // lead as few regions as possible (evict-leader-scheduler)
+	BalanceLeaders                         // lead an equal share; the zero value (balance-leader-scheduler)
+	GrantLeaders                           // lead as many regions as possible (grant-leader-scheduler)
 )
 
 // Label describes the location of a store, such as zone=eu1. Replicas are placed on stores with
@@ -58,7 +58,7 @@ type StoreStats struct {
 	StoreReport
 }
 
-// Load is what the regions of the view put on a store.
+// Load sums up the replicas that the known regions have on one store.
 type Load struct {
 	Replicas int
 	Leaders  int
@@ -73,9 +73,9 @@ type StoreInfo struct {
 	LastMillis int64 // time of the last heartbeat by the scheduler's clock, milliseconds since 1970; 0: none
 }
 
-// PutStore adds a store, or updates its address, labels and version. Errors: ErrNotBootstrapped;
-// ErrTombstone; ErrInvalid for an id of zero, an invalid address, and an address that another store
-// has, unless that store is drained.
+// PutStore returns the change that adds a store, or that updates its address, labels and version.
+// Errors: ErrNotBootstrapped; ErrTombstone; ErrInvalid for an id of zero, for an invalid address,
+// and for the address of another store that is Up.
 func (c *Cluster) PutStore(s Store) (Change, error) {
 	if !c.meta.Bootstrapped {
 		return Change{}, ErrNotBootstrapped
@@ -138,6 +138,7 @@ func (c *Cluster) UndrainStore(id uint64) (Change, error) {
 	if err != nil {
 		return Change{}, err
 	}
+	// While the store was offline, another store was allowed to take its address.
 	if c.checkStore(c.stores[id].Store) != nil {
 		return Change{}, fmt.Errorf("%w: another store has replaced store %d at its address", ErrInvalid, id)
 	}
@@ -149,6 +150,7 @@ func (c *Cluster) SetLeaderPolicy(id uint64, policy LeaderPolicy) (Change, error
 	return c.editStore(id, func(s *Store) { s.Leaders = policy })
 }
 
+// editStore returns the change that applies edit to a copy of a store. A tombstone can't be edited.
 func (c *Cluster) editStore(id uint64, edit func(*Store)) (Change, error) {
 	info, err := c.Store(id)
 	if err != nil {
@@ -212,11 +214,13 @@ func (c *Cluster) Stores() []StoreInfo {
 	return all
 }
 
-// unknownStore contains the text by which TiKV's clients recognise this error.
+// unknownStore returns ErrUnknownStore, with the text by which TiKV's clients recognise this error.
 func unknownStore(id uint64) error {
 	return fmt.Errorf("invalid store ID %d, not found: %w", id, ErrUnknownStore)
 }
 
+// checkStore returns an error if s has an invalid id or address, if s was removed, or if another
+// store that is Up has the same address.
 func (c *Cluster) checkStore(s Store) error {
 	if s.ID == 0 {
 		return fmt.Errorf("%w: store id 0: use AllocID", ErrInvalid)
@@ -224,14 +228,16 @@ func (c *Cluster) checkStore(s Store) error {
 	if _, port, err := net.SplitHostPort(s.Address); err != nil || port == "" || port == "0" {
 		return fmt.Errorf("%w: address %q of store %d is not host:port", ErrInvalid, s.Address, s.ID)
 	}
-	for _, o := range c.stores {
+	for _, known := range c.stores {
+		isSameStore := known.Store.ID == s.ID
+		holdsAddress := known.Store.State == Up && known.Store.Address == s.Address
 		switch {
-		case o.Store.ID == s.ID && o.Store.State == Tombstone:
+		case isSameStore && known.Store.State == Tombstone:
 			return fmt.Errorf("store %d: %w", s.ID, ErrTombstone)
-		case o.Store.ID != s.ID && o.Store.State == Up && o.Store.Address == s.Address:
+		case !isSameStore && holdsAddress:
 			return fmt.Errorf("%w: store %d has address %s: check --data-dir and --addr; "+
 				"to replace that store, run kv shell drain %[2]d, and start this one again",
-				ErrInvalid, o.Store.ID, s.Address)
+				ErrInvalid, known.Store.ID, s.Address)
 		}
 	}
 	return nil

@@ -1,3 +1,7 @@
+// Tests of the HTTP API. Each test starts from newHarness: the stores 1 to 4, and the regions 10,
+// 20 and 30, which begin at "", "g" and "p q". Each region has replicas on the stores 1 to 3, and
+// store 1 leads it. Region 20 has the peers 21, 22 and 23, and so on.
+
 package httpapi
 
 import (
@@ -18,7 +22,8 @@ import (
 )
 
 func TestStoreHasTheShapeOfPD(t *testing.T) {
-	// The scheduler's clock advances even while the wall clock stands still, so the seconds vary.
+	// The scheduler's clock advances even while the wall clock stands still, so the seconds of
+	// last_heartbeat_ts vary. The pattern matches a time such as "T01:46:40.003Z".
 	seconds := regexp.MustCompile(`T01:46:[\d.]+Z`)
 	store := seconds.ReplaceAllString(newHarness(t).ok("GET /store/1"), "T01:46:40Z")
 	assert.JSONEq(t, `{
@@ -39,6 +44,7 @@ func TestDrainCanBeUndone(t *testing.T) {
 
 func TestRegionsAreSelected(t *testing.T) {
 	h := newHarness(t)
+	// Region 20 now has a pending peer, and a size of 0. In hexadecimal, 68 is "h".
 	h.heartbeat(20, cluster.RegionInfo{Pending: []uint64{22}})
 	for path, want := range map[string][]uint64{
 		"/regions":                           {10, 20, 30},
@@ -59,6 +65,8 @@ func TestRegionsAreSelected(t *testing.T) {
 	}
 }
 
+// "p+a" means "p a", which is before "p q", the start of region 30. "p%2Ba" means "p+a", which is
+// after it.
 func TestKeyInThePathIsEscapedAsInAQuery(t *testing.T) {
 	h := newHarness(t)
 	for key, want := range map[string]uint64{"": 10, "p+a": 20, "p%2Ba": 30, "h%2F%2F%00": 20, "FF?format=hex": 30} {
@@ -68,7 +76,7 @@ func TestKeyInThePathIsEscapedAsInAQuery(t *testing.T) {
 
 func TestHotWritesCountForAllReplicas(t *testing.T) {
 	h := newHarness(t)
-	for range 3 {
+	for range 3 { // a single heartbeat doesn't make a region hot
 		h.heartbeat(20, cluster.RegionInfo{
 			Flow: cluster.Flow{Written: cluster.Rate{Bytes: 1 << 20, Keys: 9}, Measured: true},
 		})
@@ -110,7 +118,7 @@ func TestCancelledOperatorStaysInTheHistory(t *testing.T) {
 	h.ok("DELETE /operators/10")
 	assert.Empty(t, get[[]string](h, "/operators"))
 	assert.Len(t, get[[]string](h, "/operators/records"), 1)
-	assert.Empty(t, get[[]string](h, "/operators/records?from=2000000000"))
+	assert.Empty(t, get[[]string](h, "/operators/records?from=2000000000")) // far in the future
 }
 
 func TestLeaderPoliciesAreSchedulers(t *testing.T) {
@@ -132,6 +140,8 @@ func TestLeadersOfARangeAreScattered(t *testing.T) {
 		get[[]string](h, "/operators"))
 }
 
+// The harness has paused balancing. Store 1 leads all regions and store 4 is empty, so operators
+// must start as soon as a delay of 0 ends the pause.
 func TestPauseStopsBalancing(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
@@ -143,6 +153,8 @@ func TestPauseStopsBalancing(t *testing.T) {
 	})
 }
 
+// The store is silent for 15, 30 and 45 seconds. It is disconnected after 20 seconds, and down
+// after 40.
 func TestSilentStoreIsDisconnectedAndThenDown(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
@@ -166,11 +178,14 @@ func TestNextLeaderHasTheSettings(t *testing.T) {
 
 func TestConfigShowsEverySetting(t *testing.T) {
 	shown := newHarness(t).ok("GET /config")
-	server.BalanceFlags(&balance.Options{}).VisitAll(func(f *pflag.Flag) { assert.Contains(t, shown, `"`+f.Name+`"`) })
+	settings := server.BalanceFlags(&balance.Options{})
+	settings.VisitAll(func(f *pflag.Flag) { assert.Contains(t, shown, `"`+f.Name+`"`) })
 }
 
 func TestBadRequestsSayWhatToDoAndChangeNothing(t *testing.T) {
 	h := newHarness(t)
+	// Region 20's replica on store 2 is behind. So that replica can't lead, and the region needs
+	// both other replicas. No store and no region has the id 9.
 	h.heartbeat(20, cluster.RegionInfo{Pending: []uint64{22}})
 	state := func() string {
 		return h.ok("GET /stores") + h.ok("GET /operators") + h.ok("GET /schedulers") + h.ok("GET /config")
@@ -220,7 +235,7 @@ func TestBadRequestsSayWhatToDoAndChangeNothing(t *testing.T) {
 
 func TestFollowerRedirectsToTheLeader(t *testing.T) {
 	h := newHarness(t)
-	h.member = follower{h.member}
+	h.member = follower{h.member} // the next scheduler is never elected
 	h.start()
 	w := h.send("POST /store/1/state?state=Up")
 	assert.Equal(t, http.StatusTemporaryRedirect, w.Code)
@@ -239,7 +254,7 @@ func TestOnlyTheLeaderHasMetricsOfTheCluster(t *testing.T) {
 	} {
 		assert.Contains(t, metrics, want+"\n")
 	}
-	h.member = follower{h.member}
+	h.member = follower{h.member} // the next scheduler is never elected
 	h.start()
 	assert.NotContains(t, h.metrics(), "pd_cluster_status")
 }

@@ -2,7 +2,7 @@
 // and metrics.
 //
 //	/pd/api/v1/members, leader, ping            members.go      every scheduler responds
-//	/pd/api/v1/health                           health.go       the same
+//	/pd/api/v1/health                           health.go       every scheduler responds
 //	/pd/api/v1/problems, /healthz               health.go       ┐
 //	/pd/api/v1/stores, store                    stores.go       │
 //	/pd/api/v1/regions, region, hotspot         regions.go      │

@@ -20,19 +20,22 @@ const (
 	prefix = "/pd/api/v1"
 
 	maxBodyBytes = 1 << 20
-	// requestLimit bounds a request. A split waits for a store.
+	// requestLimit bounds the time of a request. It is long, because a request for a split waits
+	// for a store.
 	requestLimit = 30 * time.Second
 )
 
 var errNotFound = errors.New("not found")
 
+// api is the state that the endpoints of one scheduler share.
 type api struct {
 	server *server.Server
-	others *http.Client // for other schedulers
+	others *http.Client // asks the other schedulers for their health
 	pauses pauses
 }
 
-// endpoint returns the response to a request, as a value for package json.
+// endpoint handles a request. It returns a value that api.serve encodes as JSON, or an error. If
+// the error is not nil, the value is ignored.
 type endpoint func(*http.Request) (any, error)
 
 // New returns the handler of a scheduler. It asks the other schedulers for their health through
@@ -107,7 +110,8 @@ func unknownRoute(r *http.Request) (any, error) {
 		r.Method, r.URL.EscapedPath(), errNotFound)
 }
 
-// inspect returns an endpoint that reads the leader's state.
+// inspect returns an endpoint that calls read with the leader's state, under the leader's lock. On
+// a scheduler that doesn't lead, the endpoint returns server.ErrNotLeader.
 func (a *api) inspect(read func(server.State, *http.Request) (any, error)) endpoint {
 	return func(r *http.Request) (result any, err error) {
 		err = a.server.Inspect(func(s server.State) error {
@@ -118,12 +122,15 @@ func (a *api) inspect(read func(server.State, *http.Request) (any, error)) endpo
 	}
 }
 
+// serve turns an endpoint into an HTTP handler. The response is the endpoint's result as JSON, or
+// the text of its error as a JSON string. A request that needs the leader is redirected to it.
 func (a *api) serve(e endpoint) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), requestLimit)
 		defer cancel()
 		r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
 		r = r.WithContext(ctx)
+
 		result, err := e(r)
 		code := statusCode(err)
 		if err != nil {
@@ -136,6 +143,7 @@ func (a *api) serve(e endpoint) http.HandlerFunc {
 				result = "not leader: ask " + leader
 			}
 		}
+
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(code)
 		out := json.NewEncoder(w)
@@ -155,7 +163,8 @@ func statusCode(err error) int {
 	case errors.Is(err, cluster.ErrTombstone):
 		return http.StatusGone
 	}
-	// balance.ErrNotNow, or no leader, no etcd or no store yet: the client may try again
+	// The client may try again after any other error: balance.ErrNotNow, or a cluster that has no
+	// leader, no working etcd or no store yet.
 	return http.StatusServiceUnavailable
 }
 

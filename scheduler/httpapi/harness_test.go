@@ -1,3 +1,6 @@
+// The harness of the tests: a real scheduler with a small cluster, and helpers that send HTTP
+// requests to it.
+
 package httpapi
 
 import (
@@ -21,19 +24,26 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// harness is a scheduler with the stores 1 to 4, and the regions 10, 20 and 30 on the first three.
-// They begin at "", "g" and "p q". Balancing is paused, and the clock stands still.
+// harness is a scheduler with the stores 1 to 4, and the regions 10, 20 and 30. The regions begin
+// at "", "g" and "p q", and have their replicas on the stores 1 to 3. Balancing is paused, and the
+// clock stands still.
 type harness struct {
 	*testing.T
 	member  server.Member
 	server  *server.Server
-	seconds atomic.Int64
+	seconds atomic.Int64 // how far the test has advanced the scheduler's wall clock
 }
+
+const (
+	harnessClusterID = 42
+	// startSeconds is when the clock starts, in seconds since 1970: 2001-09-09T01:46:40Z.
+	startSeconds = 1_000_000_000
+)
 
 func newHarness(t *testing.T) *harness {
 	h := &harness{T: t, member: server.NewMemory("http://127.0.0.1:1")}
 	h.start()
-	header := &pdpb.RequestHeader{ClusterId: 42}
+	header := &pdpb.RequestHeader{ClusterId: harnessClusterID}
 	_, err := h.server.Bootstrap(t.Context(), &pdpb.BootstrapRequest{
 		Header: header,
 		Store:  &metapb.Store{Id: 1, Address: "kv:1"},
@@ -44,41 +54,47 @@ func newHarness(t *testing.T) *harness {
 		},
 	})
 	require.NoError(t, err)
-	h.ok(`POST /schedulers/all {"delay": 86400}`)
+	h.ok(`POST /schedulers/all {"delay": 86400}`) // pause balancing for a day
 	for id := uint64(1); id <= 4; id++ {
 		store := &metapb.Store{Id: id, Address: fmt.Sprint("kv:", id)}
 		_, err = h.server.PutStore(t.Context(), &pdpb.PutStoreRequest{Header: header, Store: store})
 		require.NoError(t, err)
-		stats := &pdpb.StoreStats{StoreId: id, Capacity: 1 << 40, Available: 3 << 29}
+		stats := &pdpb.StoreStats{StoreId: id, Capacity: 1 << 40, Available: 3 << 29} // 1 TiB, 1.5 GiB free
 		_, err = h.server.StoreHeartbeat(t.Context(), &pdpb.StoreHeartbeatRequest{Header: header, Stats: stats})
 		require.NoError(t, err)
 	}
 	for _, id := range []uint64{10, 20, 30} {
-		h.heartbeat(id, cluster.RegionInfo{ApproximateSize: id << 20})
+		h.heartbeat(id, cluster.RegionInfo{ApproximateSize: id << 20}) // 10, 20 and 30 MiB
 	}
 	return h
 }
 
+// start starts a new scheduler with h.member, which has the saved records. Later requests go to
+// that scheduler.
 func (h *harness) start() {
 	s, err := server.New(h.Context(), server.Options{
-		Member: h.member, ClusterID: 42, Now: func() time.Time { return time.Unix(1e9+h.seconds.Load(), 0) },
+		Member:    h.member,
+		ClusterID: harnessClusterID,
+		Now:       func() time.Time { return time.Unix(startSeconds+h.seconds.Load(), 0) },
 	})
 	require.NoError(h, err)
 	h.Cleanup(func() { _ = s.Close(context.Background()) })
 	h.server = s
 }
 
-// heartbeat reports a region with the statistics of info. Store 1 leads it.
+// heartbeat reports region 10, 20 or 30, with the statistics of info. The region's peer on store n
+// has the id id+n, and store 1 leads.
 func (h *harness) heartbeat(id uint64, info cluster.RegionInfo) {
 	bounds := [][]byte{nil, []byte("g"), []byte("p q"), nil}
+	position := id/10 - 1 // 0, 1 or 2
 	info.Region = region.Region{
 		ID:    id,
-		Range: region.Range{Start: bounds[id/10-1], End: bounds[id/10]},
+		Range: region.Range{Start: bounds[position], End: bounds[position+1]},
 		Epoch: region.Epoch{ConfVer: 5, Version: 3},
 		Peers: []region.Peer{{ID: id + 1, StoreID: 1}, {ID: id + 2, StoreID: 2}, {ID: id + 3, StoreID: 3}},
 	}
 	info.Leader, info.Term = info.Region.Peers[0], 1
-	info.Reported = (1e9 + h.seconds.Load()) * 1000
+	info.Reported = (startSeconds + h.seconds.Load()) * 1000
 	_, err := h.server.Schedule(func(s server.State) ([]balance.Operator, error) {
 		_, err := s.Cluster.RegionHeartbeat(info)
 		return nil, err
@@ -86,16 +102,18 @@ func (h *harness) heartbeat(id uint64, info cluster.RegionInfo) {
 	require.NoError(h, err)
 }
 
+// serve passes a request to a new handler of the scheduler.
 func (h *harness) serve(r *http.Request) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	New(h.server, http.DefaultTransport).ServeHTTP(w, r)
 	return w
 }
 
-// send sends "METHOD PATH BODY".
+// send sends a request of the form "METHOD PATH BODY". PATH is below prefix, and BODY is optional.
 func (h *harness) send(request string) *httptest.ResponseRecorder {
-	parts := strings.SplitN(request+" ", " ", 3)
-	return h.serve(httptest.NewRequest(parts[0], prefix+parts[1], strings.NewReader(parts[2])))
+	parts := strings.SplitN(request+" ", " ", 3) // with the extra space, a missing body is an empty part
+	method, path, body := parts[0], parts[1], parts[2]
+	return h.serve(httptest.NewRequest(method, prefix+path, strings.NewReader(body)))
 }
 
 // ok returns the response to a request that must succeed.
@@ -106,6 +124,7 @@ func (h *harness) ok(request string) string {
 	return w.Body.String()
 }
 
+// get sends a GET request that must succeed, and decodes the JSON response into a T.
 func get[T any](h *harness, path string) (value T) {
 	h.Helper()
 	require.NoError(h, json.Unmarshal([]byte(h.ok("GET "+path)), &value))

@@ -1,4 +1,5 @@
-// The view of health, and the schedulers' checks of each other.
+// The view of health, which is the list of all problems in the cluster, and the checks by which the
+// schedulers watch each other.
 
 package httpapi
 
@@ -20,8 +21,9 @@ import (
 // pingLimit is how long a healthy scheduler may take to respond.
 const pingLimit = 3 * time.Second
 
-// view returns the view of health. It returns server.ErrNotLeader if another scheduler leads: only
-// the leader has the view.
+// view returns the view of health. Only the leader has the whole view, so view returns
+// server.ErrNotLeader if another scheduler leads. If no scheduler leads, view returns a NoScheduler
+// problem, followed by the problems that this scheduler has found itself.
 func (a *api) view(r *http.Request) (cluster.Health, error) {
 	health, err := a.server.Health()
 	if err == nil || r.URL.Query().Has("local") {
@@ -32,9 +34,10 @@ func (a *api) view(r *http.Request) (cluster.Health, error) {
 	if _, known := a.otherLeader(r); known {
 		return nil, err
 	}
+
 	remedy := "start a majority of the schedulers, and look at their logs"
 	if _, err := a.getMembers(r); err != nil {
-		// It ends with what to do, for example about an alarm of etcd.
+		// The error's text ends with better advice, for example about an alarm of etcd.
 		remedy = strings.TrimPrefix(err.Error(), cluster.ErrNoScheduler.Error()+": ")
 	}
 	noLeader := cluster.Problem{Kind: cluster.NoScheduler, Critical: true, What: "no scheduler leads", Remedy: remedy}
@@ -43,9 +46,9 @@ func (a *api) view(r *http.Request) (cluster.Health, error) {
 
 func (a *api) problems(r *http.Request) (any, error) { return a.view(r) }
 
-// healthz responds with the problems of this scheduler as text. The status is 503 if one is
-// critical. It leaves out the problems of other processes, because a probe that fails gets this one
-// restarted.
+// healthz responds with the problems of this scheduler as text. The status is 503 if a problem is
+// critical. healthz leaves out the problems of other processes: a supervisor restarts this
+// scheduler when its probe of /healthz fails, and that would not solve them.
 func (a *api) healthz(w http.ResponseWriter, r *http.Request) {
 	health, err := a.view(r)
 	if err != nil {
@@ -68,7 +71,8 @@ type healthJSON struct {
 	Health     bool     `json:"health"`
 }
 
-// health is PD's list of the schedulers. One is healthy unless it has a critical problem.
+// health lists all schedulers in PD's format. A scheduler is healthy if it responds and has no
+// critical problem.
 func (a *api) health(r *http.Request) (any, error) {
 	res, err := a.getMembers(r)
 	if err != nil {
@@ -79,7 +83,12 @@ func (a *api) health(r *http.Request) (any, error) {
 	for i, m := range res.GetMembers() {
 		asking.Go(func() {
 			found := askScheduler(r.Context(), a.others, m.GetName(), m.GetClientUrls())
-			all[i] = healthJSON{m.GetName(), m.GetMemberId(), m.GetClientUrls(), !found.Critical()}
+			all[i] = healthJSON{
+				Name:       m.GetName(),
+				MemberID:   m.GetMemberId(),
+				ClientURLs: m.GetClientUrls(),
+				Health:     !found.Critical(),
+			}
 		})
 	}
 	asking.Wait()
@@ -91,7 +100,8 @@ func (a *api) health(r *http.Request) (any, error) {
 func CheckOthers(m server.Member, self string, transport http.RoundTripper) server.Check {
 	client := &http.Client{Transport: transport, Timeout: pingLimit}
 	return func(ctx context.Context) cluster.Health {
-		members, _, _ := m.Members(ctx) // without members no scheduler leads, and the view says that
+		// If Members fails, there is no scheduler to ask. api.view reports that error.
+		members, _, _ := m.Members(ctx)
 		found := make([]cluster.Health, len(members))
 		var asking sync.WaitGroup
 		for i, member := range members {
@@ -104,7 +114,8 @@ func CheckOthers(m server.Member, self string, transport http.RoundTripper) serv
 	}
 }
 
-// askScheduler returns the problems of one scheduler.
+// askScheduler asks the scheduler with this name for its own problems. If it doesn't respond, the
+// result is a SchedulerDown problem.
 func askScheduler(ctx context.Context, client *http.Client, name string, urls []string) cluster.Health {
 	health, err := getLocalProblems(ctx, client, urls)
 	if err != nil {
@@ -119,6 +130,8 @@ func askScheduler(ctx context.Context, client *http.Client, name string, urls []
 	return slices.DeleteFunc(health, func(p cluster.Problem) bool { return p.Scheduler != name })
 }
 
+// getLocalProblems asks the scheduler at the first of the URLs for the problems that it knows
+// without a leader.
 func getLocalProblems(ctx context.Context, client *http.Client, urls []string) (health cluster.Health, err error) {
 	if len(urls) == 0 {
 		return nil, errors.New("it has never started")
@@ -129,7 +142,7 @@ func getLocalProblems(ctx context.Context, client *http.Client, urls []string) (
 	}
 	res, err := client.Do(req)
 	if err != nil {
-		return nil, errors.Unwrap(err) // without the URL
+		return nil, errors.Unwrap(err) // Do returns a *url.Error; leave out its URL
 	}
 	defer res.Body.Close()
 	err = json.NewDecoder(res.Body).Decode(&health)

@@ -1,4 +1,4 @@
-// The schedulers.
+// The endpoints about the group of schedulers: its members, and its leader.
 
 package httpapi
 
@@ -15,6 +15,8 @@ import (
 
 func ping(*http.Request) (any, error) { return "ok", nil }
 
+// getMembers calls the scheduler's gRPC method GetMembers. An error has only the message, without
+// gRPC's status code.
 func (a *api) getMembers(r *http.Request) (*pdpb.GetMembersResponse, error) {
 	res, err := a.server.GetMembers(r.Context(), &pdpb.GetMembersRequest{})
 	if err != nil {
@@ -33,13 +35,15 @@ func (a *api) leader(r *http.Request) (any, error) {
 	return res.GetLeader(), err
 }
 
-// otherLeader returns the URL of the leader. It returns false if there is none, or if the request
-// was already sent to that URL. That happens while a new leader loads its records.
+// otherLeader returns the URL of the leader, for a redirect. It returns false if there is no
+// leader. It also returns false if r was sent to that very URL, because the redirect would loop.
+// That happens while this scheduler has just been elected, and still loads its records.
 func (a *api) otherLeader(r *http.Request) (string, bool) {
 	res, _ := a.getMembers(r) // nil after an error
 	urls := res.GetLeader().GetClientUrls()
 	if len(urls) == 0 {
 		return "", false
 	}
-	return urls[0], !strings.HasSuffix(urls[0], "//"+r.Host)
+	sentToLeader := strings.HasSuffix(urls[0], "//"+r.Host)
+	return urls[0], !sentToLeader
 }

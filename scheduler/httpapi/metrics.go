@@ -1,5 +1,5 @@
-// The state of the cluster as metrics, with PD's names. Only the leader has them, so sums over all
-// schedulers are right.
+// The state of the cluster as Prometheus metrics, with PD's names. Only the leader reports the
+// cluster's state, so a sum over all schedulers counts nothing twice.
 
 package httpapi
 
@@ -28,15 +28,15 @@ var (
 		"Schedulers, stores or regions with a problem in the view of health.", []string{"kind", "severity"}, nil)
 )
 
-// metricsHandler also serves the default registry, which has the metrics of etcd and of the Go
-// runtime.
+// metricsHandler serves the metrics of the scheduler and of the cluster. It also serves the default
+// registry, which has the metrics of etcd and of the Go runtime.
 func metricsHandler(s *server.Server) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(append(s.Metrics(), stateMetrics{s})...)
 	return promhttp.HandlerFor(prometheus.Gatherers{registry, prometheus.DefaultGatherer}, promhttp.HandlerOpts{})
 }
 
-// stateMetrics implements prometheus.Collector.
+// stateMetrics is a prometheus.Collector that computes the cluster's metrics at each scrape.
 type stateMetrics struct{ server *server.Server }
 
 // Describe implements prometheus.Collector.
@@ -74,7 +74,7 @@ func collectStores(c chan<- prometheus.Metric, s server.State) {
 		totals["storage_capacity"] += info.Stats.Capacity
 		for kind, value := range map[string]uint64{
 			"region_count":    uint64(info.Load.Replicas),
-			"region_size":     uint64(info.Load.Bytes >> 20),
+			"region_size":     uint64(info.Load.Bytes >> 20), // in MiB
 			"leader_count":    uint64(info.Load.Leaders),
 			"store_capacity":  info.Stats.Capacity,
 			"store_available": info.Stats.Available,
@@ -93,10 +93,15 @@ func collectStores(c chan<- prometheus.Metric, s server.State) {
 	}
 }
 
+// collectRegions sends, for each of PD's checks (see regions.go), the number of regions that fail
+// it.
 func collectRegions(c chan<- prometheus.Metric, s server.State, health cluster.Health) {
 	failed := failedChecks(s, health)
 	for _, name := range checks {
-		c <- gauge(regionsDesc, uint64(len(failed[name])), strings.TrimSuffix(name, "-region")+"-region-count")
+		// "miss-peer" becomes "miss-peer-region-count", and "empty-region" becomes
+		// "empty-region-count".
+		label := strings.TrimSuffix(name, "-region") + "-region-count"
+		c <- gauge(regionsDesc, uint64(len(failed[name])), label)
 	}
 }
 
@@ -104,7 +109,7 @@ func collectProblems(c chan<- prometheus.Metric, health cluster.Health) {
 	type labels struct{ kind, severity string }
 	counts := map[labels]uint64{}
 	for _, p := range health {
-		subjects := max(1, len(p.Regions))
+		subjects := max(1, len(p.Regions)) // a problem of several regions counts once for each
 		counts[labels{p.Kind.String(), p.Severity()}] += uint64(subjects)
 	}
 	for l, count := range counts {

@@ -28,6 +28,8 @@ func describe(operators []balance.Operator) []string {
 	return lines
 }
 
+// operatorHistory lists the operators that were started earlier, each with its time. The parameter
+// from, in seconds since 1970, leaves out older operators.
 func operatorHistory(s server.State, r *http.Request) (any, error) {
 	from, err := number(r, "from", 0)
 	if err != nil {
@@ -98,14 +100,16 @@ func (a *api) addOperator(r *http.Request) (any, error) {
 	return describe(started), err
 }
 
+// start passes the request to the balancer, and returns the operators that have started.
 func (req *operatorRequest) start(s server.State) ([]balance.Operator, error) {
+	const noStore = 0
 	switch req.Name {
 	case "transfer-leader":
 		return s.Balancer.MoveLeader(s.Cluster, req.Region, req.To, s.Now)
 	case "add-peer":
-		return s.Balancer.MoveReplica(s.Cluster, req.Region, 0, req.Store, s.Now)
+		return s.Balancer.MoveReplica(s.Cluster, req.Region, noStore, req.Store, s.Now)
 	case "remove-peer":
-		return s.Balancer.MoveReplica(s.Cluster, req.Region, req.Store, 0, s.Now)
+		return s.Balancer.MoveReplica(s.Cluster, req.Region, req.Store, noStore, s.Now)
 	case "transfer-peer":
 		if req.From == 0 || req.To == 0 {
 			return nil, invalid("set from_store_id and to_store_id")
@@ -126,7 +130,8 @@ func (req *operatorRequest) start(s server.State) ([]balance.Operator, error) {
 		req.Name)
 }
 
-// split returns when the region is split. That takes one call to its leader, and no operator.
+// split splits a region at req.Keys, and returns after the split. A split needs no operator: the
+// scheduler makes one call to the region's leader.
 func (a *api) split(r *http.Request, req *operatorRequest) (any, error) {
 	if len(req.Keys) == 0 {
 		return nil, invalid("the scheduler doesn't know the keys of a region: use the policy usekey, and name keys")

@@ -1,5 +1,7 @@
-// Regions: by id, key, store, problem, size and flow. Keys are as the stores keep them: encoded, in
-// a cluster for transactions.
+// The endpoints that list regions: by id, key, store, problem, size and flow.
+//
+// Keys in requests and responses have the form in which the stores keep them. In a cluster for
+// transactions, that is the memcomparable encoding.
 
 package httpapi
 
@@ -59,6 +61,8 @@ type downPeerJSON struct {
 	Peer peerJSON `json:"peer"`
 }
 
+// fromRegion converts a region into PD's format. It shows a leader only if the region is still
+// believed to have one.
 func fromRegion(s server.State, info *cluster.RegionInfo) regionJSON {
 	r, flow := info.Region, info.Flow
 	out := regionJSON{
@@ -133,6 +137,7 @@ func regionByKey(s server.State, r *http.Request) (any, error) {
 	return fromRegion(s, &info), nil
 }
 
+// toKey decodes text as hexadecimal if format is "hex". Otherwise text is the key itself.
 func toKey(text, format string) ([]byte, error) {
 	if format != "hex" {
 		return []byte(text), nil
@@ -176,7 +181,8 @@ func regionsOnStore(s server.State, r *http.Request) (any, error) {
 	return fromRegions(s, onStore), nil
 }
 
-// checks are the names of PD's checks of regions. Most are kinds of problems in the view of health.
+// checks are the names of PD's checks of regions. "empty-region" and "learner-peer" are computed by
+// failedChecks. Each other name is the name of a cluster.Kind of problem.
 var checks = []string{
 	"down-peer", "empty-region", "extra-peer", "learner-peer", "miss-peer", "no-leader", "no-majority", "offline-peer",
 	"pending-peer", "slow-operator",
@@ -184,7 +190,7 @@ var checks = []string{
 
 // failedChecks returns the regions that each check finds, in key order.
 func failedChecks(s server.State, health cluster.Health) map[string][]cluster.RegionInfo {
-	kinds := map[uint64][]string{}
+	kinds := map[uint64][]string{} // the kinds of each region's problems, by region id
 	found := map[string][]cluster.RegionInfo{}
 	for _, p := range health {
 		for _, id := range p.Regions {
@@ -196,6 +202,7 @@ func failedChecks(s server.State, health cluster.Health) map[string][]cluster.Re
 		if len(r.Learners) > 0 {
 			failed = append(failed, "learner-peer")
 		}
+		// A region below 1 MiB counts as empty. With a Term of 0, no leader has reported the size.
 		if r.Term != 0 && r.ApproximateSize < 1<<20 {
 			failed = append(failed, "empty-region")
 		}
@@ -224,6 +231,7 @@ var orders = map[string]func(cluster.RegionInfo) uint64{
 	"writeflow": func(r cluster.RegionInfo) uint64 { return r.Flow.Written.Bytes },
 }
 
+// topRegions lists the regions with the highest figures. The path names the figure: see orders.
 func topRegions(s server.State, r *http.Request) (any, error) {
 	figure, known := orders[r.PathValue("order")]
 	if !known {
@@ -256,10 +264,17 @@ type hotPeerJSON struct {
 	Keys     uint64 `json:"flow_keys"`
 }
 
+// add adds the rate of the hot region r to the store of each of the peers.
 func (h hotStores) add(r *cluster.RegionInfo, rate cluster.Rate, peers ...region.Peer) {
 	for _, p := range peers {
 		s := h[p.StoreID]
-		peer := hotPeerJSON{p.StoreID, r.Region.ID, p == r.Leader, rate.Bytes, rate.Keys}
+		peer := hotPeerJSON{
+			StoreID:  p.StoreID,
+			RegionID: r.Region.ID,
+			IsLeader: p == r.Leader,
+			Bytes:    rate.Bytes,
+			Keys:     rate.Keys,
+		}
 		s.Bytes += rate.Bytes
 		s.Keys += rate.Keys
 		s.Count++
@@ -268,7 +283,8 @@ func (h hotStores) add(r *cluster.RegionInfo, rate cluster.Rate, peers ...region
 	}
 }
 
-// hotReads lists leaders also as peers, because only leaders report reads.
+// hotReads lists the regions with hot reads, by store. PD's format has one list for leaders and one
+// for all peers. Here both lists are the same, because only leaders report reads.
 func hotReads(s server.State, _ *http.Request) (any, error) {
 	leaders := hotStores{}
 	for _, hot := range s.Cluster.HotRegions() {

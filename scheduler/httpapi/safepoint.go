@@ -14,6 +14,7 @@ type serviceSafePointJSON struct {
 	SafePoint uint64 `json:"safe_point"`
 }
 
+// safePoint shows the safe point, and the services that hold it back.
 func (a *api) safePoint(*http.Request) (any, error) {
 	points, err := a.server.SafePoints()
 	if err != nil {
@@ -21,7 +22,12 @@ func (a *api) safePoint(*http.Request) (any, error) {
 	}
 	services := []serviceSafePointJSON{}
 	for _, name := range slices.Sorted(maps.Keys(points.Services)) {
-		services = append(services, serviceSafePointJSON{name, points.Services[name].Expires, points.Services[name].At})
+		service := points.Services[name]
+		services = append(services, serviceSafePointJSON{
+			Service:   name,
+			Expires:   service.Expires,
+			SafePoint: service.At,
+		})
 	}
 	return map[string]any{"gc_safe_point": points.Bound, "service_gc_safe_points": services}, nil
 }

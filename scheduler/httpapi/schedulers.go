@@ -1,5 +1,7 @@
-// What PD calls schedulers: the goals of the balancer. Three always run. The evict-leader and
-// grant-leader schedulers exist only while a store has that leader policy.
+// The endpoints for PD's "schedulers". In PD's API, and in this file, a scheduler is not a process
+// but one goal of the balancer, such as balancing leaders. The three schedulers in builtIn always
+// run. The evict-leader and grant-leader schedulers exist only while a store has that leader
+// policy.
 
 package httpapi
 
@@ -44,6 +46,8 @@ func storesOf(s server.State, name string) (ids []uint64, err error) {
 	return ids, nil
 }
 
+// schedulers lists the names of the schedulers. With status=paused, it lists the built-in
+// schedulers during a pause. No scheduler has any other status.
 func schedulers(s server.State, r *http.Request) (any, error) {
 	switch status := r.URL.Query().Get("status"); {
 	case status == "paused" && s.Balancer.IsPaused(s.Now):
@@ -60,6 +64,7 @@ func schedulers(s server.State, r *http.Request) (any, error) {
 	return names, nil
 }
 
+// schedulerConfig lists the stores of the evict-leader or the grant-leader scheduler.
 func schedulerConfig(s server.State, r *http.Request) (any, error) {
 	ids, err := storesOf(s, r.PathValue("name"))
 	if err != nil {
@@ -79,6 +84,8 @@ type schedulerRequest struct {
 	EndKey   string `json:"end_key"`
 }
 
+// addScheduler sets a leader policy for a store, or scatters the leaders of a range once. The
+// scheduler's name is in the path or in the body.
 func (a *api) addScheduler(r *http.Request) (any, error) {
 	req, err := decode[schedulerRequest](r)
 	if err != nil {
@@ -142,6 +149,7 @@ type pauseRequest struct {
 	Seconds *uint32 `json:"delay"` // 0 ends a pause
 }
 
+// pause pauses all balancing, even if the path names only one built-in scheduler.
 func (a *api) pause(r *http.Request) (any, error) {
 	req, err := decode[pauseRequest](r)
 	if err != nil {
@@ -156,14 +164,16 @@ func (a *api) pause(r *http.Request) (any, error) {
 	return fmt.Sprintf("this pause of all balancing ends in %d seconds", *req.Seconds), err
 }
 
-// pauses are the requests to pause the balancer. Each has a name, so that the end of one import
-// doesn't end the pause of another.
+// pauses are the requests to pause the balancer. The balancer stays paused until the last of them
+// ends. Each request has a name, so that a tool that imports data can end its own pause without
+// ending the pause of another tool.
 type pauses struct {
 	sync.Mutex
-	ends map[string]int64 // in milliseconds since 1970
+	ends map[string]int64 // when each pause ends, by name, in milliseconds since 1970
 }
 
-// pauseFor begins, prolongs or ends one pause. The name "all" replaces all others.
+// pauseFor lets the pause with this name last for d from now. A d of 0 ends that pause. A pause
+// with the name "all" replaces all other pauses.
 func (a *api) pauseFor(name string, d time.Duration) error {
 	p := &a.pauses
 	p.Lock()

@@ -1,4 +1,4 @@
-// Stores: their state, and the start and end of a drain.
+// The endpoints for stores: they show stores, and start or end a drain.
 
 package httpapi
 
@@ -81,12 +81,12 @@ func byteSize(bytes uint64) string {
 	return fmt.Sprintf("%.4g%s", size, units[0])
 }
 
-// stores lists the stores whose state has one of the numbers in the query; by default all but
-// tombstones.
+// stores lists the stores. The query may select states by their numbers, as in "?state=0&state=2".
+// By default the list has all stores but tombstones.
 func stores(s server.State, r *http.Request) (any, error) {
 	states := r.URL.Query()["state"]
 	if len(states) == 0 {
-		states = []string{"0", "1"}
+		states = []string{"0", "1"} // up and offline
 	}
 	for _, state := range states {
 		if !slices.Contains([]string{"0", "1", "2"}, state) {
@@ -122,6 +122,8 @@ func (a *api) drain(r *http.Request) (any, error) {
 	return "the store is offline: its replicas move to other stores", a.server.DrainStore(id)
 }
 
+// setState gives a store the state that the query names. "Tombstone" removes the store even if it
+// still has replicas, so it also needs the parameter force.
 func (a *api) setState(r *http.Request) (any, error) {
 	id, err := pathID(r)
 	if err != nil {

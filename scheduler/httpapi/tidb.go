@@ -1,5 +1,8 @@
-// The paths that TiDB, Lightning and BR use. There are no placement rules and no labels on regions:
-// a request that reads or removes them finds none, and a request that adds one is refused.
+// The paths that TiDB and its tools use: Lightning, which imports data, and BR, which makes and
+// restores backups.
+//
+// TinyKV has no placement rules and no labels on regions. A request that reads or removes them
+// finds none, and a request that adds one is refused, with the exception in addLabelRule.
 
 package httpapi
 
@@ -28,7 +31,7 @@ func (a *api) tidbRoutes() map[string]endpoint {
 		}),
 		"GET /version":                constant(map[string]any{"version": "v" + proto.Version}),
 		"GET /config/cluster-version": constant(proto.Version),
-		// PD's way to say that it isn't tracked
+		// This is how PD says that it doesn't track the minimum resolved timestamp.
 		"GET /min-resolved-ts":    constant(map[string]any{"is_real_time": false}),
 		"GET /stats/region":       a.inspect(rangeStats),
 		"GET /regions/replicated": a.inspect(rangeReplicated),
@@ -43,14 +46,17 @@ func (a *api) tidbRoutes() map[string]endpoint {
 		"GET /config/rules/group/{group}": none,
 		"POST /config/placement-rule":     removePlacementRules,
 		"POST /config/rules/batch":        removePlacementRules,
-		// TiDB tries without end to create the group for the rules of its column store, unless it
-		// finds it.
+		// TiDB needs a group for the rules of TiFlash, its column store. If it doesn't find that
+		// group, it tries without end to create it.
 		"GET /config/rule_group/tiflash": constant(map[string]any{"id": "tiflash", "index": 120}),
 	}
 }
 
+// constant returns an endpoint that always responds with result.
 func constant(result any) endpoint { return func(*http.Request) (any, error) { return result, nil } }
 
+// rangeStats sums up the regions that overlap a range: their number, their size in MiB, and their
+// keys.
 func rangeStats(s server.State, r *http.Request) (any, error) {
 	keys := region.Range{Start: []byte(r.URL.Query().Get("start_key")), End: []byte(r.URL.Query().Get("end_key"))}
 	infos := s.Cluster.ScanRegions(keys, math.MaxInt)
@@ -62,6 +68,8 @@ func rangeStats(s server.State, r *http.Request) (any, error) {
 	return map[string]any{"count": len(infos), "storage_size": bytes >> 20, "storage_keys": pairs}, nil
 }
 
+// rangeReplicated says whether each region that overlaps a range has the configured number of
+// voters.
 func rangeReplicated(s server.State, r *http.Request) (any, error) {
 	start, startErr := toKey(r.URL.Query().Get("startKey"), "hex")
 	end, endErr := toKey(r.URL.Query().Get("endKey"), "hex")
@@ -71,12 +79,14 @@ func rangeReplicated(s server.State, r *http.Request) (any, error) {
 	incomplete := func(info cluster.RegionInfo) bool {
 		return len(info.Region.Peers)-len(info.Learners) < s.Balancer.Options().Replicas
 	}
-	if slices.ContainsFunc(s.Cluster.ScanRegions(region.Range{Start: start, End: end}, math.MaxInt), incomplete) {
+	infos := s.Cluster.ScanRegions(region.Range{Start: start, End: end}, math.MaxInt)
+	if slices.ContainsFunc(infos, incomplete) {
 		return "INPROGRESS", nil
 	}
 	return "REPLICATED", nil
 }
 
+// resetTimestamps makes all later timestamps greater than the timestamp in the request.
 func (a *api) resetTimestamps(r *http.Request) (any, error) {
 	req, err := decode[struct{ TSO string }](r)
 	if err != nil {
@@ -96,21 +106,30 @@ type labelRule struct {
 
 const noLabels = "TinyKV has no attributes of tables or labels on regions, except schedule=deny with a ttl"
 
-// addLabelRule accepts the label by which an import asks that its regions stay where they are. It
-// pauses all balancing.
+// addLabelRule accepts only the label schedule=deny with a time to live. By this label, a tool that
+// imports data asks that its regions stay where they are. addLabelRule pauses all balancing for
+// that time.
 func (a *api) addLabelRule(r *http.Request) (any, error) {
 	rule, err := decode[labelRule](r)
 	if err != nil {
 		return nil, err
 	}
-	if len(rule.Labels) == 1 && rule.Labels[0].Key == "schedule" && rule.Labels[0].Value == "deny" {
-		if ttl, err := time.ParseDuration(rule.Labels[0].TTL); err == nil {
-			return "balancing is paused", a.pauseFor("rule "+rule.ID, ttl)
-		}
+	if len(rule.Labels) != 1 {
+		return nil, invalid(noLabels)
 	}
-	return nil, invalid(noLabels)
+	label := rule.Labels[0]
+	if label.Key != "schedule" || label.Value != "deny" {
+		return nil, invalid(noLabels)
+	}
+	ttl, err := time.ParseDuration(label.TTL)
+	if err != nil {
+		return nil, invalid(noLabels)
+	}
+	return "balancing is paused", a.pauseFor("rule "+rule.ID, ttl)
 }
 
+// patchLabelRules deletes label rules, which ends the pauses that addLabelRule has begun for them.
+// It refuses to set rules.
 func (a *api) patchLabelRules(r *http.Request) (any, error) {
 	patch, err := decode[struct {
 		Sets    []labelRule

@@ -1,3 +1,5 @@
+// Tests of the requests that TiDB and its tools send.
+
 package httpapi
 
 import (
@@ -15,8 +17,12 @@ import (
 	"tinykv/kv/sys/virtualtime"
 )
 
+// Several clients pause balancing, by a label rule or by pausing a scheduler. Balancing stays
+// paused until the last of these pauses has ended.
 func TestBalancingResumesWhenTheLastImportEnds(t *testing.T) {
 	h := newHarness(t)
+	// The handler remembers the pauses, so all requests that change a pause must use the same
+	// handler.
 	handler := New(h.server, http.DefaultTransport)
 	pausedAfter := func(method, path, body string) bool {
 		w := httptest.NewRecorder()
@@ -25,11 +31,15 @@ func TestBalancingResumesWhenTheLastImportEnds(t *testing.T) {
 		return len(get[[]string](h, "/schedulers?status=paused")) > 0
 	}
 	const deny = `{"id": %q, "labels": [{"key": "schedule", "value": "deny", "ttl": "5m0s"}]}`
-	assert.False(t, pausedAfter("POST", "/schedulers/all", `{"delay": 0}`))
+	assert.False(t, pausedAfter("POST", "/schedulers/all", `{"delay": 0}`)) // ends the pause of the harness
+
+	// Two pauses begin, and end one after the other.
 	assert.True(t, pausedAfter("POST", "/config/region-label/rule", fmt.Sprintf(deny, "a")))
 	assert.True(t, pausedAfter("POST", "/schedulers/balance-leader-scheduler", `{"delay": 300}`))
 	assert.True(t, pausedAfter("PATCH", "/config/region-label/rules", `{"deletes": ["a"]}`))
 	assert.False(t, pausedAfter("POST", "/schedulers/balance-leader-scheduler", `{"delay": 0}`))
+
+	// A pause that is never ended expires after its time to live, which is 300 seconds.
 	assert.True(t, pausedAfter("POST", "/config/region-label/rule", fmt.Sprintf(deny, "of a client that dies")))
 	h.seconds.Add(400)
 	assert.Empty(t, get[[]string](h, "/schedulers?status=paused"))
@@ -64,11 +74,17 @@ func TestSettingWithATimeToLiveEndsByItself(t *testing.T) {
 
 func TestResetRaisesTheSavedBoundOfTimestamps(t *testing.T) {
 	h := newHarness(t)
-	const inAnHour = (1e9 + 3600) * 1000
-	h.ok(fmt.Sprintf(`POST /admin/reset-ts {"tso": "%d"}`, uint64(inAnHour)<<18))
-	h.ok(`POST /admin/reset-ts {"tso": "1"}`)
-	tooFarAhead := fmt.Sprintf(`POST /admin/reset-ts {"tso": "%d"}`, uint64(inAnHour)<<19)
+	const (
+		inAnHour    = (startSeconds + 3600) * 1000 // in milliseconds since 1970
+		logicalBits = 18                           // a timestamp is milliseconds<<logicalBits, plus a counter
+		timestamp   = uint64(inAnHour) << logicalBits
+	)
+	h.ok(fmt.Sprintf(`POST /admin/reset-ts {"tso": "%d"}`, timestamp))
+	h.ok(`POST /admin/reset-ts {"tso": "1"}`) // an old timestamp must not lower the bound
+
+	tooFarAhead := fmt.Sprintf(`POST /admin/reset-ts {"tso": "%d"}`, 2*timestamp) // about 30 years ahead
 	assert.Equal(t, http.StatusBadRequest, h.send(tooFarAhead).Code)
+
 	records, err := h.member.Load(t.Context(), "timestamp")
 	require.NoError(t, err)
 	var saved struct{ Bound int64 }

@@ -29,7 +29,8 @@ const (
 )
 
 // CheckDir reports whether a scheduler has data in dir. It changes nothing. A directory that is
-// missing or empty has none. The directory of another program is an error.
+// missing or empty has no data. It is an error if dir belongs to another program, or has another
+// format.
 func CheckDir(dir string) (hasData bool, err error) {
 	entries, err := atomicfile.List(vfs.Default, dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -47,9 +48,12 @@ func CheckDir(dir string) (hasData bool, err error) {
 	}
 	for _, name := range entries {
 		switch {
-		case hasFormat: // the directory is ours, and a kill may have left any temporary file of etcd
+		case hasFormat:
+			// The directory is a scheduler's. Any file name is allowed, because a process that was
+			// killed may have left temporary files of etcd.
 			hasData = hasData || name == memberName
-		case name == lockName, name == formatName+atomicfile.TempSuffix: // left by an interrupted first start
+		case name == lockName, name == formatName+atomicfile.TempSuffix:
+			// A first start was interrupted before it had written the FORMAT file.
 		default:
 			return false, fmt.Errorf(
 				"%s is not a scheduler's directory, it contains %s: choose another one, or an empty one", dir, name)
@@ -70,8 +74,10 @@ func lockDir(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Write the FORMAT file only at the first start. On a full disk, that write would fail.
 	if _, err := os.Stat(filepath.Join(dir, formatName)); err == nil {
-		return lock, nil // without a write, which a full disk would refuse
+		return lock, nil
 	}
 	if err := atomicfile.Write(vfs.Default, filepath.Join(dir, formatName), []byte(format)); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot write to the scheduler's directory: %w", err), lock.Close())

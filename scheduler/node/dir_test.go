@@ -1,3 +1,5 @@
+// Tests of the scheduler's data directory: its lock, and which directories are accepted.
+
 package node
 
 import (
@@ -9,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// write creates an empty file, and the directories above it.
 func write(t *testing.T, path string) {
 	t.Helper()
 	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
@@ -29,8 +32,9 @@ func TestDirectoryIsLocked(t *testing.T) {
 
 func TestDirectoriesOfOthersAreRefused(t *testing.T) {
 	for _, c := range []struct {
-		name, says string
-		files      []string
+		name  string
+		says  string   // a part of the expected error
+		files []string // the empty files in the directory
 	}{
 		{"another program", "thesis.tex", []string{"thesis.tex"}},
 		{"another etcd", "contains member", []string{"member/snap/db"}},
@@ -52,6 +56,8 @@ func TestDirectoriesOfOthersAreRefused(t *testing.T) {
 			assert.Len(t, after, len(before), "the directory was changed")
 		})
 	}
+
+	// A file can't be the directory, and neither can a path below a file.
 	file := filepath.Join(t.TempDir(), "file")
 	write(t, file)
 	for _, dir := range []string{file, filepath.Join(file, "below")} {

@@ -17,16 +17,17 @@
 // A standalone scheduler is a cluster of one member. It opens no port for other members. group.go
 // says how a scheduler founds a group, joins it, or continues alone after the loss of the others.
 //
-// The leader holds a key in etcd that is bound to a lease. When it crashes, the lease expires, etcd
-// deletes the key, and another member writes its own. etcd's own leader is independent of the
-// scheduler's leader, and may be another member.
+// The scheduler that leads has written its id into the leader key in etcd, and that key is bound to
+// a lease. When the leader crashes, the lease expires, etcd deletes the key, and another member
+// writes its own id. etcd's Raft leader is independent of the scheduler's leader, and may be
+// another member.
 //
 // Invariants:
 //
 //  1. At most one member leads: a member writes the key only if it has not changed since the member
 //     read it.
-//  2. Every write of the leader is one etcd transaction with the condition that the key is still
-//     the one that it has written.
+//  2. Every write of the leader is one etcd transaction. Its condition is that the leader key has
+//     not changed since this leader wrote it.
 //  3. A leader stops serving before its lease expires in etcd.
 //  4. One process uses a data directory.
 //

@@ -1,4 +1,5 @@
-// The embedded etcd.
+// The etcd server that is embedded in a scheduler: its configuration, its start and stop, and its
+// log.
 
 package node
 
@@ -21,11 +22,12 @@ import (
 )
 
 const (
-	// electionMillis is half of etcd's default. When the scheduler that leads fails, it may also
-	// have led etcd, so its successor waits for two elections.
+	// electionMillis is etcd's election timeout, half of its default. When the scheduler that leads
+	// fails, it may also have been etcd's leader. Then two elections must follow each other, first
+	// etcd's and then the schedulers', before a scheduler serves again.
 	electionMillis = 500
-	// A standalone member has no competitor, so the election timeout only delays its start. Shorter
-	// ticks take more processor time.
+	// A standalone member has no competitor, so the election timeout only delays its start, and
+	// should be short. But a short timeout needs short ticks, which take more processor time.
 	aloneTickMillis, aloneElectionMillis = 20, 100
 	// slowRequest is how long a request may take before etcd logs it.
 	slowRequest = time.Second
@@ -45,16 +47,19 @@ const (
 var errStopped = errors.New("etcd has stopped: its disk has failed, or the other schedulers have replaced this one; " +
 	"to join them again, start with an empty --data-dir")
 
-// A scheduler writes little. With etcd's default, a new directory has 64 MB.
+// init makes the files of etcd's write-ahead log smaller. With etcd's default, even a new directory
+// takes 64 MB, although a scheduler writes little.
 func init() { wal.SegmentSizeBytes = 4 << 20 }
 
+// etcd is a running embedded etcd server.
 type etcd struct {
 	*embed.Etcd
 	log *etcdLog
 }
 
-// startEtcd starts the member, as group.go describes. Clients reach it through the scheduler's gRPC
-// server. A member of a group may not have reached a majority yet.
+// startEtcd starts this scheduler's member of etcd, as group.go describes. Clients reach that
+// member through the scheduler's gRPC server. For a standalone scheduler, startEtcd waits until
+// etcd is ready. In a group, the member may not have reached a majority yet when startEtcd returns.
 func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 	c, err := startConfig(ctx, cfg)
 	if err != nil {
@@ -67,6 +72,9 @@ func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 	if !cfg.alone() {
 		return e, nil // the caller serves while this member waits for a majority
 	}
+
+	// The scheduler was started without peers. If its data name other members, it could never reach
+	// a majority, unless it is recovering and etcd forgets them.
 	if others := e.others(); len(others) > 0 && !c.ForceNewCluster {
 		err = fmt.Errorf("%s belongs to a group with the schedulers %s: set --peers%s",
 			cfg.DataDir, strings.Join(others, ", "), recoveryAdvice(e.Server))
@@ -80,23 +88,23 @@ func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 	return e, nil
 }
 
-// startConfig returns the configuration with which the member continues, recovers, joins a group or
-// founds one.
+// startConfig returns etcd's configuration for this start. The member may continue with its data,
+// recover the cluster, join a group, or found a group.
 func startConfig(ctx context.Context, cfg *Config) (*embed.Config, error) {
 	hasData := wal.Exist(datadir.ToWALDir(cfg.DataDir))
 	c := etcdConfig(cfg)
 	switch {
-	case cfg.Recover != nil && hasData:
+	case cfg.Recover != nil && hasData: // recover from this member's data, as a group of one
 		hadOthers, err := checkSurvivor(ctx, cfg)
 		if err != nil {
 			return nil, err
 		}
 		c.ForceNewCluster = hadOthers
-	case cfg.Recover != nil:
+	case cfg.Recover != nil: // recover without data, as a new group of one
 		if err := cfg.checkLost(ctx, cfg.Peers); err != nil {
 			return nil, err
 		}
-	case !hasData && !cfg.alone():
+	case !hasData && !cfg.alone(): // join the group of the peers, or found it
 		members, err := cfg.join(ctx)
 		if err != nil {
 			return nil, err
@@ -114,6 +122,7 @@ func startConfig(ctx context.Context, cfg *Config) (*embed.Config, error) {
 // checkSurvivor returns an error unless this scheduler may recover the cluster from its own data.
 // It reports whether those data name other members, which etcd must then forget.
 func checkSurvivor(ctx context.Context, cfg *Config) (hadOthers bool, err error) {
+	// Start etcd only to read its members and the cluster's record.
 	e, err := launchEtcd(cfg, etcdConfig(cfg))
 	if err != nil {
 		return false, err
@@ -127,6 +136,8 @@ func checkSurvivor(ctx context.Context, cfg *Config) (hadOthers bool, err error)
 	return len(others) > 0, cfg.checkLost(ctx, slices.Concat(others, cfg.Peers))
 }
 
+// initialCluster returns the members in etcd's notation NAME=URL, such as
+// "a:2380=http://a:2380,b:2380=http://b:2380". A member's name is its peer address.
 func initialCluster(cfg *Config, peers []string) string {
 	var members []string
 	for _, addr := range peers {
@@ -135,12 +146,13 @@ func initialCluster(cfg *Config, peers []string) string {
 	return strings.Join(members, ",")
 }
 
-// etcdConfig returns the configuration of a member that founds a group of one, unless it has data.
+// etcdConfig returns the basic configuration of the member. With it, a member that has data
+// continues with them, and a member without data founds a group of one.
 func etcdConfig(cfg *Config) *embed.Config {
 	c := embed.NewConfig()
 	c.Dir = cfg.DataDir
 	c.Name = cfg.name()
-	c.ListenClientUrls = nil
+	c.ListenClientUrls = nil // clients come through the scheduler's gRPC server
 	c.AdvertiseClientUrls = cfg.AdvertiseClientURLs
 	c.ListenPeerUrls = nil
 	if !cfg.alone() {
@@ -169,6 +181,7 @@ func etcdConfig(cfg *Config) *embed.Config {
 	return c
 }
 
+// launchEtcd starts etcd with the configuration c. It doesn't wait until etcd is ready.
 func launchEtcd(cfg *Config, c *embed.Config) (*etcd, error) {
 	log := newEtcdLog(cfg)
 	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(log.zap())
@@ -221,9 +234,13 @@ func (e *etcd) updatePeerAddr(ctx context.Context, cfg *Config) error {
 }
 
 func (e *etcd) stop() {
-	e.log.level.SetLevel(zapcore.InvalidLevel) // it warns about each connection that it closes
-	hurry := time.AfterFunc(transferLimit, e.Server.HardStop)
-	defer hurry.Stop()
+	// InvalidLevel turns the log off. Otherwise etcd would warn about each connection that it
+	// closes.
+	e.log.level.SetLevel(zapcore.InvalidLevel)
+
+	// Close first tries to transfer etcd's leadership. HardStop ends that if it takes too long.
+	hardStop := time.AfterFunc(transferLimit, e.Server.HardStop)
+	defer hardStop.Stop()
 	e.Close()
 }
 
@@ -232,14 +249,16 @@ func (e *etcd) stop() {
 // start.
 type etcdLog struct {
 	to    *slog.Logger
-	dir   string
-	level zap.AtomicLevel
+	dir   string          // the data directory, for messages
+	level zap.AtomicLevel // zapcore.InvalidLevel passes nothing
 }
 
 func newEtcdLog(cfg *Config) *etcdLog {
 	return &etcdLog{to: cfg.Logger, dir: cfg.DataDir, level: zap.NewAtomicLevelAt(zapcore.InvalidLevel)}
 }
 
+// zap returns the logger that etcd uses. It writes each entry to l.to as a warning, and calls
+// OnWrite for a fatal entry or a panic.
 func (l *etcdLog) zap() *zap.Logger {
 	format := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{MessageKey: "message", ConsoleSeparator: " "})
 	warnings := slog.NewLogLogger(l.to.With("from", "etcd").Handler(), slog.LevelWarn)
@@ -247,8 +266,8 @@ func (l *etcdLog) zap() *zap.Logger {
 	return zap.New(zapcore.NewCore(format, out, l.level), zap.WithFatalHook(l), zap.WithPanicHook(l))
 }
 
-// OnWrite implements zapcore.CheckWriteHook. It gets the entries with which etcd ends the process,
-// because a disk has failed or files are damaged.
+// OnWrite implements zapcore.CheckWriteHook. It is called when etcd wants to end the process,
+// because a disk has failed or files are damaged. It logs what to do, and exits.
 func (l *etcdLog) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
 	cause := entry.Message
 	for _, f := range fields {

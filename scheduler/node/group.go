@@ -3,7 +3,7 @@
 //	its directory   the other schedulers      what it does
 //	has data                                  continues as the member that it was
 //	is empty        don't answer              waits
-//	is empty        have never had a leader   founds the group, if it is a majority with them
+//	is empty        have never had a leader   founds the group, if it and they are a majority
 //	is empty        have a group              joins it, in the place of members that are gone
 //	either          are lost, with Recover    becomes a group of one, which others can join
 //
@@ -47,9 +47,11 @@ type groupMember struct {
 
 func (m groupMember) addr() string { return hostOf(m.PeerURLs[0]) }
 
-// hasServed reports whether the member has ever been part of a majority.
+// hasServed reports whether the member has ever been part of a majority. A member publishes its
+// client URLs through etcd's Raft log, so it has none until then.
 func (m groupMember) hasServed() bool { return len(m.ClientURLs) > 0 }
 
+// hostOf returns the host:port of a URL, or the text itself if it can't be parsed.
 func hostOf(text string) string {
 	u, err := url.Parse(text)
 	if err != nil {
@@ -58,7 +60,8 @@ func hostOf(text string) string {
 	return u.Host
 }
 
-// askPeers returns the members that each scheduler knows. Schedulers that don't answer are missing.
+// askPeers asks the schedulers at the peer addresses addrs for the members that they know, and
+// returns the answers by address. Schedulers that don't answer are missing from the result.
 func (c *Config) askPeers(ctx context.Context, addrs []string) map[string][]groupMember {
 	var mu sync.Mutex // guards answers
 	answers := map[string][]groupMember{}
@@ -104,8 +107,9 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 	defer stop()
 	others := slices.DeleteFunc(slices.Clone(c.Peers), func(addr string) bool { return addr == c.AdvertisePeerAddr })
 	warned := time.Now()
-	hasGroup := false
+	hasGroup := false // some answer, now or earlier, has shown that a group exists
 	for {
+		// Try to join through each scheduler that belongs to a group.
 		answers := c.askPeers(ctx, others)
 		for addr, known := range answers {
 			if !slices.ContainsFunc(known, groupMember.hasServed) {
@@ -116,12 +120,15 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 				return members, nil
 			}
 		}
-		// Silence doesn't prove that there is no group. As a founder, a replacement would take the
-		// id of the old member without its votes and its log.
+
+		// Found a group only if a majority answers and knows of none. Silent schedulers may have a
+		// group, in which this scheduler replaces a member that has lost its data. As a founder,
+		// this scheduler would get the id of that old member, but would lack its votes and its log.
 		running := len(answers) + 1 // with this scheduler
 		if !hasGroup && running > len(c.Peers)/2 {
 			return nil, ctx.Err() // a majority runs and has no group, so this scheduler is a founder
 		}
+
 		if time.Since(warned) >= joinWarningInterval {
 			warned = time.Now()
 			c.Logger.Warn("cannot join the other schedulers yet: a majority of them must run; "+
@@ -163,7 +170,9 @@ func (c *Config) answerAsEmpty() (stop func(), err error) {
 	}, nil
 }
 
-// joinThrough asks the scheduler at addr, which knows these members, to make this one a member.
+// joinThrough asks the scheduler at the peer address addr to make this scheduler a member. known
+// are the members that the scheduler at addr has listed. joinThrough first removes the members that
+// this scheduler replaces. It returns the peer addresses of all members after the change.
 func (c *Config) joinThrough(ctx context.Context, addr string, known []groupMember) (members []string, err error) {
 	at := slices.IndexFunc(known, func(m groupMember) bool { return m.addr() == addr && m.hasServed() })
 	if at < 0 {
@@ -178,6 +187,7 @@ func (c *Config) joinThrough(ctx context.Context, addr string, known []groupMemb
 	group := etcdserverpb.NewClusterClient(conn)
 	ctx, cancel := context.WithTimeout(ctx, 3*askLimit)
 	defer cancel()
+
 	for _, m := range known {
 		if !c.replaces(ctx, m) {
 			members = append(members, m.addr())
@@ -189,15 +199,20 @@ func (c *Config) joinThrough(ctx context.Context, addr string, known []groupMemb
 		c.Logger.Info("removed a scheduler that is gone", "peer", m.addr())
 	}
 	if slices.Contains(members, c.AdvertisePeerAddr) {
-		return members, nil // it is a founder that starts late, or an earlier attempt has added it
+		// This scheduler is a member already: it is a founder that starts late, or an earlier
+		// attempt has added it.
+		return members, nil
 	}
 	self := c.peerURL(c.AdvertisePeerAddr).String()
 	_, err = group.MemberAdd(ctx, &etcdserverpb.MemberAddRequest{PeerURLs: []string{self}})
 	return append(members, c.AdvertisePeerAddr), err
 }
 
-// replaces reports whether a new scheduler takes the place of a member. The member that had its
-// address can't continue, because it has lost its votes and its log.
+// replaces reports whether this scheduler, which has no data, takes the place of the member m. That
+// is so in two cases.
+//
+// First, m has this scheduler's address and has served before. m can't continue, because its votes
+// and its log are lost. Second, m is not in c.Peers and doesn't answer.
 func (c *Config) replaces(ctx context.Context, m groupMember) bool {
 	if m.addr() == c.AdvertisePeerAddr {
 		return m.hasServed()
@@ -209,8 +224,8 @@ func (c *Config) replaces(ctx context.Context, m groupMember) bool {
 	return err != nil
 }
 
-// checkLost returns an error if one of the other schedulers runs. Two groups of one cluster would
-// allocate the same ids.
+// checkLost returns an error if one of the other schedulers runs. A recovery would then create a
+// second group for the same cluster, and both groups would allocate the same ids.
 func (c *Config) checkLost(ctx context.Context, others []string) error {
 	answers := c.askPeers(ctx, others)
 	for _, addr := range others {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 )
 
+// lockFile opens or creates the file at path, without locking it.
 func lockFile(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {

@@ -11,6 +11,8 @@ import (
 	"syscall"
 )
 
+// lockFile opens or creates the file at path, and locks it until the file is closed. It fails at
+// once if the file is locked already.
 func lockFile(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {

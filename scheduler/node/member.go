@@ -34,8 +34,9 @@ const (
 	// leaseSeconds is how long a leader that has crashed blocks the next election. etcd has no
 	// shorter leases.
 	leaseSeconds = 2
-	// aloneLeaseSeconds lets a standalone scheduler stay leader when its machine is very busy. It
-	// blocks no election: a member replaces its own key.
+	// aloneLeaseSeconds lets a standalone scheduler stay leader when its machine is very busy. The
+	// long lease doesn't delay the election after a restart, because a member that finds its own id
+	// in the leader key overwrites the key at once.
 	aloneLeaseSeconds = 60
 	// A lease is renewed when a third of it has passed, and after a failure every renewPause until
 	// it has expired.
@@ -51,11 +52,11 @@ type member struct {
 	name       string // the value of leaderKey while this member leads
 	ttlSeconds int64
 	now        func() time.Duration       // the clock of leases
-	leadership atomic.Pointer[leadership] // the last one
+	leadership atomic.Pointer[leadership] // the latest leadership, which may have ended; nil before the first
 }
 
-// newMember returns the member of a scheduler. The schedulers are the members of etcd, and have
-// their ids.
+// newMember returns the member of a scheduler. Each scheduler is also a member of etcd, and uses
+// its etcd member id as its name.
 func newMember(etcd *etcdserver.EtcdServer, client *clientv3.Client, alone bool) *member {
 	name := memberID(uint64(etcd.MemberID()))
 	m := &member{etcd: etcd, client: client, name: name, ttlSeconds: leaseSeconds, now: clock.Now}
@@ -65,10 +66,11 @@ func newMember(etcd *etcdserver.EtcdServer, client *clientv3.Client, alone bool)
 	return m
 }
 
-// ttl is how long a lease lasts, and the limit for each request to etcd. A request may get no
-// answer if etcd's leader changes.
+// ttl returns how long a lease lasts. It is also the time limit for each request to etcd. A request
+// needs a limit, because it may never get an answer if etcd's leader changes.
 func (m *member) ttl() time.Duration { return time.Duration(m.ttlSeconds) * time.Second }
 
+// get reads from etcd. It first waits until etcd is ready.
 func (m *member) get(ctx context.Context, key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.ttl())
 	defer cancel()
@@ -79,7 +81,7 @@ func (m *member) get(ctx context.Context, key string, options ...clientv3.OpOpti
 	}
 	res, err := m.client.Get(ctx, key, options...)
 	switch {
-	case err != nil && m.etcd.Leader() == 0:
+	case err != nil && m.etcd.Leader() == 0: // etcd has no leader
 		return nil, m.noMajority()
 	case err != nil:
 		return nil, etcdError("read from etcd", err)
@@ -108,11 +110,12 @@ func recoveryAdvice(etcd *etcdserver.EtcdServer) string {
 	return fmt.Sprintf("; if they are lost for good, restart this scheduler with --recover-cluster %d", id)
 }
 
-// localMeta returns this member's copy of the cluster's record, or zero. It needs no majority.
+// localMeta returns this member's copy of the cluster's record, or the zero Meta if there is none.
+// It needs no majority, because a Serializable read uses only the local data.
 func localMeta(etcd *etcdserver.EtcdServer) (meta cluster.Meta) {
 	req := &etcdserverpb.RangeRequest{Key: []byte(recordPrefix + server.RecordCluster), Serializable: true}
 	if res, err := etcd.Range(context.Background(), req); err == nil && len(res.Kvs) > 0 {
-		_ = json.Unmarshal(res.Kvs[0].Value, &meta) // the leader reports a damaged record
+		_ = json.Unmarshal(res.Kvs[0].Value, &meta) // if the record is damaged, the leader reports that
 	}
 	return meta
 }
@@ -164,19 +167,23 @@ func (m *member) Members(ctx context.Context) (all []server.MemberInfo, leader *
 	if err != nil {
 		return nil, nil, err
 	}
-	leads := ""
+
+	leaderName := ""
 	if len(res.Kvs) > 0 {
-		leads = string(res.Kvs[0].Value)
+		leaderName = string(res.Kvs[0].Value)
 	}
-	if l := m.leadership.Load(); leads == m.name && (l == nil || !l.Valid()) {
-		leads = "" // the key is from before a restart, or this member has lost its lease
+	if leaderName == m.name {
+		if l := m.leadership.Load(); l == nil || !l.Valid() {
+			leaderName = "" // the key is from before a restart, or this member has lost its lease
+		}
 	}
+
 	for _, e := range m.etcd.Cluster().Members() {
 		info := server.MemberInfo{ID: uint64(e.ID), Name: e.Name, ClientURLs: e.ClientURLs, PeerURLs: e.PeerURLs}
 		all = append(all, info)
 	}
 	for i := range all {
-		if memberID(all[i].ID) == leads {
+		if memberID(all[i].ID) == leaderName {
 			leader = &all[i]
 		}
 	}
@@ -193,10 +200,12 @@ func (m *member) Campaign(ctx context.Context) (server.Leadership, error) {
 		revision := int64(0) // the revision of the leader key; 0: there is no key
 		if len(res.Kvs) > 0 {
 			if string(res.Kvs[0].Value) != m.name {
+				// Another member leads. Wait for a deletion of the key that comes after this read.
 				m.awaitDeletion(ctx, res.Header.Revision+1)
 				continue
 			}
-			// Only one process has this id, so an earlier leadership of this member has ended.
+			// The key has this member's id. Only one process has that id, so the key is left from
+			// an earlier leadership that has ended, and may be overwritten.
 			revision = res.Kvs[0].ModRevision
 		}
 		l, err := m.lead(ctx, revision)
@@ -209,16 +218,18 @@ func (m *member) Campaign(ctx context.Context) (server.Leadership, error) {
 	}
 }
 
-// awaitDeletion returns when the key of the leader is deleted at or after a revision, and at the
-// latest after the duration of a lease: the watch may be on a member of etcd that is cut off.
+// awaitDeletion returns when the leader key is deleted at or after the revision from. It returns
+// after the duration of a lease at the latest, because the local member of etcd may be cut off from
+// the others, and would then never see the deletion.
 func (m *member) awaitDeletion(ctx context.Context, from int64) {
 	ctx, cancel := context.WithTimeout(ctx, m.ttl())
 	defer cancel()
 	<-m.client.Watch(ctx, leaderKey, clientv3.WithRev(from), clientv3.WithFilterPut())
 }
 
-// lead writes the leader key if the key still has the given revision, where 0 means no key.
-// Otherwise it returns nil.
+// lead tries to make this member the leader. It writes the leader key, with a new lease, if the key
+// still has the given revision. A revision of 0 means that the key must not exist. If the key has
+// changed, lead returns nil and no error.
 func (m *member) lead(ctx context.Context, revision int64) (server.Leadership, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.ttl())
 	defer cancel()
@@ -234,11 +245,15 @@ func (m *member) lead(ctx context.Context, revision int64) (server.Leadership, e
 		return nil, etcdError("write to etcd", err)
 	}
 	if !res.Succeeded {
-		return nil, nil // another member was faster; the lease expires
+		return nil, nil // another member was faster; the unused lease expires by itself
 	}
 	l := &leadership{
-		client: m.client, lease: lease.ID, ttl: m.ttl(), revision: res.Header.Revision,
-		now: m.now, done: make(chan struct{}),
+		client:   m.client,
+		lease:    lease.ID,
+		ttl:      m.ttl(),
+		revision: res.Header.Revision,
+		now:      m.now,
+		done:     make(chan struct{}),
 	}
 	l.extend(start)
 	m.leadership.Store(l)
@@ -250,15 +265,14 @@ func (m *member) lead(ctx context.Context, revision int64) (server.Leadership, e
 //
 // Invariants:
 //
-//  1. The lease expires in this member before it expires in etcd: the member counts from before it
-//     sent the renewal, and also while its machine sleeps.
-//  2. A write succeeds only while the key of the leader is the one that this leadership has
-//     written.
+//  1. The lease expires in this member before it expires in etcd. The member counts the lease from
+//     before it sent the renewal, and its clock keeps running while its machine sleeps.
+//  2. A write succeeds only if the leader key has not changed since this leadership wrote it.
 type leadership struct {
 	client   *clientv3.Client
 	lease    clientv3.LeaseID
 	ttl      time.Duration
-	revision int64 // the revision of leaderKey
+	revision int64 // the revision at which this leadership wrote leaderKey
 	now      func() time.Duration
 
 	expires atomic.Int64 // when the lease ends, by the clock l.now
@@ -266,6 +280,8 @@ type leadership struct {
 	done    chan struct{} // closed by end
 }
 
+// extend lets the lease last for l.ttl after from, the time just before its grant or renewal was
+// requested.
 func (l *leadership) extend(from time.Duration) { l.expires.Store(int64(from + l.ttl)) }
 
 // Valid implements server.Leadership.
@@ -309,8 +325,8 @@ func (l *leadership) renew() {
 	}
 }
 
-// Save implements server.Leadership. If the outcome is unknown, the leadership ends: the write may
-// still take effect, and must not overwrite a later write.
+// Save implements server.Leadership. If the write fails, the leadership ends. The write may still
+// take effect later, and could then overwrite a newer write of the same leadership.
 func (l *leadership) Save(records map[string][]byte) error {
 	var writes []clientv3.Op
 	for name, value := range records {
@@ -340,5 +356,5 @@ func (l *leadership) Resign(ctx context.Context) {
 	l.stop()
 	ctx, cancel := context.WithTimeout(ctx, resignLimit)
 	defer cancel()
-	_, _ = l.client.Revoke(ctx, l.lease) // deletes the key
+	_, _ = l.client.Revoke(ctx, l.lease) // etcd deletes the leader key with its lease
 }
