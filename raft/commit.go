@@ -6,12 +6,13 @@ import "fmt"
 
 // maybeCommit raises the leader's commit index to the highest index that is safe.
 //
-// You may assume that this node is the leader. The leader has a progress for itself too.
+// You may assume that this node is the leader. r.leader.progress has the progress of each member,
+// including the leader.
 //
 // Let n be the highest index that a quorum has on disk. quorumValue computes n from the field match
 // of each member's progress. r.leader.termStart is the index of the first entry of the leader's own
 // term.
-//   - If n >= r.leader.termStart, the commit index rises to n. The commit index never falls.
+//   - If n >= r.leader.termStart, the commit index becomes max(r.log.committed, n).
 //   - If n < r.leader.termStart, nothing changes. Entry n is of an earlier term, and a later leader
 //     can still replace such an entry (§5.4.2, figure 8).
 //

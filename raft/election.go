@@ -58,19 +58,21 @@ func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.
 // You may assume that this node is allowed to campaign.
 //
 // The node takes one of two roles:
-//   - Candidate, if the argument force or Config.DisablePreVote is true. The node enters the next
-//     term (enterTerm), votes for itself, and sends MsgVote with Force = force.
-//   - Pre-candidate, in all other cases. The node only asks whether it would win. The node keeps
-//     r.term and r.vote, and sends MsgPreVote with Term = r.term+1.
+//   - If force is true or Config.DisablePreVote is true, the node becomes a candidate. The node
+//     enters the next term (enterTerm), and votes for itself. Its requests have the type MsgVote,
+//     and Force = force.
+//   - Otherwise the node becomes a pre-candidate, which only asks whether it would win. r.term and
+//     r.vote don't change. Its requests have the type MsgPreVote, and Term = r.term+1.
 //
 // In both roles:
-//   - The node knows no leader, and has a new r.candidate and a new election timeout.
+//   - The node knows no leader, and has a new election timeout.
+//   - r.candidate, which collects the responses of one campaign, is new.
 //   - Every other voter gets a request (members, isVoter). Index and LogTerm of the request are the
 //     index and the term of this node's last entry.
 //   - The requests must leave only after the write to disk (sendDeferred), because a crash must not
 //     undo the candidate's own vote.
-//   - The node's own vote counts. So if this node is the only voter, the node becomes the leader at
-//     once.
+//   - The node counts as having granted its own request. So if this node is the only voter, the
+//     node becomes the leader at once.
 func (r *raft) campaign(force bool) {
 	if force || r.cfg.DisablePreVote {
 		r.becomeCandidate()
@@ -131,30 +133,32 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 //
 // You may assume that m.Term == r.term for a MsgVote, and m.Term >= r.term for a MsgPreVote.
 //
-// The node grants a request only if the candidate's log is up to date. Any other log could lack
-// committed entries (§5.4.1). Up to date means that the candidate's last entry has a higher term
-// than this node's last entry, or has the same term and at least the same index:
-//
-//	m.LogTerm > r.log.lastTerm || m.LogTerm == r.log.lastTerm && m.Index >= r.log.last()
+// Both kinds of request are rejected if the candidate's log is not up to date. Such a log could
+// lack committed entries (§5.4.1). To decide, compare the last entries of the two logs. The
+// candidate's log is up to date in two cases:
+//   - The candidate's last entry has a higher term: m.LogTerm > r.log.lastTerm.
+//   - The terms are equal, and the candidate's log is at least as long: m.Index >= r.log.last().
 //
 // For a MsgVote with an up-to-date log, r.vote decides. A node has one vote per term, so that a
 // term has at most one leader (§5.2):
 //   - The node has voted for m.From: grant again. The first response was perhaps lost.
-//   - The node has voted for another node: reject.
+//   - The node has voted for another node, or for itself: reject.
 //   - The node has not voted, and knows no leader of this term: grant.
 //   - The node has not voted, but knows a leader of this term: you can grant or reject. The
 //     candidate can't win anyway.
 //
-// A granted MsgVote sets r.vote, and restarts the election timer: r.electionElapsed becomes 0. A
-// rejected MsgVote does neither.
+// A granted MsgVote sets r.vote to m.From, and restarts the election timer: r.electionElapsed
+// becomes 0. A rejected MsgVote does neither.
 //
 // A MsgPreVote changes no state. The node grants a MsgPreVote if all these conditions hold:
 //   - The candidate's log is up to date.
 //   - m.Term > r.term.
 //   - heardFromLeader reports false: this node knows of no leader that is alive.
 //
-// The Term of the MsgPreVoteResp is m.Term for a grant, and max(r.term, m.Term-1) for a rejection.
-// m.Term-1 is the candidate's own term, and the candidate would ignore a lower term.
+// The Term of the MsgPreVoteResp depends on the decision:
+//   - For a grant, Term is m.Term.
+//   - For a rejection, Term is max(r.term, m.Term-1). The sender of a MsgPreVote is still in the
+//     term m.Term-1, and would ignore a response with a lower term.
 //
 // Example: a MsgPreVote with Term 6 is rejected. If r.term is 8, the response has Term 8. If r.term
 // is 3, the response has Term 5.
@@ -198,10 +202,11 @@ func (r *raft) hasPriority(m *Message) bool {
 }
 
 // handleVoteResp counts m, the response to a request for a vote or a pre-vote. Responses can arrive
-// late or twice. m belongs to the present campaign in these three cases:
+// late or twice. m belongs to the present campaign in each of these three cases:
 //   - This node is a candidate, m is a MsgVoteResp, and m.Term == r.term.
-//   - This node is a pre-candidate, and m is a MsgPreVoteResp that rejects.
-//   - This node is a pre-candidate, m is a MsgPreVoteResp that grants, and m.Term == r.term+1.
+//   - This node is a pre-candidate, and m is a MsgPreVoteResp with Reject = true.
+//   - This node is a pre-candidate, m is a MsgPreVoteResp with Reject = false, and
+//     m.Term == r.term+1.
 //
 // In these cases, record m in r.candidate, and check whether the election is decided (countVotes).
 // If a voter responds twice, only its first response counts.
@@ -238,16 +243,19 @@ func (r *raft) recordVote(id uint64, granted bool) {
 // You may assume that this node is a candidate or a pre-candidate.
 //
 // There are four cases:
-//   - A quorum has granted pre-votes. The node becomes a candidate of the next term, and asks for
-//     votes with Force = false.
-//   - A quorum has granted votes. The node becomes the leader of r.term.
+//   - This node is a pre-candidate, and a quorum has granted its request. The node begins the real
+//     election: it becomes a candidate of the next term, votes for itself, and asks for votes with
+//     Force = false.
+//   - This node is a candidate, and a quorum has granted its request. The node becomes the leader
+//     of r.term.
 //   - No quorum is possible any more, even if all missing responses are grants. The node has lost
 //     (loseElection).
 //   - Otherwise nothing changes.
 //
 // When the node has become the leader:
 //   - The timers are reset (enterTerm, with the present term), and r.candidate is nil.
-//   - The node has the state of a leader (initLeader).
+//   - r.role is StateLeader, r.lead is r.id, and r.leader has the state of a new leader
+//     (initLeader).
 //   - The log ends with a new, empty entry (appendEntry). Entries of earlier terms will be
 //     committed together with this entry (§5.4.2, §8).
 //
@@ -285,12 +293,9 @@ func (r *raft) loseElection() {
 //     begin (dissertation §9.6).
 //  2. m is a MsgVote with Force = false, and this node still trusts its present leader
 //     (sticksToLeader; §6). No state changes, and the result is false.
-//  3. m is any other message. The node becomes a follower in m.Term (becomeFollower; §5.1), and the
-//     result is true.
-//
-// In case 3, the node's leader depends on m.Type:
-//   - If only leaders send this type (fromLeader), the node's leader is m.From.
-//   - Otherwise the node knows no leader.
+//  3. In all other cases the node becomes a follower in m.Term (becomeFollower; §5.1), and the
+//     result is true. If only leaders send messages of m.Type (fromLeader), the node's new leader
+//     is m.From. Otherwise the node knows no leader (None).
 func (r *raft) enterLaterTerm(m *Message) bool {
 	switch m.Type {
 	case MsgPreVote:

@@ -103,14 +103,14 @@ func (s *MemoryStorage) Append(entries []Entry) error {
 	return nil
 }
 
-// ApplySnapshot replaces the log and the current snapshot by snap, which this node has received.
-// Afterwards the log has no entries, and Term(snap.Metadata.Index) returns snap.Metadata.Term.
-// ApplySnapshot doesn't change the hard state: the caller does that.
+// ApplySnapshot replaces the log and the current snapshot s.snap by the argument snap, which this
+// node has received. Afterwards the log has no entries, and Term(snap.Metadata.Index) returns
+// snap.Metadata.Term. ApplySnapshot doesn't change the hard state: the caller does that.
 //
 // You may assume that snap never changes, so snap needs no copy.
 //
-// If snap.Metadata.Index is not above the index of the current snapshot, ApplySnapshot returns an
-// error and changes nothing.
+// If snap.Metadata.Index <= s.snap.Metadata.Index, snap is not newer than the current snapshot.
+// Then ApplySnapshot returns an error and changes nothing.
 func (s *MemoryStorage) ApplySnapshot(snap Snapshot) error {
 	if snap.Metadata.Index <= s.snap.Metadata.Index {
 		return fmt.Errorf("snapshot at %d is not newer than the one at %d", snap.Metadata.Index, s.snap.Metadata.Index)
@@ -120,17 +120,18 @@ func (s *MemoryStorage) ApplySnapshot(snap Snapshot) error {
 	return nil
 }
 
-// CreateSnapshot makes a new current snapshot. The argument data is the application's state after
-// the entry at index. Followers that need a snapshot will get this one. The snapshot's metadata has
-// the given index, the term of the entry at that index, and a copy of conf. The copy is necessary
-// because the caller can change conf later. The log doesn't change.
+// CreateSnapshot makes a new snapshot, which replaces the current snapshot s.snap. Followers that
+// need a snapshot will get the new one. The log doesn't change. The new snapshot has:
+//   - Data: the argument data, which is the application's state after the entry at index.
+//   - Metadata: index, the term of the entry at index, and a copy of conf. The copy is necessary
+//     because the caller can change conf later.
 //
 // You may assume that data never changes. data is not copied.
 //
-// In two cases CreateSnapshot returns an error and changes nothing:
-//   - The log doesn't have the entry at index. The error wraps ErrCompacted or ErrUnavailable, as
-//     Term returns them.
-//   - index is not above the index of the current snapshot.
+// In two cases CreateSnapshot returns an error and changes nothing. Check them in this order:
+//  1. Term(index) returns ErrCompacted or ErrUnavailable: the log doesn't have the entry. The error
+//     of CreateSnapshot wraps that error.
+//  2. index <= s.snap.Metadata.Index: the new snapshot would not be newer than the current one.
 func (s *MemoryStorage) CreateSnapshot(index uint64, conf ConfState, data []byte) error {
 	term, err := s.Term(index)
 	if err != nil {

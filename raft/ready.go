@@ -55,8 +55,8 @@ type write struct {
 //   - Between a call of Ready and the next call of Advance, the result is false.
 //   - At other times, the result is true if Ready would set any field other than Number.
 //
-// Ready builds some messages itself, so these messages are not in the outbox yet. They count as
-// work too, and outputDue reports whether there are any.
+// Some messages, such as a leader's appends, are not in the outbox yet, because they are built only
+// during Ready. These messages count as work too. outputDue reports whether Ready would build any.
 //
 // The answer must be exact. After a wrong false, the node makes no progress. After a wrong true,
 // the caller loops forever. HasReady changes no state and doesn't read Storage.
@@ -100,32 +100,39 @@ func (r *raft) outputDue() bool {
 }
 
 // Ready returns the work that is new since the last Ready. No piece of work is returned twice. The
-// result has:
-//   - HardState, if the hard state differs from lastHard, the value that was returned last.
-//   - SoftState, if the soft state differs from lastSoft in the same way.
-//   - The entries and the snapshot in the log's unstable part that no earlier Ready has returned.
-//   - The messages and read states in the outbox. Call buildOutput first, which adds messages to
-//     the outbox. The outbox is empty afterwards.
-//   - The committed entries with log.applying < index <= applyLimit. Config.MaxApplyBytes limits
-//     their total size in one Ready.
+// result has these fields:
+//   - Number: 1 for the first Ready, 2 for the second, and so on.
+//   - HardState: set only if the hard state differs from rn.lastHard. rn.lastHard then becomes the
+//     new hard state.
+//   - SoftState: set only if the soft state differs from rn.lastSoft. rn.lastSoft then becomes the
+//     new soft state.
+//   - Entries and Snapshot: what the log's unstable part has, and no earlier Ready has returned.
+//   - MustSync: true if the result has a new term, a new vote, entries to write, or a snapshot.
+//   - Messages and ReadStates: the contents of the outbox. Call buildOutput first, which adds
+//     messages to the outbox. The outbox is empty afterwards.
+//   - CommittedEntries: the entries with log.applying < index <= applyLimit. Config.MaxApplyBytes
+//     limits their total size in one Ready.
 //
-// If the result has committed entries, log.applying becomes the index of the last one. A leader
-// counts the bytes of its uncommitted entries, in order to limit them. releaseUncommitted subtracts
-// the returned committed entries from that count.
+// If the result has CommittedEntries:
+//   - log.applying becomes the index of the last of these entries.
+//   - Pass these entries to releaseUncommitted. A leader counts the bytes of its uncommitted
+//     entries, and these entries no longer count.
 //
 // The caller owns the result, and is allowed to add elements to its slices with Go's append. Adding
 // elements must not change the node. The entries are shared with the log, not copied (U3). So a
 // slice that shares an array with the node must have no spare capacity.
 //
-// Ready.Messages begins with the messages of outbox.immediate. The field Ready.immediate is the
-// number of messages that can leave before the write to disk:
+// Ready.Messages has first the messages of outbox.immediate, and then the messages of
+// outbox.deferred. The field Ready.immediate says how many of the first messages can leave before
+// the write to disk:
 //   - 0 if durableTerm != term, which means that the term is not on disk yet. If messages left now,
 //     the node could lead the same term a second time after a crash.
 //   - 0 if Config.SequentialAppend is set.
 //   - Otherwise the number of messages from outbox.immediate.
 //
 // Each Ready also adds one record to log.writes. The record says what the caller will write for
-// this Ready. The node needs the record later, because its state can change during the write.
+// this Ready. The node's state can change during the write, so the node later needs the record to
+// know what has become durable.
 //
 // There are two failures:
 //   - If the caller has not called Advance for the previous Ready, Ready panics with ErrReadyTwice.
@@ -268,13 +275,14 @@ func (u *unstable) takeSnapshot() *Snapshot {
 // Advance tells the node that the caller is done with the last Ready. Afterwards the caller is
 // allowed to call Ready again.
 //
-// If Config.AsyncStorage is set, Advance does nothing more. Otherwise Advance also records two
-// facts:
-//  1. The write of the last Ready is durable (persistedTo).
-//  2. The entries up to log.applying are applied (appliedTo).
+// If Config.AsyncStorage is set, Advance does nothing more. Otherwise Advance takes two steps, in
+// this order:
+//  1. Record that the write of the last Ready is durable (persistedTo).
+//  2. If no snapshot is pending now (log.snapshot is nil), record that the entries up to
+//     log.applying are applied (appliedTo).
 //
-// Skip step 2 if a snapshot has arrived after the last Ready, and so is still pending. log.applying
-// is then already the index of that snapshot, but the caller has not applied the snapshot yet.
+// A snapshot is still pending in step 2 if it has arrived after the last Ready. log.applying is
+// then already the index of that snapshot, but the caller has not applied the snapshot yet.
 //
 // If there was no Ready since the last Advance, Advance panics with ErrAdvanceWithoutReady.
 func (rn *RawNode) Advance() {
@@ -316,16 +324,18 @@ func (rn *RawNode) Applied(index uint64) {
 
 // persistedTo records that the caller has finished the write of every Ready with Number <= number.
 //
-// log.writes has one record for each Ready whose write has not been reported as finished before
-// this call. You may assume that the entries and the snapshot of each record are still current:
-// other code corrects the records when the log is truncated, or when a newer snapshot arrives.
+// log.writes has one record for each write that was unfinished until now, oldest first.
 //
-// For each record whose write has now finished:
-//   - The record's term is durable (durableTerm).
-//   - The record's entries are durable (stableTo). Newer entries of the log are not durable yet.
-//   - If the record has a snapshot, that snapshot is no longer pending, and its index counts as
-//     applied (appliedTo).
-//   - The record is removed from log.writes.
+// You may assume that no record describes entries or a snapshot that the log has replaced since.
+// Other code corrects the records when the log is truncated, or when a newer snapshot arrives.
+//
+// For each record w with w.number <= number:
+//   - The term w.term is durable (durableTerm).
+//   - The entries up to w.last are durable (stableTo). Later entries of the log are not durable
+//     yet.
+//   - If w has a snapshot, that snapshot is no longer pending: log.snapshot becomes nil. The
+//     snapshot's index counts as applied (appliedTo).
+//   - w is removed from log.writes.
 //
 // At the end, always call [raft.persisted]. That function lets a leader count its own durable
 // entries for the quorum.

@@ -80,19 +80,22 @@ func (r *raft) sendAppends() error {
 //   - Index and LogTerm: the index and the term of entry p.next-1. With these two fields the
 //     follower checks that the logs are equal up to that entry (§5.3).
 //   - Commit: the leader's commit index.
-//   - Context: the number of the present round of heartbeats, r.leader.reads.round.
+//   - Context: r.leader.reads.round. The leader numbers its rounds of heartbeats for reads (stage
+//     2bc).
 //
 // What changes in p depends on p.state:
 //   - ProgressProbe: p.next is a guess, and doesn't change. p.probeSent becomes true, so that the
 //     leader waits for a response before the next append.
 //   - ProgressReplicate, and the append has entries: p.next becomes the index after the last sent
-//     entry. Record the append in the window, which lists the appends that are not acknowledged yet
-//     (inflights.add, with the size from totalBytes).
+//     entry. Add the append to p.inflights, the list of the appends that are not acknowledged yet.
+//     inflights.add takes the index of the last sent entry, and the size of the sent entries
+//     (totalBytes).
 //   - ProgressReplicate, and the append has no entries: nothing changes.
 //
-// If the log returns ErrCompacted for the term or for the entries, the follower gets a snapshot
-// instead (sendSnapshot). After any other error of Storage, sendAppend sends nothing and returns
-// the error.
+// Reading the entries or the term of entry p.next-1 can fail. Then no MsgApp is sent:
+//   - If the error is ErrCompacted, the follower needs a snapshot instead. Return the result of
+//     sendSnapshot.
+//   - Return any other error of Storage.
 func (r *raft) sendAppend(p *progress) error {
 	prev := p.next - 1
 	prevTerm, err := r.log.term(prev)
@@ -131,33 +134,34 @@ func (p *progress) sent(entries []Entry) {
 //
 // You may assume that m comes from the leader of r.term.
 //
-// First check whether the log has an entry with the index m.Index and the term m.LogTerm
-// ([raftLog.matches]). If the term of entry m.Index is compacted, which means deleted from the log,
-// the log counts as having that entry.
+// m.Index and m.LogTerm describe the leader's entry just before m.Entries. The follower accepts the
+// append if its log matches at m.Index ([raftLog.matches]), and otherwise rejects the append. The
+// log matches in two cases:
+//   - The log has an entry with the index m.Index and the term m.LogTerm.
+//   - The entry at m.Index is compacted (deleted from the log), and its term is no longer known.
+//     Such an entry was committed, so the leader has the same entry.
 //
-// If the log has that entry, the follower accepts the append. Let end = m.Index + len(m.Entries).
-//   - Afterwards the log has all of m.Entries ([raftLog.push]).
-//   - Two entries conflict if they have the same index but different terms. If an entry of the log
-//     conflicts with an entry of m, remove that entry and all later entries from the log
-//     ([unstable.truncate]). Without a conflict, remove nothing: m can be an old message, and the
-//     log can have correct entries after end.
+// When the follower accepts, let end = m.Index + len(m.Entries):
+//   - Two entries conflict if they have the same index but different terms. Remove the first entry
+//     of the log that conflicts with an entry of m, and all later entries ([unstable.truncate]).
+//   - Without a conflict, remove nothing. m can be an old message, and the log can have correct
+//     entries after end.
+//   - Then append the entries of m that the log doesn't have ([raftLog.push]).
 //   - The commit index rises to min(m.Commit, end) (commitTo).
 //   - The follower acknowledges the index end (ackAppend), even if its log is longer. The entries
 //     after end could be from another leader.
 //
-// A compacted entry at m.Index counts as a match, because it was committed. If the log has no match
-// for m.Index and m.LogTerm, the follower rejects the append (sendDeferred). The rejection has
-// these fields, where term(k) is the term of the follower's entry k:
-//   - Index = m.Index, and Context = m.Context.
-//   - Hint = k, the highest index in the follower's log with k <= m.Index and term(k) <= m.LogTerm.
-//     After k the two logs can't be equal, so the leader can skip whole terms (end of §5.3).
-//   - LogTerm = term(k).
+// When the follower rejects, it tells the leader where the two logs can still be equal. So the
+// leader can skip whole terms (end of §5.3). Let term(k) be the term of the follower's entry k.
+// Search backwards from m.Index, or from the end of the log if the log is shorter. Stop at the
+// first index k with term(k) <= m.LogTerm. The search also stops at an index k whose term is
+// compacted. The response (sendDeferred) has these fields:
+//   - Reject = true, Index = m.Index, and Context = m.Context.
+//   - Hint = k.
+//   - LogTerm = term(k), or 0 if that term is compacted.
 //
 // Example: the follower's entries 1 to 5 have the terms 1 1 2 4 4. m has Index 5 and LogTerm 3. The
 // rejection has Hint 3 and LogTerm 2.
-//
-// The search for k can reach an index whose term is compacted. Then Hint is that index, and LogTerm
-// is 0.
 //
 // One shortcut is optional. If m.Index < r.log.committed, the follower can leave its log unchanged,
 // and acknowledge r.log.committed. Committed entries are equal in both logs.
@@ -270,23 +274,23 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 // An acknowledgement (m.Reject is false) proves that the two logs are equal up to m.Index:
 //   - p.match becomes max(p.match, m.Index). If p.match has risen, the leader tries to commit more
 //     entries (maybeCommit).
-//   - If p.next <= p.match now, p.next must rise too, to keep P1.
-//   - The appends up to m.Index are removed from the window of appends in flight
-//     (inflights.freeTo).
+//   - p.next becomes max(p.next, p.match+1), with the new p.match.
+//   - The appends that end at an index <= m.Index are no longer in flight. Remove them from
+//     p.inflights (inflights.freeTo).
 //   - In ProgressProbe, the state becomes ProgressReplicate if m.Index >= p.next-1.
 //   - In ProgressSnapshot, the state becomes ProgressReplicate if p.match >= p.pendingSnapshot.
 //
-// A rejection says that the follower lacks the leader's entry m.Index. A rejection is stale, and
-// changes nothing, in each of these cases:
+// A rejection (m.Reject is true) says that the follower lacks the leader's entry m.Index. In each
+// of these cases the rejection is out of date, and changes nothing:
 //   - m.Index <= p.match.
-//   - The state is ProgressProbe, and m.Index != p.next-1.
+//   - The state is ProgressProbe, and m.Index != p.next-1. So m doesn't answer the present probe.
 //   - The state is ProgressSnapshot.
 //
 // Any other rejection sets the state to ProgressProbe, and lowers p.next in two steps:
-//  1. Find k, the last index at which the two logs can still be equal. k is the highest index in
-//     the leader's log with k <= m.Hint and term(k) <= m.LogTerm. Here term(k) is the term of the
-//     leader's entry k. If the search reaches an index whose term is compacted (deleted from the
-//     log), k is that index.
+//  1. Find k, the last index at which the two logs can still be equal. Let term(k) be the term of
+//     the leader's entry k. Search backwards from m.Hint, or from the end of the log if the log is
+//     shorter. Stop at the first index k with term(k) <= m.LogTerm. The search also stops at an
+//     index k whose term is compacted (deleted from the log).
 //  2. Set p.next = max(p.match+1, min(m.Index, k+1)).
 //
 // Example: the leader's entries 1 to 5 have the terms 1 1 4 4 5, and p.match is 0. A rejection has

@@ -9,17 +9,20 @@ import "fmt"
 // applied.
 //
 // Below, first is storage's FirstIndex, and last is storage's LastIndex. The entries before first
-// are in the snapshot, so the application has them already, and must not apply them again. The
-// result has these fields:
+// are in the snapshot, so the application has them already, and must not apply them again. With
+// a = max(applied, first-1), the result has these fields:
 //
-//	applied        max(the argument applied, first-1)
-//	applying       the same value as the field applied
-//	committed      max(hard.Commit, the argument applied, first-1)
+//	applied        a
+//	applying       a
+//	committed      max(hard.Commit, a)
 //	lastConfIndex  last
 //
-// hard.Commit can be too low, because the caller doesn't always sync a new commit index.
-// lastConfIndex is last because any entry could be a configuration change, and newRaftLog doesn't
-// search the log.
+// Example: first is 6, applied is 0, and hard.Commit is 3. Then applied, applying and committed are
+// all 5 in the result.
+//
+// hard.Commit can be lower than a, because the caller doesn't always sync a new commit index.
+// lastConfIndex is an upper bound for the index of the last configuration change. newRaftLog
+// doesn't search the log for that change, so the bound is last.
 //
 // All entries are durable, so the log's unstable part has no entries. Set the other fields so that
 // the invariants in the comments of the types raftLog and unstable hold.

@@ -7,24 +7,26 @@ import (
 
 // Snapshots (§7): a follower whose next entry is compacted receives the state instead.
 
-// sendSnapshot sends the snapshot of Storage to the follower p.id, in a MsgSnap. The message can
-// leave before the write to disk ([raft.send]). Afterwards p.state is ProgressSnapshot, and
-// p.pendingSnapshot is the index of the snapshot. In this state the leader sends the follower no
-// appends.
+// sendSnapshot tries to send the snapshot of Storage to the follower p.id.
 //
 // You may assume that this node is the leader, and that the follower needs a compacted entry.
 //
-// In two cases sendSnapshot sends nothing and returns nil:
-//   - p.active is false: the follower has not responded lately. Don't even ask Storage for a
-//     snapshot, because a snapshot is expensive.
-//   - Storage returns ErrSnapshotTemporarilyUnavailable: the snapshot is not ready yet.
+// The first case that fits applies:
+//  1. p.active is false: the follower has not responded lately. Send nothing, and return nil. Don't
+//     even ask Storage for a snapshot, because a snapshot is expensive.
+//  2. Storage.Snapshot returns ErrSnapshotTemporarilyUnavailable: the snapshot is not ready yet.
+//     Send nothing, and return nil.
+//  3. Storage.Snapshot returns any other error. Change nothing, and return the error.
+//  4. The index of the snapshot is below p.next, so the snapshot doesn't cover the entry that the
+//     follower needs. Change nothing, and return an error.
+//  5. Otherwise send the snapshot in a MsgSnap. The message can leave before the write to disk
+//     ([raft.send]).
 //
-// In both cases p.state becomes ProgressProbe, and p.probeSent becomes true. The leader then tries
+// After the cases 1 and 2, p.state is ProgressProbe, and p.probeSent is true. The leader then tries
 // again after the follower's next response to a heartbeat.
 //
-// In two other cases sendSnapshot returns an error and changes nothing:
-//   - Storage returns any other error.
-//   - The index of the snapshot is below p.next.
+// After case 5, p.state is ProgressSnapshot, and p.pendingSnapshot is the index of the snapshot. In
+// this state the leader sends the follower no appends.
 func (r *raft) sendSnapshot(p *progress) error {
 	if !p.active {
 		p.probeAfterSnapshot(false)
@@ -67,7 +69,8 @@ func (m *Message) checkSnapshot() error {
 // You may assume that m comes from the leader of r.term, and that the snapshot is valid.
 //
 // The first case that fits applies:
-//  1. meta.Index <= r.log.committed. Nothing changes.
+//  1. meta.Index <= r.log.committed. The snapshot has nothing new, and the node's state doesn't
+//     change.
 //  2. The log has an entry with meta.Index and meta.Term ([raftLog.matches]). The commit index
 //     becomes meta.Index. All entries stay, because the follower has perhaps acknowledged the
 //     entries after meta.Index.
@@ -76,18 +79,18 @@ func (m *Message) checkSnapshot() error {
 // After case 3:
 //   - The log has no entries. Its last index is meta.Index, and its last term is meta.Term.
 //   - r.log.committed and r.log.applying are meta.Index. r.log.applied doesn't change.
-//   - The snapshot is pending in the log's unstable part, and the next Ready returns the snapshot
-//     in place of the entries that it covers.
-//   - r.log.writes, the list of unfinished writes, is empty. The reason: a write that began before
-//     the snapshot arrived can still end, and must then mark nothing as durable.
+//   - The snapshot is pending: it is in the log's unstable part, and no Ready has returned it yet.
+//     The next Ready returns the snapshot, and none of the old entries.
+//   - r.log.writes, the list of unfinished writes, is empty. A write that began before the snapshot
+//     arrived can still end. That write has the old log, so it must mark nothing as durable.
 //   - meta.ConfState is the node's configuration (newMembership, switchToConfig), even if this node
 //     is not a member of that configuration.
-//   - The log has its own copy of the metadata (ConfState.clone), because other nodes can share m.
-//     The snapshot's Data needs no copy.
+//   - The pending snapshot has its own copy of the metadata (ConfState.clone), because other nodes
+//     can share m. The snapshot's Data needs no copy.
 //
 // In all three cases the follower answers with a MsgAppResp that must leave only after the write to
-// disk (sendDeferred). The Index of the response is the new value of r.log.committed: the two logs
-// are equal up to that index.
+// disk (sendDeferred). The Index of the response is r.log.committed at the end of this call: the
+// two logs are equal up to that index.
 //
 // If Storage fails, handleSnapshot returns the error, changes nothing and sends nothing.
 func (r *raft) handleSnapshot(m *Message) error {
@@ -119,9 +122,9 @@ func (l *raftLog) restore(s *Snapshot) {
 	l.lastTerm = s.Metadata.Term
 }
 
-// reportSnapshot tells the leader whether its snapshot has arrived at the member with this id.
-// Without the report, the leader would wait forever for a lost snapshot. Below, p is the progress
-// of that member.
+// reportSnapshot handles the transport's report about a snapshot that this node has sent to the
+// member id. The argument status says whether the snapshot has arrived. Without the report, the
+// leader would wait forever for a lost snapshot. Below, p is the progress of that member.
 //
 // In each of these cases nothing changes:
 //   - This node is not the leader.
