@@ -97,14 +97,20 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 // newest view of each region, and the view of the read's region decides whether the read is
 // allowed.
 //
-// Follow the steps in the comment of the type replica.View. For these steps, [RaftStore.now]
-// returns the present time, and contextOf converts rc to the type that the view needs.
+// Follow the three steps in the comment of the type replica.View: check the view, take an engine
+// snapshot, and compare the view with the newest view. For these steps, [RaftStore.now] returns the
+// present time, and contextOf converts rc to the type that the view needs.
 //
-// On success byLease returns true and a [regionSnapshot] with the region and the term of the view.
+// On success byLease returns a [regionSnapshot] and true. The regionSnapshot has the engine
+// snapshot, and the region and the term of the view from the first step.
 //
-// byLease returns false if the view doesn't allow the read, if the region has no view, or if the
-// engine fails. No engine snapshot stays open then. The caller then passes the read to the store's
-// loop, which serves the read or returns an error.
+// byLease returns false in each of these cases, and leaves no engine snapshot open:
+//   - The region has no view.
+//   - The check in the first step or in the third step fails.
+//   - The engine fails.
+//
+// After false, the caller passes the read to the store's loop, which serves the read or returns an
+// error.
 func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
 	view := s.views.of(rc.GetRegionId())
 	if view == nil || !view.Serves(contextOf(rc), s.opts.ClusterID, rc.GetTerm(), s.now()) {

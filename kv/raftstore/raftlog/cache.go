@@ -30,16 +30,17 @@ type regionLog struct {
 // cache is empty.
 func (r *regionLog) cacheFrom() uint64 { return r.state.Last.Index + 1 - uint64(len(r.cache)) }
 
-// cacheAppend updates r.cache after entries have been written. lastBefore is the index of the log's
-// last entry before the write.
+// cacheAppend adds entries to r.cache, the region's newest entries in memory. It runs after entries
+// have been written to the engine. lastBefore is the index of the log's last entry before the
+// write.
 //
 // You may assume that entries is not empty, and that r.cache is empty or ends at lastBefore.
 //
 // Afterwards:
 //   - r.cache has the old entries with an index < entries[0].Index, followed by the new entries.
 //     The other old entries are dropped.
-//   - No element of the old cache has been overwritten (G4). Callers of Entries can still hold
-//     slices of the old array.
+//   - No element of the old r.cache has been overwritten in its array (G4 in doc.go). Callers of
+//     Entries can still hold slices of that array.
 //   - r.cacheBytes (for this region) and l.cacheBytes (for all regions) are again the size of the
 //     cached entries. The helpers cacheCount and cacheDrop update both counters.
 //

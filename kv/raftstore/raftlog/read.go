@@ -32,26 +32,27 @@ func (l *engineLog) Bytes(region uint64) uint64 {
 //   - The result always has entry lo, even if that entry is larger than maxBytes.
 //   - Further entries follow as long as the total size (sizeOf) is at most maxBytes.
 //
-// regionWith finds the region's log, and checks that the log has the range. If regionWith fails,
-// Entries returns its error.
-//
 // Example: the entries 5, 6 and 7 have the sizes 40, 80 and 10. With maxBytes 100 the result is
 // only entry 5. With maxBytes 120 the result is 5 and 6.
 //
-// The newest entries are in a cache in memory, which begins at the index that regionLog.cacheFrom
-// returns.
-//   - Take each entry with index >= cacheFrom from the cache, not from the engine.
-//   - Read each older entry from the engine (entryKey, decodeEntry).
-//   - If the whole result is in the cache, return a part of the cache's slice (limitSize), not a
-//     copy.
+// regionWith finds the region's log, and checks that the log has all entries from lo to hi-1. If
+// regionWith fails, Entries returns the error of regionWith.
 //
-// A result must never change later (G4). So Entries never writes to the array of the cache, and an
-// entry from the engine must not point to bytes that the engine can reuse.
+// The newest entries are also in a cache in memory. regionLog.cacheFrom returns the index of the
+// first cached entry.
+//   - If lo >= cacheFrom, return a part of the cache's slice (limitSize), not a copy.
+//   - Otherwise read the entries with index < cacheFrom from the engine (entryKey, decodeEntry). If
+//     the result has further entries, take them from the cache, not from the engine.
 //
-// If the log is damaged, Entries returns an error, and never a shorter result:
-//   - If the engine lacks an entry, the error is corruptEntry(..., "is missing").
-//   - If the engine or its iterator fails, Entries returns that error, with the entry's index and
-//     the region in the text.
+// A result must never change later (G4 in doc.go). So Entries never writes to the array of the
+// cache. An entry from the engine must not share memory with an iterator, because the iterator
+// reuses its memory.
+//
+// If an entry can't be read, Entries returns an error, and never a shorter result:
+//   - If the engine lacks the entry, the error is corruptEntry(..., "is missing").
+//   - If the entry is damaged, the error is the one from decodeEntry.
+//   - If the engine fails, Entries returns the engine's error. For an error of the iterator, add
+//     the entry's index and the region to the text.
 //
 // Entries closes every snapshot and iterator that it opens, also after an error.
 func (l *engineLog) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error) {

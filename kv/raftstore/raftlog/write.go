@@ -107,28 +107,30 @@ func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 	}
 }
 
-// stageAppend adds writes to the batch. These writes store the given entries. The new entries
-// replace all old entries of the region with an index >= entries[0].Index.
+// stageAppend appends entries to the region's log r, but writes nothing to the engine yet. It only
+// adds operations to the engine batch that l is building. The new entries replace all old entries
+// of the region with an index >= entries[0].Index.
 //
 // You may assume that entries is not empty and has consecutive indexes.
 //
-// r.staged is the state that the region's log will have when the batch is written. Set
-// r.staged.Last to the position (index and term) of the last new entry.
-//
-// Once the batch is written:
-//   - The engine has each new entry under its key.
-//   - The engine has no entry of the region after the last new entry. Otherwise a restart would
-//     find old entries of an earlier leader (G2).
-//
-// Example: the log has the entries 6 to 10. After an append of 7 and 8, the log has 6 to 8.
-//
-// The first new entry must come after the compacted entries, and must leave no gap after the log's
-// last entry. Check this condition, and panic if it is false:
+// r.staged is the state that the region's log will have when that batch is written. The first new
+// entry must come after the compacted entries, and must leave no gap after the log's last entry.
+// Check this condition first, and panic if it is false:
 //
 //	r.staged.Truncated.Index < entries[0].Index <= r.staged.Last.Index+1
 //
 // The text of the panic has the region's id, entries[0].Index, and the first and the last index of
 // the log.
+//
+// If the condition holds, r.staged.Last becomes the position (index and term) of the last new
+// entry.
+//
+// Once the batch is written:
+//   - The engine has each new entry under its key.
+//   - The engine has no entry of the region after the last new entry. Otherwise a restart would
+//     find old entries of an earlier leader (G2 in doc.go).
+//
+// Example: the log has the entries 6 to 10. After an append of 7 and 8, the log has 6 to 8.
 func (l *engineLog) stageAppend(r *regionLog, entries []raft.Entry) {
 	first := entries[0].Index
 	last := &entries[len(entries)-1]

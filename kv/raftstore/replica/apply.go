@@ -36,32 +36,41 @@ func (r *Replica) newApplier(w *Work) applier {
 	return applier{writeApplier: writes, replica: r, w: w}
 }
 
-// apply applies the committed entries in their order, with one applier (newApplier). If entries is
-// empty, apply does nothing. The effect of an entry and the answer for its client must be the same
-// on every replica (R1), so both must depend only on the log.
+// apply applies the committed entries in their order. It adds the changes of the data and the
+// answers for the clients to w. If entries is empty, apply does nothing.
 //
-// There are four kinds of entries:
-//   - A configuration change. Pass it to applyConfChange.
-//   - An entry without data. It has no effect. A new leader appends such an entry (Raft §8).
-//   - An entry whose command (command.Decode) is a write. Pass the write to applyWrite.
-//   - An entry with any other command. Pass the command to applyAdmin.
+// Call newApplier once, and use that applier for all entries. The effect of an entry and the answer
+// for its client must be the same on every replica (R1 in doc.go), so both must depend only on the
+// log.
 //
 // Each entry has a result of the type error, which is the answer for the client that proposed the
-// entry. nil means success. Pass each result to entryApplied, which answers the waiting proposals.
-// A result that is not nil doesn't stop apply. applyWrite returns only a result. applyConfChange
-// and applyAdmin return a result and a second value, err.
+// entry. nil means success. A result that is not nil doesn't stop apply.
 //
-// A crash must neither lose an entry nor repeat an entry (R4). So the data is stored together with
-// the applied position, which is the index and the term of the last applied entry:
-//   - After each entry, set r.applied to the position of that entry, even if the entry changes no
+// For each entry:
+//  1. Check that the entry is the next one after r.applied (checkNext).
+//  2. Apply the entry, as the list below describes.
+//  3. Set r.applied to the position (index and term) of the entry, even if the entry changes no
 //     data.
-//   - Every batch of data must end with an operation that stores the applied position. For a batch
-//     that becomes full, batchFor already adds this operation.
+//  4. Pass the entry's result to entryApplied, which answers the waiting proposals.
+//
+// In step 2, the first case that fits applies:
+//   - The entry is a configuration change. Pass the entry to applyConfChange, which returns the
+//     result and a second value, err.
+//   - The entry has no data. It has no effect, and its result is nil. A new leader appends such an
+//     entry (Raft §8).
+//   - The entry's command (command.Decode) is a write. Pass the write to applyWrite, which returns
+//     the result.
+//   - The entry has any other command. Pass the command to applyAdmin, which returns the result and
+//     a second value, err.
+//
+// A crash must neither lose an entry nor repeat an entry (R4). So every batch of data must end with
+// an operation that stores r.applied:
+//   - When a batch becomes full, batchFor adds this operation for you.
 //   - After the last entry, you add this operation to the last batch, with finishBatch. Do so even
 //     if no entry has changed any data.
 //
-// At the end r.inProgress.applied is the index of the last entry. Raft learns the applied index
-// from that field.
+// At the end, set r.inProgress.applied to the index of the last entry. Raft learns the applied
+// index from that field.
 //
 // If an entry can't be applied, apply returns an error and applies no later entry. The store then
 // stops, because a replica that skipped an entry would differ from the other replicas. The errors:
@@ -132,15 +141,14 @@ func (a *applier) applyAdmin(c command.Command, e *raft.Entry) (result, err erro
 // applyWrite applies the committed write c. The returned error is the answer for the client, and
 // nil means success.
 //
-// Add all operations of c to one batch of data (batchFor, engine.Batch.Append). Never add only some
-// of the operations.
-//
-// The region can change between the proposal of a write and this call. The write has no effect in
-// two cases:
-//  1. The Version in the write's epoch differs from the Version of a.region. The error is an
-//     EpochNotMatchError with a.region. ConfVer doesn't matter: ConfVer is about the region's
-//     stores, not about its keys.
-//  2. checkBatch returns an error. applyWrite returns that error.
+// The region can change between the proposal of a write and this call, so the write is checked
+// again. The first case that fits applies:
+//  1. c.Epoch.Version differs from a.region.Epoch.Version. The write has no effect, and the error
+//     is an EpochNotMatchError with a.region. Don't compare ConfVer: a change of the members
+//     doesn't change which keys the region has.
+//  2. checkBatch returns an error. The write has no effect, and applyWrite returns that error.
+//  3. Otherwise add all operations of c to one batch of data (batchFor, engine.Batch.Append), and
+//     return nil. Never add only some of the operations.
 func (a *writeApplier) applyWrite(c *command.Write) error {
 	if c.Epoch.Version != a.region.Epoch.Version {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}

@@ -85,8 +85,9 @@ func (r *Replica) CompactableBytes() uint64 {
 //     before its own entry.
 //   - In this log, the entry at cmd.Index has the term cmd.Term (TermOf).
 //
-// Then c.target becomes cmd.Index, and c.bytes shrinks in proportion. With last as the last index
-// of the log:
+// If a condition is false, nothing changes, and the result is nil. If both hold, c.target becomes
+// cmd.Index. Fewer entries now follow c.target, so c.bytes shrinks in the same proportion. Here
+// last is the last index of the log:
 //
 //	new bytes = old bytes * (last - new target) / (last - old target)
 //
@@ -119,14 +120,19 @@ func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
 // On a leader, first call [compaction.enterTerm]. In a new term, that call resets
 // r.compact.proposed, because a proposal of an earlier term is perhaps lost.
 //
-// Then propose a command.CompactLog for the entry at compactionIndex, if all these conditions hold:
-//   - The log is too long (logTooLong).
-//   - compactionIndex is not 0.
-//   - The last proposed CompactLog is applied: r.compact.proposed <= r.applied.Index. Without this
+// r.compact.proposed is the index of the entry that holds this leader's last CompactLog, or 0.
+// Propose a new command.CompactLog if all these conditions hold:
+//   - The last CompactLog is applied: r.compact.proposed <= r.applied.Index. Without this
 //     condition, the leader would propose again at each tick.
+//   - The log is too long (logTooLong).
+//   - The result of compactionIndex is not 0.
 //
-// r.compact.proposed becomes the index of the new entry. If raft drops the proposal, or if the log
-// can't be read, r.compact.proposed doesn't change, and a later tick tries again.
+// The command's Index is the result of compactionIndex. Its Term is the term of the entry at that
+// index.
+//
+// If raft accepts the proposal, r.compact.proposed becomes the index of the new entry that holds
+// the command. If raft drops the proposal, or if the term can't be read, r.compact.proposed doesn't
+// change. A later tick then tries again.
 func (r *Replica) tickCompaction() {
 	c := &r.compact
 	if !r.node.IsLeader() {
@@ -169,22 +175,23 @@ func (r *Replica) logTooLong() bool {
 // compaction. The compaction should not delete entries that a member still needs, unless that
 // member lags too far.
 //
-// You may assume that this peer is the leader. leaderStatus has the last index and the members'
-// progress.
+// You may assume that this peer is the leader. leaderStatus returns the last index of the log, and
+// the progress of each member.
 //
 // Below, last is the last index, and target is r.compact.target. Compute the result in four steps:
 //  1. For each member, let m = max(Match, Snapshot), from the member's progress. The member has the
 //     entries up to m, or is receiving them in a snapshot. If m is 0, the member has not responded
 //     in this term: use m = r.compact.floor instead. (floor is the value of target at the leader's
 //     first tick in this term.)
-//  2. Ignore each member that lacks too many entries (lagsTooFar). A member lacks last - m entries,
-//     or none if m > last.
+//  2. Each member lacks last - m entries, or 0 entries if m > last. Pass that number to lagsTooFar,
+//     and ignore the member if lagsTooFar reports true.
 //  3. Let n be the minimum of r.applied.Index and the m of each remaining member.
 //  4. The result is n if n >= target and 8*(n - target) >= last - target. Otherwise the result is
 //     0: a compaction of less than one eighth of the entries is not worth its own log entry.
 //
 // Example: target is 20, last and r.applied.Index are 100, and no member is ignored. If the lowest
-// m is 60, the result is 60. If the lowest m is 25, the result is 0.
+// m is 60, the result is 60, because 8*40 >= 80. If the lowest m is 25, the result is 0, because
+// 8*5 < 80.
 func (r *Replica) compactionIndex() uint64 {
 	status := r.leaderStatus()
 	last, target := status.LastIndex, r.compact.target
@@ -231,7 +238,8 @@ func (r *Replica) DataSynced(applied uint64) {
 // truncateLog removes the entries that the log no longer needs. It runs in each turn.
 //
 // Let n = min(r.compact.target, r.compact.durable). The leader has allowed the removal of the
-// entries up to n, and their effects are durable in the data store (R6).
+// entries up to n, and the data that these entries wrote is durable in the data store (R6 in
+// doc.go).
 //   - If n <= r.compact.truncated.Index, these entries are gone already, and nothing changes.
 //   - Otherwise add the removal of the entries up to and including n to w.Log (Batch.Compact).
 //     r.compact.truncated becomes the position (index and term) of entry n.

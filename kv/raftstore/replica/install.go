@@ -138,22 +138,23 @@ func checkHeader(header *snapshot.Header) error {
 // other received snapshots.
 //
 // r.install.received lists the snapshots that have arrived since the last turn. The argument taken
-// is the snapshot that raft has accepted, or nil. taken.Data is the name of that snapshot's file.
+// is the snapshot that raft has accepted, or nil. taken.Data is the name of a file. Below, s is the
+// element of r.install.received whose File is that name. If taken is nil, there is no such element.
 //
-// Add the file of each received snapshot other than taken to w.Discards. r.install.received is
-// empty afterwards.
+// Add the File of each element other than s to w.Discards. r.install.received is empty afterwards.
 //
-// If taken is not nil, begin its installation:
+// If taken is not nil, begin the installation of s:
 //   - Make sure that the region has a log (ensureLogExists). Then add the install record to w.Log
-//     (Batch.Install), with the header from snapshot.EncodeHeader. Once w.Log is written, a restart
-//     finds the snapshot instead of the old log.
-//   - Call r.proposals.snapshotAccepted with the snapshot's position. That call answers the waiting
+//     (Batch.Install). The record has s.File, and s.Header in encoded form (snapshot.EncodeHeader).
+//     Once w.Log is written, a restart finds the snapshot instead of the old log.
+//   - Call r.proposals.snapshotAccepted with s.Header.Position. That call answers the waiting
 //     proposals whose entries this peer will now never apply.
-//   - Pass the snapshot to [Replica.adopt], which sets r.install.current and gives the replica the
-//     snapshot's region.
+//   - Pass s to [Replica.adopt], which sets r.install.current and gives the replica the snapshot's
+//     region.
 //   - Stop raft from returning committed entries (PauseApply). The replica doesn't have the data
 //     yet, so it must apply no entries until the installation has ended.
-//   - Start the installation in this turn: set startPending, and call startInstall.
+//   - Start the installation in this turn: set r.install.startPending to true, and call
+//     startInstall.
 //
 // acceptSnapshot returns the error of snapshot.EncodeHeader.
 func (r *Replica) acceptSnapshot(taken *raft.Snapshot, w *Work) error {
@@ -195,17 +196,18 @@ func (r *Replica) adopt(in *Install) {
 }
 
 // startInstall asks the store to install the snapshot r.install.current. It runs in each turn. If
-// r.install.startPending is false, nothing happens. Otherwise set startPending to false, so that
-// each snapshot starts only once, and do the following.
+// r.install.startPending is false, nothing happens. Otherwise:
+//   - Set r.install.startPending to false, so that each installation starts only once.
+//   - Increase the counter r.install.started by one. Readers use the counter to detect an
+//     installation. An engine snapshot from the time of an installation can have a mix of old and
+//     new data.
+//   - Append a copy of r.install.current to w.Installs. In the copy, the field Records is a new
+//     batch.
 //
-// Append a copy of r.install.current to w.Installs. In the copy, set Install.Records to a new
-// batch. The store writes that batch after all data of the snapshot, to mark the data as valid. The
-// batch has:
-//   - The record of this peer, with the snapshot's region and configuration (PutRecord).
+// The store writes the batch Records after all data of the snapshot, to mark the data as valid. Put
+// two things into that batch. The snapshot's values are in r.install.current.Header:
+//   - A Record with r.peer, and with the snapshot's region and configuration (PutRecord).
 //   - The snapshot's position as the applied position (PutApplied).
-//
-// Increase the counter r.install.started by one. Readers use the counter to detect an installation,
-// because an engine snapshot from the time of an installation can have a mix of old and new data.
 func (r *Replica) startInstall(w *Work) {
 	if !r.install.startPending {
 		return
@@ -220,14 +222,16 @@ func (r *Replica) startInstall(w *Work) {
 }
 
 // Installed tells the peer that a snapshot is installed and durable in the data store. The argument
-// file is the name of that snapshot's file. If the peer is not installing that file, Installed
-// changes nothing and returns false.
+// file is the name of that snapshot's file.
+//
+// If r.install.current is nil, or has another File, Installed changes nothing and returns false.
 //
 // Otherwise Installed returns true, and afterwards:
 //   - r.applied is the position of the snapshot.
 //   - r.install.current is nil.
-//   - Raft is no longer paused (PauseApply), and applies entries again.
-//   - r.install.installed = file, so that the next turn cleans up.
+//   - Raft is no longer paused (PauseApply), and returns committed entries again.
+//   - r.install.installed is file. The next turn then clears the install record and deletes the
+//     file.
 func (r *Replica) Installed(file string) bool {
 	in := r.install.current
 	if in == nil || in.File != file {
@@ -259,14 +263,17 @@ func (r *Replica) clearInstalled(w *Work) {
 // You may assume that r.applied comes from the data store. The raft node doesn't exist yet, and
 // will start paused if r.install.current is not nil.
 //
-// The record can still exist although the installation has finished. A second installation would
-// then overwrite the effects of later entries. An installation writes the applied position last, so
-// r.applied shows whether the installation has finished. recorded.Header, once decoded, has the
-// index of the snapshot:
-//   - If r.applied.Index >= that index, the installation has finished. Set r.install.installed to
-//     recorded.File, so that a later turn cleans up.
-//   - Otherwise the installation must start again from the beginning. Pass the recorded snapshot to
-//     [Replica.adopt], which sets r.install.current. Set r.install.startPending to true.
+// The record can still exist although the installation has finished. Such an installation must not
+// run again, because it would overwrite the data of later entries. An installation writes the
+// applied position last, so r.applied shows whether the installation has finished.
+//
+// Let h be the decoded recorded.Header. h.Position.Index is the index of the snapshot.
+//   - If r.applied.Index >= h.Position.Index, the installation has finished. Set
+//     r.install.installed to recorded.File. A later turn then clears the record and deletes the
+//     file.
+//   - Otherwise the installation must start again from the beginning. Make an Install with the
+//     region's id, recorded.File and h. Pass that Install to [Replica.adopt], which sets
+//     r.install.current. Set r.install.startPending to true.
 //
 // resumeInstall returns the errors of snapshot.DecodeHeader.
 func (r *Replica) resumeInstall(recorded *raftlog.Install) error {

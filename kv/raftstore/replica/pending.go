@@ -38,8 +38,8 @@ func (q *proposalQueue) push(p proposal) { q.queue = append(q.queue, p) }
 // For each proposal p in the queue:
 //   - p.index == index and p.term == term: the applied entry is the entry of p. Answer p with the
 //     arguments err and term.
-//   - p.term < term, with any p.index: answer p with a region.StaleCommandError. Terms never fall
-//     along the log, so the entry of p can't be committed any more: p is lost.
+//   - p.term < term: answer p with a region.StaleCommandError, whatever p.index is. Terms never
+//     fall along the log, so the entry of p can't be committed any more: p is lost.
 //   - Otherwise p keeps waiting.
 //
 // Example: the proposals (index 7, term 2), (9, 2) and (10, 4) wait, and entry (7, 3) is applied.
@@ -65,8 +65,8 @@ func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 // For a proposal p, the first case that fits applies:
 //  1. p.index <= upTo.Index and p.term <= upTo.Term. The peer can't know whether the snapshot
 //     includes p's entry. The answer is a region.UndeterminedError.
-//  2. p.term < upTo.Term. p's entry can't follow the snapshot's last entry, so p is lost. The
-//     answer is a region.StaleCommandError.
+//  2. p.index > upTo.Index and p.term < upTo.Term. Terms never fall along the log, so p's entry
+//     can't follow the snapshot's last entry: p is lost. The answer is a region.StaleCommandError.
 //  3. Otherwise p keeps waiting.
 //
 // Example: upTo has index 10 and term 4. The proposal (index 9, term 3) is case 1, (12, 3) is case
@@ -132,12 +132,13 @@ func (q *proposalQueue) cancel(id uint64) bool {
 //   - p is not cancelled: p keeps waiting.
 //   - p is cancelled, and p.term != leadTerm: answer p with UndeterminedError, and remove p from
 //     the queue.
-//   - p is cancelled, and p.term == leadTerm: p keeps waiting. The outcome of p will be known soon,
-//     and the request perhaps holds latches until then. If a later call has another leadTerm, that
-//     call must answer p.
+//   - p is cancelled, and p.term == leadTerm: p keeps waiting. The outcome of p will be known soon.
+//     The request can hold latches, which must protect its keys until then. p stays cancelled, so a
+//     later call with another leadTerm must answer p.
 //
 // Each turn of each peer calls expireCancelled. So the call must be cheap when no proposal is
-// cancelled.
+// cancelled. The counter q.cancelled is never lower than the number of cancelled proposals in the
+// queue.
 func (q *proposalQueue) expireCancelled(leadTerm uint64, w *Work) {
 	if q.cancelled == 0 {
 		return

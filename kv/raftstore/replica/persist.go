@@ -11,18 +11,18 @@ import (
 // persist adds the Ready rd to w, the work of a turn. w can already contain the work of other
 // peers. Don't remove that work.
 //
-// w.Log gets three things, in this order. The order matters because a large write is split, and
-// after a crash perhaps only the first part is on disk.
-//  1. The snapshot (acceptSnapshot). acceptSnapshot must run even if rd has no snapshot, because it
-//     also discards the received snapshots that raft has refused.
+// Add three things to w.Log, in the order below. The order matters because a large w.Log is written
+// in several parts. After a crash, perhaps only the first parts are on disk.
+//  1. The snapshot (acceptSnapshot). Call acceptSnapshot even if rd.Snapshot is nil, because that
+//     call also discards the received snapshots that raft has refused.
 //  2. The entries (appendEntries).
-//  3. The hard state, if rd has one. The region perhaps has no log yet, so call ensureLogExists
-//     first.
+//  3. The hard state, if rd.HardState is not empty. The region perhaps has no log yet, so call
+//     ensureLogExists first.
 //
 // A message such as a vote must leave only after the state that it reports is on disk. So:
-//   - The immediate messages of rd go to w.Immediate (buildMessages).
-//   - The deferred messages of rd go to w.Deferred (buildMessages).
-//   - If rd needs a sync, w.Durability becomes engine.Synced. Otherwise w.Durability doesn't
+//   - Append the messages of rd.Immediate() to w.Immediate (buildMessages).
+//   - Append the messages of rd.Deferred() to w.Deferred (buildMessages).
+//   - If rd.MustSync is true, w.Durability becomes engine.Synced. Otherwise w.Durability doesn't
 //     change, because another peer's Ready can need the sync.
 //
 // persist returns the error of acceptSnapshot.

@@ -15,18 +15,19 @@ import (
 // Propose asks raft to replicate batch as a command.Write. The command carries the region's present
 // epoch, because the region can change before the entry is applied.
 //
-// id identifies the client's request. checkWrite checks the request with the arguments rc, term and
-// batch.
+// id identifies the client's request. The arguments rc and term are needed only for checkWrite.
 //
 // You may assume that the caller doesn't change batch afterwards.
 //
-// There are three outcomes:
-//   - The write is refused: err is not nil, and the write never takes effect. err is the error of
-//     checkWrite, or engine.ErrTooLarge if the command can't be encoded, or the error of
-//     [Replica.propose].
-//   - batch passes checkWrite and is empty: done is true. The write has succeeded without an entry.
-//   - The command is proposed: done is false and err is nil. The request waits until its entry is
-//     applied ([Replica.propose]). The answer will be in the Work of a later turn.
+// The first case that fits applies:
+//  1. checkWrite returns an error. Return false and that error.
+//  2. batch is empty. Return true and nil: the write has succeeded without an entry.
+//  3. The command can't be encoded. Return false and an error that wraps engine.ErrTooLarge.
+//  4. Otherwise propose the encoded command to raft, and pass the error that raft returns, even
+//     nil, to [Replica.propose]. Return false and the result of [Replica.propose].
+//
+// If err is not nil, the write is refused and never takes effect. If err is nil and done is false,
+// the request waits until its entry is applied. The answer will be in the Work of a later turn.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {
 	if err := r.checkWrite(rc, term, batch); err != nil {
 		return false, err
@@ -70,7 +71,8 @@ func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batc
 }
 
 // propose records that the request with this id waits for its entry. The caller has just proposed
-// that entry to raft, and the argument err is raft's answer. propose itself proposes nothing.
+// that entry to raft, and the argument err is what RawNode.Propose has returned. propose itself
+// proposes nothing.
 //
 // You may assume that, if err is nil, this peer is the leader and the new entry is the last one in
 // its log.

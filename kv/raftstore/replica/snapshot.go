@@ -83,20 +83,25 @@ func (t *OutgoingSnapshots) Release() {
 // result doesn't contain the region's pairs. Other code sends the pairs later, from an engine
 // snapshot that makeSnapshot opens.
 //
-// Open one new engine snapshot of the data store, and leave it open. Store it in cfg.Outgoing with
-// OutgoingSnapshots.add, which returns an id. The result has two fields:
-//   - Data is that id, as 8 bytes in big endian.
-//   - Metadata has the applied position and the configuration. Read both from the engine snapshot
-//     (readState), so that they describe exactly the data that will be sent. The fields of r can be
-//     newer.
+// In each of these cases, return raft.ErrSnapshotTemporarilyUnavailable:
+//   - cfg.Outgoing, the set of open engine snapshots, has reached its limit.
+//   - This peer still waits for its first snapshot, and so has no data (Initialized reports false).
+//   - This peer is installing a snapshot.
+//   - This peer was removed from the region.
 //
-// The error is raft.ErrSnapshotTemporarilyUnavailable in each of these cases:
-//   - cfg.Outgoing has reached its limit of snapshots.
-//   - This peer has no complete data: the peer waits for its first snapshot, is installing a
-//     snapshot, or was removed.
+// Otherwise:
+//  1. Open one new engine snapshot of the data store, cfg.Data.
+//  2. Read the applied position and the peer's Record from that engine snapshot (readState). Don't
+//     use the fields of r instead: they can be newer than the data that will be sent.
+//  3. Leave the engine snapshot open, and store it in cfg.Outgoing. OutgoingSnapshots.add does
+//     that, and returns an id.
 //
-// Other errors come from readState and from the data store. After an error no engine snapshot stays
-// open.
+// The result has two fields:
+//   - Data is the id from step 3, as 8 bytes in big endian.
+//   - Metadata has the applied position and the Record's configuration, both from step 2.
+//
+// makeSnapshot also returns the errors of readState and of the data store. After an error no engine
+// snapshot stays open.
 func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
 	outgoing := r.cfg.Outgoing
 	if len(outgoing.live) >= outgoing.limit || r.installing() || !r.Initialized() || r.removed != nil {

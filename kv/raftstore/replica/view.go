@@ -13,15 +13,17 @@ import (
 
 // publish prepares a new view of this peer for the readers outside the store's loop. publish runs
 // at the end of a turn. r.published is the view that the readers have now. Don't change
-// r.published: Done does that later.
+// r.published: Replica.Done does that later.
+//
+// publish does three things:
 //   - Store the present view ([Replica.view]) in r.next.
 //   - If r.next differs from r.published (sameView reports false), add r.next to w.Views.
 //   - If r.next.LeaseUntil < r.published.LeaseUntil, the lease has become shorter or is gone. Then
 //     also revoke the published lease (RevokeLease).
 //
-// The revocation is necessary because of the order in a turn: first the revocations are published,
-// then the messages leave, and then w.Views is published. A message can make another peer the
-// leader, so the old lease must end before the messages leave.
+// Adding r.next to w.Views is not enough to end a lease. A turn first publishes w.Revoked, then
+// sends the messages, and only then publishes w.Views. A message can make another peer the leader,
+// so the old lease must end before the messages leave.
 func (r *Replica) publish(w *Work) {
 	r.next = r.view()
 	if r.next.LeaseUntil < r.published.LeaseUntil {
@@ -88,20 +90,23 @@ func (r *Replica) view() View {
 }
 
 // leaseUntil returns the time until which readers are allowed to use the data store without asking
-// this peer. No other peer can become the leader before this time, unless this peer transfers its
-// leadership. (In that case [Replica.publish] revokes the lease first.) Raft's lease lasts
-// LeaseTicks more ticks, counted from the last tick, so the time is:
+// this peer. No other peer can become the leader before this time. The only exception is a transfer
+// of the leadership, and then [Replica.publish] revokes the lease first.
+//
+// In each of these cases there is no lease, and the result is 0:
+//   - Raft has no lease: LeaseTicks returns 0.
+//   - The peer has applied no entry of raft's current term yet. The data store could then lack
+//     writes that earlier leaders have acknowledged.
+//   - The peer was removed from the region: r.removed is not nil.
+//
+// Otherwise raft's lease lasts LeaseTicks more ticks, counted from the last tick. The result is:
 //
 //	r.tickedAt + r.node.LeaseTicks() * Config.TickInterval
 //
 // r.tickedAt is the time at which the last tick was due. Don't use the present time instead: the
 // present time can be later than r.tickedAt, and the lease would be too long.
 //
-// In each of these cases there is no lease, and the result is 0:
-//   - Raft has no lease: LeaseTicks returns 0.
-//   - The peer has applied no entry of its current term. The data store could then lack writes that
-//     earlier leaders have acknowledged.
-//   - The peer was removed.
+// Example: r.tickedAt is 5s, LeaseTicks is 8, and TickInterval is 100ms. The result is 5.8s.
 func (r *Replica) leaseUntil() time.Duration {
 	ticks := r.node.LeaseTicks()
 	if ticks == 0 || r.applied.Term != r.node.Term() || r.removed != nil {

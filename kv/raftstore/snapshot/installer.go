@@ -45,10 +45,11 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 	return &Installer{file: bufio.NewReader(file), header: h, records: records, limit: batchBytes}
 }
 
-// Next returns the next batch of writes that install the snapshot's file in the data store. After
-// the last batch, Next returns io.EOF. A batch is valid until the next call.
+// Next returns the next batch of writes for the data store. Together, the batches replace the
+// region's data by the key-value pairs in the snapshot's file. After the last batch, Next returns
+// io.EOF. A batch is valid until the next call.
 //
-// You may assume that the caller does the following:
+// You may assume that:
 //   - The caller writes the batches in their order, with engine.Buffered.
 //   - After io.EOF, the caller makes everything durable with an empty engine.Synced batch.
 //   - After a crash, the caller starts again with a new Installer, unless the installation was
@@ -58,17 +59,19 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 // family of snapshotCFs. The batches contain these operations, in this order, and no others:
 //  1. The first batch begins with the deletion of the region's range in each of these column
 //     families.
-//  2. The pairs of the file follow. Installer.begin starts to read the file, and Installer.read
-//     returns its next chunk. openPairs gives the pairs of a chunk.
+//  2. The pairs of the file follow. Call Installer.begin once, to read and check the file's header.
+//     After that, each call of Installer.read returns the next chunk, and verifies it. openPairs
+//     returns the pairs of a chunk. The file's last chunk is the end chunk, which has no pairs.
 //  3. The last batch ends with in.records, the operations that mark the installation as complete.
-//     Add in.records only after the whole file has been read and verified.
+//     Add in.records only after Installer.read has returned the end chunk. Only then is the whole
+//     file verified.
 //
 // These rules limit the size of a batch:
-//   - Each batch has as many pairs as fit into in.limit bytes. A pair needs
-//     len(key) + len(value) + engine.OpOverhead bytes.
+//   - A batch that has no operation yet (no pair and no deletion) always takes the next pair, even
+//     if that pair is larger than in.limit. So no batch is empty.
+//   - Any other batch takes the next pair if the batch, with that pair, has at most in.limit bytes.
+//     A pair adds len(key) + len(value) + engine.OpOverhead bytes to Batch.Size.
 //   - If only some pairs of a chunk fit, keep the other pairs in in.rest for the next batch.
-//   - If the batch has no operation yet (no pair and no deletion), add the next pair even if that
-//     pair is larger than in.limit. So no batch is empty.
 //   - in.records goes into the last batch even if that batch then exceeds in.limit.
 //
 // Besides io.EOF, the errors are:

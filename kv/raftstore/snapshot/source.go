@@ -83,13 +83,15 @@ func (s *Source) first() (Chunk, error) {
 	return s.finishChunk(0), nil
 }
 
-// fillChunk appends pairs to s.chunk, the chunk under construction (appendPair), and returns the
-// number of these pairs. You may assume that s.chunk has no pairs yet.
+// fillChunk reads key-value pairs from s.snap, and appends them to s.chunk (appendPair). s.chunk is
+// the chunk under construction. The result count is the number of appended pairs.
 //
-// The pairs come from the column family snapshotCFs[s.family], in the order of their keys, from
-// s.next up to the end of the region's range. The first pair is always taken, even if it is too
-// large for a chunk. Each further pair is taken as long as the chunk, with its checksum, still
-// fits:
+// You may assume that s.chunk has no pairs yet.
+//
+// The pairs come from the column family snapshotCFs[s.family], in the order of their keys. Their
+// keys are >= s.next, and in the region's range, s.header.Region.Range. The first pair is always
+// taken, even if it is too large for a chunk. Each further pair is taken as long as the chunk, with
+// its checksum, still fits:
 //
 //	len(s.chunk) + pairBytes(key, value) + sumBytes <= s.chunkBytes
 //
@@ -100,8 +102,8 @@ func (s *Source) first() (Chunk, error) {
 //
 // When fillChunk returns, no iterator is open, and s.next shares no memory with an iterator.
 //
-// fillChunk returns the errors of the engine, including Iterator.Err. Check Err when the iterator
-// has no more pairs, because a failed iterator has no more pairs either.
+// fillChunk returns the errors of the engine, including Iterator.Err. An iterator that has failed
+// looks like an iterator at its end. So check Err when the iterator has no more pairs.
 func (s *Source) fillChunk() (count int, err error) {
 	keys := s.header.Region.Range
 	it, err := s.snap.Iterator(snapshotCFs[s.family], engine.IterOptions{Lower: s.next, Upper: keys.End})

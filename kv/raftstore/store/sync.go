@@ -32,9 +32,8 @@ func (s *Store) requestDataSync(p *peer) {
 	}
 }
 
-// startDataSync begins a sync of the data store, if one is needed. list has the effects of this
-// turn, and startDataSync returns the new list. s.syncing.waiting has the peers that wait for a
-// sync.
+// startDataSync begins a sync of the data store, if one is needed. The argument list has the
+// effects of this turn so far. s.syncing.waiting has the peers that wait for a sync.
 //
 // You may assume that the sync runs after the data writes of this turn.
 //
@@ -44,11 +43,11 @@ func (s *Store) requestDataSync(p *peer) {
 //
 // Otherwise one sync begins, for all waiting peers:
 //   - Increase s.syncing.token by one. The token is the number that identifies this sync.
-//   - Append a SyncData effect with that token to list.
-//   - Set s.syncing.running, and count the sync in stats.DataSyncs.
+//   - Set s.syncing.running to true, and count the sync in stats.DataSyncs.
 //   - Move each peer from s.syncing.waiting to s.syncing.covered, together with its present applied
 //     index (NeedsDataSync returns that index). Entries that the peer applies later are not part of
 //     this sync.
+//   - Append a SyncData effect with the new token to list, and return the longer list.
 func (s *Store) startDataSync(list []Effect) []Effect {
 	q := &s.syncing
 	needed := len(q.waiting) > 0 || s.changesNeedSync()

@@ -15,13 +15,15 @@ func (s *Store) NextTick() time.Duration { return s.nextTick }
 // tick gives the peers the ticks that have become due. The argument now is the present time. Ticks
 // are due at s.nextTick, s.nextTick+TickInterval, s.nextTick+2*TickInterval, and so on.
 //
+// Only the peers in s.awake get ticks. The other peers hibernate (stage 5e).
+//
 // If now < s.nextTick, or if the store has ended, nothing happens. Otherwise:
-//   - Each awake peer gets all ticks with a due time <= now, the oldest tick first. A peer is awake
-//     unless it hibernates (stage 5e). Each tick carries its due time.
-//   - If more than maxTicks ticks are due, the peers get only the last maxTicks ticks. That is
-//     enough to end every lease and every timeout.
-//   - s.nextTick becomes the first due time > now.
-//   - The awake peers are queued for a turn.
+//  1. Find the ticks with a due time <= now. If there are more than maxTicks, keep only the newest
+//     maxTicks ticks. That number of ticks is enough to end every lease and every timeout.
+//  2. Give these ticks to each awake peer, the oldest tick first. Pass the due time of each tick to
+//     Replica.Tick, not the time now.
+//  3. s.nextTick becomes the first due time > now.
+//  4. Queue the awake peers for a turn.
 //
 // Example: nextTick is 100, TickInterval is 10, and now is 125. Each awake peer gets ticks with the
 // times 100, 110 and 120, and nextTick becomes 130.

@@ -79,10 +79,12 @@ func (s *Store) Done(now time.Duration) {
 // You may assume that the driver has carried out all effects of the turn.
 //
 // Afterwards:
-//   - Replica.Done has been called for every peer in s.turn.processed. A peer that has more work
-//     after that call (HasReady) is queued again.
+//   - Replica.Done has been called for every peer in s.turn.processed. These are the peers whose
+//     Ready was part of this turn.
+//   - Each of these peers that has more work after its Done (HasReady) is queued for the next turn.
 //   - s.turn.processed and s.turn.work are empty for the next turn.
-//   - The store has forgotten the destroyed peers whose logs are removed (forgetDestroyed).
+//   - forgetDestroyed has been called. It lets the store forget the regions whose logs this turn
+//     has removed.
 func (s *Store) finishTurn() {
 	for _, p := range s.turn.processed {
 		p.Done()
@@ -252,17 +254,19 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 // effects. Put the effects in the order in which the struct replica.Work declares its fields. The
 // comments of these fields give the reasons.
 //
-// Each kind of work has its effect:
-//   - Each list of views (w.Revoked, w.Views) becomes its own Publish.
-//   - A list of messages is passed to [Store.send], which adds the effects for these messages.
-//   - w.Log becomes one WriteLog with w.Durability. countLogWrite counts the write.
-//   - Each batch of w.Data becomes one WriteData. stats.DataWrites counts each write.
-//   - The answers become one Answer.
+// These fields of w become effects. The list below is sorted by kind, not in the order of the
+// effects:
+//   - w.Revoked and w.Views: one Publish for each of the two lists.
+//   - w.Immediate and w.Deferred: pass each of the two lists to [Store.send], which appends the
+//     effect for these messages.
+//   - w.Log: one WriteLog with w.Durability. Count the write with countLogWrite.
+//   - w.Data: one WriteData for each batch. Count each write in stats.DataWrites.
+//   - w.Answers: one Answer with all the answers.
 //
-// The effects of [Store.background] come last.
+// An empty field gets no effect. So an empty w.Log gets no WriteLog, even if w.Durability asks for
+// a sync.
 //
-// An effect without content is left out. An empty w.Log is not written, even if w.Durability asks
-// for a sync.
+// At the end, call [Store.background], which appends the effects that run in the background.
 func (s *Store) effects(w *replica.Work) []Effect {
 	var list []Effect
 	if len(w.Revoked) > 0 {
