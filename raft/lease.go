@@ -9,13 +9,13 @@ package raft
 //
 // The result is true if all these conditions hold. hasLease, leaseFrom and leaseRevoked are fields
 // of r.leader.reads.
-//   - hasLease is true: a quorum has answered a round of heartbeats. (Given code sets hasLease only
-//     with the ReadMode ReadLease.)
+//   - hasLease is true: a quorum has answered a round of heartbeats. You don't have to check the
+//     ReadMode, because given code sets hasLease only in the mode ReadLease.
 //   - r.now - leaseFrom < Config.LeaseTicks. r.now is the present tick, and leaseFrom is the tick
 //     at which that round began.
-//   - No leadership transfer is in progress.
-//   - leaseRevoked is false. The field is true if the leader has told a node to campaign in this
-//     term. That node can win before the lease ends.
+//   - No leadership transfer is in progress: r.leader.transferee is None.
+//   - leaseRevoked is false. The field is true if the leader has sent a MsgTimeoutNow in this term.
+//     The receiver of that message can win an election before the lease ends.
 func (r *raft) inLease() bool {
 	q := &r.leader.reads
 	unexpired := r.now-q.leaseFrom < uint64(r.cfg.LeaseTicks)

@@ -116,30 +116,34 @@ func (c *membership) members() []uint64 {
 // apply returns the configuration that results from the change cc. The old configuration c and its
 // lists must not change (M4). The helpers insertSorted and [remove] return new lists.
 //
-// If cc.Changes is empty, cc asks to leave a joint configuration. The voters of the result are
-// c.voters. The learners of the result are c.learners together with c.learnersNext.
+// First check c and cc. The error is ErrBadConfChange in each of these cases:
+//   - c has no voters: this node doesn't know any configuration yet (M1).
+//   - c is joint, and cc.Changes is not empty.
+//   - c is not joint, and cc.Changes is empty.
+//   - An element of cc.Changes has the NodeID None, or an unknown Type.
 //
-// Otherwise the elements of cc.Changes take effect in their order. Each element makes one node a
-// voter, makes one node a learner, or removes one node. The result is a joint configuration in each
-// of these cases:
-//   - Compared with c.voters, the number of added voters plus the number of removed voters is at
-//     least 2. An old and a new majority could then have no node in common.
+// If cc.Changes is empty, cc asks to leave the joint configuration. The result is not joint. Its
+// voters are c.voters. Its learners are c.learners together with c.learnersNext.
+//
+// If cc.Changes is not empty, its elements take effect in their order. Each element makes one node
+// a voter, makes one node a learner, or removes one node. After the last element, the result
+// becomes a joint configuration if at least one of these conditions holds:
+//   - Two or more ids differ between c.voters and the new voters. An old and a new majority could
+//     then have no node in common. Each added voter and each removed voter counts, so {1, 2, 3} and
+//     {1, 2, 4} differ in two ids.
 //   - cc.Transition is not ConfChangeAuto.
 //
-// A joint result has these fields:
-//   - outgoing is c.voters, the old voters.
-//   - autoLeave is (cc.Transition != ConfChangeJointExplicit).
+// In a joint result:
+//   - voters has the new voters, and outgoing has the old voters, c.voters.
+//   - autoLeave is true, unless cc.Transition is ConfChangeJointExplicit.
 //   - An old voter that becomes a learner is in learnersNext, not in learners. That node still
 //     votes until the joint configuration ends.
 //
 // Example: the voters are 1, 2 and 3. cc adds the voter 4 and makes 3 a learner. The result has the
 // voters 1, 2, 4, the outgoing voters 1, 2, 3, and 3 in learnersNext.
 //
-// The error is ErrBadConfChange in each of these cases:
-//   - c has no voters: this node doesn't know any configuration yet (M1).
-//   - c is joint and cc has Changes, or c is not joint and cc has no Changes.
-//   - A change has the node None or an unknown type.
-//   - The result is not valid ([membership.check]).
+// Last, check the result with [membership.check]. If the result is not valid, the error is
+// ErrBadConfChange.
 func (c *membership) apply(cc ConfChange) (membership, error) {
 	switch {
 	case len(c.voters) == 0:
@@ -232,14 +236,15 @@ func symmetricDifference(a, b []uint64) int {
 	return n
 }
 
-// assumedConfIndex returns the highest index at which the log could have a configuration change,
-// without a search of the log. A new leader uses the result as its first pendingConfIndex, and
-// accepts no new change until that index is applied.
+// assumedConfIndex returns the first value of pendingConfIndex for a new leader. The leader accepts
+// no new configuration change until it has applied the entry at that index.
 //
 // You may assume that the leader has not yet appended the empty entry with which its term begins.
 //
-// Any entry in the log, committed or not, could be a change from an earlier leader. The new leader
-// must wait for such a change, because two changes in progress would allow two leaders.
+// The result is the highest index at which the log could have a configuration change. Don't search
+// the log. Instead treat every entry, committed or not, as a possible change from an earlier
+// leader. The new leader must wait for such a change, because two changes in progress would allow
+// two leaders.
 func (r *raft) assumedConfIndex() uint64 { return r.log.last() }
 
 // checkProposedConf checks a proposed configuration change. The argument data is the encoded change
@@ -249,10 +254,12 @@ func (r *raft) assumedConfIndex() uint64 { return r.log.last() }
 // You may assume that this node is the leader.
 //
 // The first case that fits gives the error:
-//  1. ErrConfChangePending if r.leader.pendingConfIndex > r.log.applied. A change depends on the
-//     result of the change before it (§6).
-//  2. ErrBadConfChange if data doesn't decode, or if the change can't be applied to r.members. Such
-//     a change must not enter the log.
+//  1. An earlier change is perhaps not applied yet: r.leader.pendingConfIndex > r.log.applied. The
+//     error is ErrConfChangePending. The leader must wait, because each change builds on the result
+//     of the change before it (§6).
+//  2. data doesn't decode. The error is ErrBadConfChange.
+//  3. The change can't be applied to r.members. The error is ErrBadConfChange, because an
+//     impossible change must not enter the log.
 func (r *raft) checkProposedConf(data []byte) error {
 	if r.leader.pendingConfIndex > r.log.applied {
 		return fmt.Errorf("at index %d: %w", r.leader.pendingConfIndex, ErrConfChangePending)
@@ -279,24 +286,28 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 // switchToConfig changes the configuration of this node to next. First call noteRemoval with next,
 // while r.members is still the old configuration. Then set r.members = next.
 //
-// The responses that have already arrived can be enough for a quorum of the new configuration.
-// Perhaps no further message arrives, so switchToConfig must check that at once. What to do depends
-// on the node's role.
+// The rest depends on the node's role. The responses that have already arrived can be enough for a
+// quorum of the new configuration. The node must check that now, because perhaps no further message
+// arrives.
 //
-// On a leader, afterwards:
-//   - Each member of the new configuration has a progress, and no other node has one (progressOf).
-//   - If the target of a leadership transfer is not a voter, the transfer is aborted
+// A leader does these things:
+//   - It updates r.leader.progress (progressOf). Each member of the new configuration has a
+//     progress afterwards, and no other node has one.
+//   - If the target of a leadership transfer is no longer a voter, the leader aborts the transfer
 //     (abortTransfer).
-//   - The lease is gone, because a quorum of the old configuration granted the lease (dropLease).
-//   - Entries that a quorum of the new configuration has stored are committed. Reads that such a
-//     quorum has acknowledged are confirmed (maybeCommit, confirmReads).
-//   - If the leader is no longer a voter, it has tried to transfer its leadership
+//   - It gives up its lease (dropLease), because a quorum of the old configuration granted the
+//     lease.
+//   - It commits the entries that a quorum of the new configuration has stored (maybeCommit).
+//   - It confirms the reads that a quorum of the new configuration has acknowledged (confirmReads).
+//   - If the leader is no longer a voter, it tries to transfer its leadership
 //     (maybeTransferAfterRemoval).
 //
 // On a candidate or pre-candidate:
 //   - If the node is still [raft.promotable] (allowed to campaign), it counts its votes again
 //     (countVotes).
 //   - Otherwise the node becomes a follower without a leader, in the same term.
+//
+// A follower has nothing more to do.
 func (r *raft) switchToConfig(next membership) {
 	r.noteRemoval(&next)
 	r.members = next
@@ -323,11 +334,14 @@ func (r *raft) noteRemoval(next *membership) {
 	}
 }
 
-// progressOf returns a list with one progress for each id in members, in the order of members. A
-// member that has a progress in r.leader.progress keeps that progress unchanged. Any other member
-// gets a new progress (newProgress), in which the field active is true.
+// progressOf returns the leader's list of progress for a new configuration. The argument members
+// has the ids of all members of that configuration.
 //
 // You may assume that r.leader is not nil.
+//
+// The result has one progress for each id, in the order of members:
+//   - If r.leader.progress has a progress for the id, use that progress unchanged.
+//   - Otherwise use a new progress from newProgress, which already sets the field active to true.
 func (r *raft) progressOf(members []uint64) []progress {
 	list := make([]progress, 0, len(members))
 	for _, id := range members {
@@ -364,8 +378,8 @@ func (r *raft) leaderAfterSwitch() {
 // The entry has the type EntryConfChange. Its data is the encoding of an empty ConfChange, which
 // means "leave the joint configuration".
 //
-// The limits for proposals don't apply to this entry, because a busy cluster must not stay in a
-// joint configuration.
+// Append this entry even when the leader would refuse a client's proposal because of a limit. A
+// busy cluster must not stay in a joint configuration.
 func (r *raft) maybeLeaveJoint() {
 	if r.role != StateLeader || !r.members.autoLeave || r.leader.pendingConfIndex > r.log.applied {
 		return

@@ -9,8 +9,8 @@ import "fmt"
 // transferLeader handles a request to move the leadership to another node, the target. The argument
 // named "to" is the id of the target.
 //
-// The leader has two fields for a transfer in progress: transferee is the target of that transfer,
-// and transferElapsed counts its ticks.
+// r.leader has two fields for a transfer in progress. transferee is the target of that transfer,
+// and transferElapsed counts the ticks since that transfer began.
 //
 // On a node that is not the leader:
 //   - If the node knows no leader, or if Config.DisableForwarding is set, the error is ErrNoLeader.
@@ -18,17 +18,21 @@ import "fmt"
 //
 // On the leader, the first case that fits applies:
 //  1. The target is not a voter. The error is ErrBadTransfer, and nothing changes.
-//  2. The target is the leader itself. A transfer in progress ends (abortTransfer).
-//  3. The target is the transferee already. Nothing changes. Don't reset transferElapsed: a client
-//     that repeats its request could then block all writes forever.
-//  4. Otherwise the target becomes the transferee, and replaces any earlier transferee.
-//     transferElapsed becomes 0.
+//  2. The target is the leader itself. Abort the transfer in progress, if there is one
+//     (abortTransfer).
+//  3. The target is the transferee already. Nothing changes, not even transferElapsed. If each
+//     request reset transferElapsed, a client that repeats its request could block all writes
+//     forever.
+//  4. Otherwise a new transfer begins, and replaces any earlier transfer. transferee becomes the
+//     target, and transferElapsed becomes 0.
 //
 // In case 4 there is one more step:
 //   - If the target has the leader's whole log, tell the target to campaign now
 //     (maybeSendTimeoutNow).
 //   - Otherwise set sendIfEmpty in the target's progress. The leader will then send an append even
 //     without new entries, because earlier appends can be lost.
+//
+// If a case names no error, the result is nil.
 func (r *raft) transferLeader(to uint64) error {
 	switch {
 	case r.role != StateLeader && (r.lead == None || r.cfg.DisableForwarding):
@@ -84,11 +88,13 @@ func (r *raft) maybeSendTimeoutNow(p *progress) {
 	r.send(Message{Type: MsgTimeoutNow, To: p.id})
 }
 
-// tickTransfer counts one tick in transferElapsed. When a transfer has lasted Config.ElectionTicks
-// ticks, tickTransfer aborts the transfer, so that the leader accepts proposals again.
+// tickTransfer ends a leadership transfer that takes too long, so that the leader accepts proposals
+// again. It runs at each tick, even if no transfer is in progress.
 //
-// You may assume that this node is the leader. The function runs at each tick, also without a
-// transfer.
+// You may assume that this node is the leader.
+//
+// First add one to r.leader.transferElapsed. Then abort the transfer if
+// transferElapsed >= Config.ElectionTicks.
 func (r *raft) tickTransfer() {
 	r.leader.transferElapsed++
 	if r.leader.transferElapsed >= r.cfg.ElectionTicks {
@@ -120,11 +126,15 @@ func (r *raft) maybeTransferAfterRemoval() {
 // abortTransfer ends the transfer in progress. The leader accepts proposals again.
 func (r *raft) abortTransfer() { r.leader.transferee = None }
 
-// handleTimeoutNow handles a request to campaign at once. If m.From is not this node's current
-// leader, nothing changes. Otherwise the node stores the term of the request in r.timeoutNowTerm,
-// and campaigns now if it can (maybeCampaignForTransfer).
+// handleTimeoutNow handles m, a MsgTimeoutNow. With this message a leader asks this node to
+// campaign at once.
 //
 // You may assume that m.Term == r.term.
+//
+// There are two cases:
+//   - m.From is not r.lead, the leader that this node follows. Nothing changes.
+//   - Otherwise remember the request: set r.timeoutNowTerm to m.Term. Then call
+//     maybeCampaignForTransfer, which campaigns now if the node can.
 func (r *raft) handleTimeoutNow(m *Message) {
 	if r.lead != m.From {
 		return
