@@ -110,32 +110,42 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 }
 
 // applyConfChange applies the entry e, which changes the region's members. Afterwards raft and
-// a.region have the same members, on every replica.
+// a.region have the same members, on every replica. The return value named result is the answer for
+// the proposer. The return value named err stops the store if it is not nil.
 //
-// decodeConfChange returns two things from e: raft's ConfChange, and a memberChange. The
-// memberChange has the peer that the proposal is about, and the region's epoch at the time of the
-// proposal. If e doesn't decode, return that error as err, and the store stops. In all other cases
-// err is nil, and result is the answer for the proposer.
+// First decode e.Data with decodeConfChange. If that fails, return its error as err. In all other
+// cases err is nil. decodeConfChange returns two values:
+//   - Raft's ConfChange, with the list Changes.
+//   - A memberChange. It has the peer to add, change or remove, and the epoch that the region had
+//     at the time of the proposal.
 //
-// In two cases nothing changes:
-//   - The ConfVer in the memberChange differs from the region's ConfVer: the members have changed
-//     since the proposal was checked. result is an EpochNotMatchError.
-//   - Raft refuses the ConfChange. result is raft's error.
+// There are two kinds of entries. A normal entry has one or two Changes. An empty entry has no
+// Changes: raft itself has proposed that entry, to end a joint configuration.
 //
-// Otherwise, afterwards:
-//   - Raft (a.replica.node) has applied the ConfChange, and a.conf is its new configuration.
-//   - a.region has each member exactly once, and its ConfVer has grown by one. Build a new slice of
-//     peers. Don't modify the old slice, because copies of the region share that slice.
-//   - The peer's Record on disk has a.conf and a.region. The record is in the same batch as the
-//     applied position (batchFor), so a crash can't separate the two.
-//   - If this peer is no longer a member, it is marked as removed ([Replica.detectRemoval]).
+// The first case that fits applies:
+//  1. The entry is normal, and the ConfVer in the memberChange differs from a.region's ConfVer. The
+//     members have changed since the proposal. Nothing changes, and result is an
+//     EpochNotMatchError.
+//  2. Raft (a.replica.node) refuses to apply the ConfChange. Nothing changes, and result is raft's
+//     error.
+//  3. Otherwise raft has applied the ConfChange, and result is nil.
 //
-// Raft's ConfChange has a list, Changes. Compute the new peers of a.region from Changes[0] alone.
-// You may assume that Changes[1], if it exists, only turns a voter into a learner (joint.go). It
-// neither adds nor removes a peer.
+// In case 3 there is more to do:
+//   - Set a.conf to raft's new configuration.
+//   - For a normal entry, update a.region as described below. An empty entry doesn't change
+//     a.region.
+//   - Write the peer's Record with the new a.conf and a.region. Use the batch that also gets the
+//     applied position (batchFor), so that a crash can't separate the two.
+//   - If this peer is no longer a member, mark it as removed ([Replica.detectRemoval]).
 //
-// If Changes is empty, raft itself has proposed the entry, to end a joint configuration. Two things
-// are different for such an entry: don't check ConfVer, and don't change a.region.
+// To update a.region, add one to its ConfVer, and give it a new slice Peers. Don't modify the old
+// slice, because copies of the region share that slice. Changes[0] decides about the peer of the
+// memberChange:
+//   - If Changes[0] removes the peer, the new slice doesn't contain the peer.
+//   - Otherwise the new slice contains the peer exactly once, even if the peer was a member before.
+//
+// You may assume that Changes[1], if it exists, only turns a voter into a learner (joint.go). So
+// Changes[1] has no effect on Peers.
 func (a *applier) applyConfChange(e *raft.Entry) (result, err error) {
 	cc, change, err := decodeConfChange(e.Data)
 	if err != nil {
@@ -240,17 +250,20 @@ func (r *Replica) Removed() bool { return r.removed != nil }
 // removedReason is the reason given to requests that are pending when the peer is destroyed.
 const removedReason = "the peer was removed from its region"
 
-// Destroy adds to w all the work that deletes this peer. Afterwards no request waits for the peer,
-// and a restart doesn't start the peer again:
-//   - Answer all pending requests with an error (FailPending with removedReason).
-//   - Discard the received snapshots (discardSnapshots).
-//   - Append a View to w.Views in which only Region, Peer and Removed are set.
+// Destroy deletes this peer from the store. It doesn't write to the disk itself, but adds the work
+// to w. When that work is done, no request waits for the peer, and a restart doesn't start the peer
+// again.
 //
-// Make these three changes to the data store, all in one batch:
-//   - Delete the peer's data ([Replica.deleteRange]), but only if the peer is Initialized. A peer
-//     that is not Initialized has no data, and its empty range would mean all keys.
+// End the peer's activity:
+//   - Answer all pending requests with an error (FailPending, with removedReason as the reason).
+//   - Discard the received snapshots (discardSnapshots).
+//   - Append a View to w.Views. Set only its fields Region, Peer and Removed.
+//
+// Make these three changes to the data store, all in one batch of w.Data:
+//   - If the peer is Initialized, delete the data in its region's range ([Replica.deleteRange]). A
+//     peer that is not Initialized has no data, and its empty range would mean all keys.
 //   - Delete the peer's applied position (appliedKey in engine.Meta).
-//   - Make the peer's record a tombstone.
+//   - Write the peer's Record with Tombstone set.
 //
 // Don't delete the peer's log. If the store crashes before the batch is durable, the peer starts
 // again and needs its log.

@@ -86,22 +86,26 @@ type mergeProgress struct {
 	ended         bool             // the target has taken over this region
 }
 
-// Merge proposes to merge this region into the neighbouring region target. The command.PrepareMerge
-// has the present epochs of both regions.
+// Merge proposes to merge this region, the source, into the neighbouring region target. The entry
+// is a command.PrepareMerge with the present epochs of both regions. The argument id identifies the
+// client's request.
 //
 // You may assume that this peer is the leader.
 //
+// The first case that fits applies:
+//  1. The merge is impossible. Return the error of checkMerge.
+//  2. At least one peer of the source, voter or learner, lacks entries of this leader's log.
+//     raft.Status has the progress of each peer. Return a BusyError. After the merge, the source
+//     would have no leader that could send the missing entries.
+//  3. Otherwise propose the command, in the same way as Split does. If the proposal fails, return
+//     the error of the proposal.
+//
+// After an error nothing was proposed, and the client gets that error.
+//
 // If the proposal succeeds, Merge returns nil, and:
 //   - The request with this id waits. It gets its answer when the merge has ended on this store.
-//   - r.split is the position (index and term) of the new entry. As with a split, given code then
-//     gives readers no lease.
-//
-// After an error nothing was proposed, and the client gets the error. The first case that fits
-// gives the error:
-//  1. The merge is impossible: the error of checkMerge.
-//  2. Any peer of this region, even a learner, lacks entries of this leader's log (raft.Status):
-//     BusyError. After the merge no leader would be left to send these entries.
-//  3. The proposal fails: the error of the proposal.
+//   - r.split is the position (index and term) of the new entry. Merges use this field too, so that
+//     given code gives readers no lease, as during a split.
 func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if err := checkMerge(&r.region, target); err != nil {
 		return err
@@ -155,23 +159,26 @@ func (r *Replica) allHaveLog() bool {
 	})
 }
 
-// applyPrepareMerge applies the PrepareMerge c in the source. The argument at is the position of
-// the entry that contains c. The command freezes the source: its data no longer changes, and the
-// region serves no client. The returned error is the answer for the proposer.
+// applyPrepareMerge applies the PrepareMerge c in the source, a.region. The command freezes the
+// source: its data no longer changes, and it serves no client. The argument named "at" is the
+// position of the entry that contains c. The returned error is the answer for the proposer.
 //
-// If c.Epoch differs from the region's epoch, or if the configuration is joint, nothing changes.
-// The error is then an EpochNotMatchError with a.region.
+// In two cases nothing changes, and the error is an EpochNotMatchError with a.region:
+//   - c.Epoch differs from a.region.Epoch.
+//   - The configuration a.conf is joint.
 //
-// Otherwise, afterwards:
-//   - a.region.Epoch is the result of frozenEpoch.
-//   - a.merging describes the merge: the target and its epoch from c, and the position at.
-//   - The peer's Record on disk has the new a.region and a.merging, so the region is still frozen
-//     after a restart.
-//   - The pending reads have failed with the error of CheckMerging.
-//   - The request that proposed this entry has moved from a.replica.proposals to
+// Otherwise freeze the source, and return nil:
+//   - Raise a.region.Epoch with frozenEpoch.
+//   - Set a.merging. Its fields Target and TargetEpoch come from c, and Prepared is the argument
+//     "at".
+//   - Write the peer's Record with the new a.region and a.merging, so that the region is still
+//     frozen after a restart.
+//   - Fail the pending reads with the error of CheckMerging. CheckMerging returns that error only
+//     after you have set a.merging.
+//   - If a.replica.proposals has the request that proposed this entry, move that request to
 //     a.replica.merge.requests. There the request waits until the merge ends.
-//   - The followers learn at once that the entry is committed (BroadcastCommit), because the
-//     target's leader can be on a follower's store.
+//   - Tell the followers at once that the entry is committed (BroadcastCommit). The target's leader
+//     can be on a follower's store, and learns of the merge from that follower.
 func (a *applier) applyPrepareMerge(c *command.PrepareMerge, at raftlog.Position) error {
 	if c.Epoch != a.region.Epoch || len(a.conf.VotersOutgoing) > 0 {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
@@ -194,37 +201,40 @@ func (s *appliedState) CheckMerging() error {
 	return &region.BusyError{Reason: fmt.Sprintf("it is being merged into region %d", s.merging.Target)}
 }
 
-// applyCommitMerge applies the CommitMerge c in the target, the region that takes over the keys of
-// the source. The return value named result is the answer for the proposer, and the store stops if
-// err is not nil.
+// applyCommitMerge applies the CommitMerge c in the target, a.region. The target takes over the
+// keys of the source, the region with the id c.Source. The return value named result is the answer
+// for the proposer. The return value named err stops the store if it is not nil.
 //
-// In two cases nothing changes:
-//  1. c.Epoch differs from the target's epoch. result is an EpochNotMatchError with a.region.
-//     Without this rule the source could never know that a rollback is safe.
-//  2. This peer is no longer a member (isMember). result is nil, although nothing was merged here.
+// First check these two cases, in which nothing changes:
+//  1. c.Epoch differs from a.region.Epoch. result is an EpochNotMatchError with a.region. The
+//     source relies on this rule to know when a rollback is safe.
+//  2. This peer is no longer a member of the target (isMember). result is nil, although nothing was
+//     merged on this store.
 //
-// Otherwise the target takes over the source. Config.Peer returns the source's peer on this store.
-// You may assume that readyToMerge is true for that peer.
+// Otherwise get the source's peer on this store from Config.Peer. You may assume that this peer
+// exists, and that readyToMerge is true for it. Prepare the merge in two steps:
+//  1. Freeze the source's peer with c.Index ([appliedState.freeze]), because that peer perhaps
+//     never gets the PrepareMerge. If freeze fails, return its error as err. freeze can raise the
+//     source's epoch, so read the source's region only after this step.
+//  2. Check the two regions with checkMerge. If the check fails, err is ErrCorrupt.
 //
-// First freeze the source ([appliedState.freeze]), because its peer perhaps never gets the
-// PrepareMerge. Freezing raises the source's epoch, and the rules below use the raised epoch. If
-// freeze fails, return its error as err. If the frozen source and the target fail checkMerge, err
-// is ErrCorrupt.
-//
-// Then merge the two regions. After the merge:
-//   - a.region has the keys of both regions. No data is copied or deleted.
-//   - The Version of a.region is max(the target's Version, the source's Version) + 1. So the merged
-//     region replaces both regions in every cache.
-//   - a.region.Merged is a new slice: the source's Merged, then the target's Merged, then the
-//     source's id. Only the last maxMerged ids stay. Don't modify the old slices, because copies of
-//     the regions share them.
-//   - One batch writes the target's record, writes a tombstone with the source's region, and
-//     deletes the source's applied position (appliedKey). So a restart finds the whole merge, or
-//     nothing of the merge.
-//   - The source's peer has ended (endMerged).
+// Then change a.region into the merged region. No data is copied or deleted.
+//   - The range covers the keys of both regions. The source can be on either side of the target.
+//   - The Version is max(the target's Version, the source's Version) + 1. So the merged region
+//     replaces both regions in every cache.
+//   - Merged is a new slice: the source's Merged, then the target's Merged, then the source's id.
+//     If that gives more than maxMerged ids, keep only the last maxMerged ids. Don't modify the old
+//     slices, because copies of the regions share them.
 //
 // Example: the source has the id 7 and Merged [3], and the target has Merged [5]. Afterwards
 // a.region.Merged is [3, 5, 7].
+//
+// Make these three changes in one batch, so that a restart finds the whole merge or nothing of it:
+//   - Write the record of the target's peer, with the merged region.
+//   - Write the record of the source's peer, with the source's region and with Tombstone set.
+//   - Delete the source's applied position (appliedKey).
+//
+// Last, end the source's peer (endMerged). c.Index and c.Term are the position of its PrepareMerge.
 func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}, nil
@@ -248,17 +258,20 @@ func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	return nil, nil
 }
 
-// readyToMerge prepares this peer, the source of a merge, and reports whether the peer has applied
-// all entries up to index-1. The argument index is the index of the source's PrepareMerge. The
-// target calls readyToMerge again and again until the result is true.
+// readyToMerge reports whether this peer, the source of a merge, has applied all entries before its
+// PrepareMerge. The argument index is the index of the PrepareMerge. The target's peer on this
+// store calls readyToMerge again and again until the result is true.
 //
-// You may assume that the entries up to index-1 are in this log and are committed: the target's
-// CommitMerge proves both. The entry at index itself can be missing, or can be another entry.
+// You may assume that the entries up to index-1 are in this peer's log and are committed: the
+// target's CommitMerge proves both. Don't rely on the entry at index itself. On this peer that
+// entry can be missing, or can be something other than the PrepareMerge.
 //
-// There are two cases:
-//   - The peer is not Initialized, or is installing a snapshot. Change nothing, and return false.
-//   - Otherwise tell raft that the entries up to index-1 are committed (CommitTo). The source
-//     perhaps has no leader that could do so. Then report whether these entries are applied.
+// The first case that fits applies:
+//  1. The peer is not Initialized. Change nothing, and return false.
+//  2. The peer is installing a snapshot. Change nothing, and return false.
+//  3. Otherwise tell raft that the entries up to index-1 are committed (CommitTo), because the
+//     source perhaps has no leader that could tell it. Then report whether the applied index is at
+//     least index-1.
 func (r *Replica) readyToMerge(index uint64) bool {
 	if r.installing() || !r.Initialized() {
 		return false
@@ -329,13 +342,14 @@ func (r *Replica) Ended() bool { return r.merge.ended }
 //
 // In two cases nothing changes:
 //   - The region is not frozen: a.merging is nil.
-//   - a.merging.Prepared is another position. A late rollback must not cancel a newer merge.
+//   - a.merging.Prepared differs from the position (c.Index, c.Term). Then c belongs to another
+//     merge. A late rollback must not cancel a newer merge.
 //
-// Otherwise, afterwards:
-//   - The region is no longer frozen, and its Version has grown by one. The peer's record on disk
-//     has both changes, so they survive a restart.
-//   - The requests in a.replica.merge.requests have failed with an EpochNotMatchError that names
-//     the new a.region.
+// Otherwise cancel the merge:
+//   - Set a.merging to nil, and add one to the Version of a.region.
+//   - Write the peer's record with both changes, so that they survive a restart.
+//   - Answer the requests in a.replica.merge.requests with an EpochNotMatchError that names the new
+//     a.region.
 func (a *applier) applyRollbackMerge(c *command.RollbackMerge) {
 	if m := a.merging; m == nil || m.Prepared != (raftlog.Position{Index: c.Index, Term: c.Term}) {
 		return

@@ -41,22 +41,24 @@ type NewRegion struct {
 	Campaign bool   // this store led the region that was split, so the new peer campaigns at once
 }
 
-// Split proposes a command.Split with the given regions and with the region's present epoch.
+// Split proposes to split this peer's region. The entry is a command.Split with the argument
+// regions and with the region's present epoch. The argument id identifies the client's request.
 //
 // You may assume that this peer is the leader.
 //
-// If the proposal succeeds, Split returns nil, and:
-//   - The request with this id waits ([Replica.propose]). It gets its answer when this peer applies
-//     the split.
-//   - r.split is the position (index and term) of the new entry.
+// The steps are:
+//  1. Check the split with checkSplit. If the split is impossible, the error is ErrBadSplit.
+//  2. Encode the command. If it is too large to encode, the error is ErrBadSplit too.
+//  3. Propose the command to raft, and let the request wait for the entry ([Replica.propose]). If
+//     that fails, return the error of propose.
+//  4. Set r.split to the position (index and term) of the new entry, and return nil.
+//
+// After an error nothing was proposed, and the client gets that error. Without an error, the
+// request gets its answer when this peer applies the split.
 //
 // Given code (splitPending) reads r.split, and gives readers no lease until this peer has applied
-// the split. Other stores can apply the split earlier, and accept writes for the new regions.
-//
-// After an error nothing was proposed, and the client gets the error:
-//   - ErrBadSplit if the split is impossible (checkSplit), or if the command is too large to
-//     encode.
-//   - Otherwise the error of the proposal.
+// the split. The reason is that other stores can apply the split earlier, and accept writes for the
+// new regions.
 func (r *Replica) Split(id uint64, regions []command.NewRegion) error {
 	if err := checkSplit(&r.region, regions); err != nil {
 		return err
@@ -124,17 +126,19 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 }
 
 // SplitRegion splits the region old, and returns all resulting regions in the order of their keys.
-// The argument regions describes the new regions.
+// Each element of the argument regions describes one new region: its ID, its first key Start, and
+// the ids of its peers.
 //
 // You may assume that the split passes checkSplit.
 //
 // In the result:
-//   - The first region is a copy of old, with the first part of the range. Only its range and its
-//     epoch change.
-//   - One new region follows for each element of regions. Each key of the old range is in exactly
-//     one region.
-//   - For the new region of regions[i], peer n has the id regions[i].PeerIDs[n], and is on the same
-//     store as old.Peers[n].
+//   - The first region is a copy of old that ends at regions[0].Start. Only its range and its epoch
+//     differ from old.
+//   - One new region follows for each element of regions. A new region ends where the next region
+//     starts, and the last region ends where old ended. So each key of old is in exactly one
+//     region.
+//   - Each new region has one peer for each peer of old. In the new region for regions[i], Peers[n]
+//     has the id regions[i].PeerIDs[n], and is on the same store as old.Peers[n].
 //   - All regions have the same epoch: ConfVer stays, and Version = old Version + len(regions). So
 //     clients and the scheduler can tell that these regions are newer than old.
 //
@@ -160,44 +164,49 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 	return all
 }
 
-// applySplit applies the split c. Every replica does so at the same index. The returned error is
-// the answer for the proposer.
+// applySplit applies the split c. The old region, a.region, becomes smaller, and one or more new
+// regions get the rest of its keys (SplitRegion). No data moves. Every replica applies the split at
+// the same index. The returned error is the answer for the proposer.
 //
-// In two cases nothing changes:
-//   - c.Epoch differs from the region's epoch. The error is an EpochNotMatchError.
-//   - The split is impossible. The error comes from checkSplit.
+// First check these two cases, in which nothing changes:
+//  1. c.Epoch differs from a.region.Epoch. The error is an EpochNotMatchError.
+//  2. The split is impossible. Return the error of checkSplit.
 //
-// Otherwise the region becomes a smaller region and one or more new regions. No data moves. For the
-// smaller region:
-//   - a.region becomes the smaller region, so the next entry applies to the smaller region.
-//   - Write the record of this peer (PutRecord).
+// Otherwise there is work for the old region, and for each new region. Put all writes and deletions
+// of the split into one batch, so that a restart finds the whole split or nothing of it. Ask
+// batchFor for a batch with enough room for all of them.
+//
+// For the old region:
+//   - Set a.region to the smaller region, so that the next entry applies to the smaller region.
+//   - Write the record of this peer with the smaller region (PutRecord).
 //   - Fail the pending reads (a.replica.reads) with an EpochNotMatchError. Their keys are perhaps
 //     in a new region now.
-//   - Tell the followers at once that the split is committed (BroadcastCommit). The new peers need
-//     a quorum for their campaigns.
+//   - Tell the followers at once that the split is committed (BroadcastCommit). A new region can
+//     elect a leader only when a quorum of its peers exists.
 //
-// Below, "the new peer" is a new region's peer on this store. A removed peer must not be created
-// again, so this store doesn't get the new region in each of these cases:
-//   - a.peer is not among the peers of the old region. Then there is no new peer.
-//   - Config.Superseded reports true for the new peer. The new peer counts as removed.
+// For each new region, "the new peer" is that region's peer on this store. The first case that fits
+// applies:
+//  1. a.peer is not among the peers of the old region: a.peer was removed. Then there is no new
+//     peer. Delete the data in the new region's range ([Replica.deleteRange]), and do nothing else
+//     for that region. Don't write or delete its record.
+//  2. Config.Superseded reports true for the new peer. Do the same as in case 1. For example, the
+//     store has already removed the new peer, and must not create it again.
+//  3. Otherwise create the new peer.
 //
-// If this store doesn't get a new region, only delete that region's data ([Replica.deleteRange]),
-// and don't touch the new region's record.
+// To create the new peer:
+//   - Write its record (PutRecord). The ConfState in the record is a.conf with other ids: in each
+//     list, replace the id of each old peer by the id of the new region's peer on the same store.
+//     So voters stay voters, learners stay learners, and a joint configuration stays joint.
+//   - Write InitialPosition as its applied position (PutApplied).
+//   - Add a NewRegion to a.w.Created, so that the store runs the new peer. Set Campaign if a.peer
+//     is the leader of the old region.
 //
-// For each new region that this store gets:
-//   - Write the new peer's record (PutRecord), and the applied position InitialPosition
-//     (PutApplied).
-//   - The configuration in the record is like a.conf, but has the ids of the new peers. Each new
-//     peer has the role (voter or learner) of the old peer on the same store. If a.conf is joint,
-//     the new configuration is joint too.
-//   - Add the peer to a.w.Created, so that the store runs the peer. Set Campaign if this peer is
-//     the leader of the old region.
+// Example: the old peers 11, 12 and 13 are on the same stores as the peers 21, 22 and 23 of a new
+// region. a.conf has the voters 11 and 12, and the learner 13. The new ConfState has the voters 21
+// and 22, and the learner 23.
 //
-// Put all writes and deletions into one batch, so that a restart finds the whole split or nothing
-// of it. Ask batchFor for a batch with enough room.
-//
-// Each EpochNotMatchError names only a.region. Given code in the store adds the neighbouring
-// regions.
+// Each EpochNotMatchError names only one region: a.region, which for the pending reads is the
+// smaller region. Given code in the store adds the neighbouring regions.
 func (a *applier) applySplit(c *command.Split) error {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}

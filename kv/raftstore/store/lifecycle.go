@@ -20,30 +20,33 @@ import (
 // targetPeer returns the peer on this store that handles msg, and creates that peer if necessary. A
 // removed peer is never created again, because that peer could vote a second time in a term.
 //
-// First check msg with checkAddress. The next step depends on whether msg's region has a peer on
-// this store.
+// Below, "refuse msg" means: return a [refusal] with the given reason as the error. The sender will
+// repeat the message.
 //
-// If the region has a peer, call it the old peer. Test whether msg proves that a newer peer has
-// replaced the old peer. The proof needs all these conditions:
-//   - msg is of a type that can create a peer (isInitialMessage).
-//   - The id of msg's receiver is higher than the id of the old peer.
-//   - The old peer is marked as removed, or has a lower ConfVer than msg.
+// First call checkAddress, and return its error if there is one. The next step depends on whether
+// the region msg.RegionID has a peer on this store.
 //
-// With the proof, remove the old peer (removeStale), and refuse msg with the reason StalePeer.
-// Without the proof, return the old peer. Do so even if msg is for another peer id: the peer checks
-// the id later.
+// If the region has a peer here, call that peer the old peer. msg proves that a newer peer has
+// replaced the old peer if all these conditions hold:
+//   - msg can create a peer (isInitialMessage).
+//   - msg.To.ID is higher than the id of the old peer.
+//   - At least one of these two is true: the old peer is marked as removed, or msg.Epoch.ConfVer is
+//     higher than the ConfVer of the old peer's region.
 //
-// If the region has no peer, look at the region's slot, which is what the store remembers about the
-// region (state.go). The first case that fits applies:
+// With this proof, remove the old peer (removeStale), and refuse msg with the reason StalePeer.
+// Without the proof, return the old peer, even if msg.To.ID is not its id. The peer checks the id
+// later.
+//
+// If the region has no peer here, look at the region's slot. A slot is what the store remembers
+// about a region (state.go). The first case that fits applies:
 //  1. The store still has the log of a destroyed peer (slot.occupied). Refuse msg with the reason
 //     StalePeer.
-//  2. msg's receiver was removed: its id is <= slot.removed. Refuse msg with the reason StalePeer.
-//  3. msg can't create a peer. Refuse msg with the reason UnknownRegion.
-//  4. The store has no room for the peer. Return the error of checkRoom.
-//  5. Otherwise create the peer (replica.New, [Store.add]), and return it.
-//
-// To refuse msg, return a [refusal] as the error. The sender will repeat the message. targetPeer
-// also returns the errors of checkAddress and of the log.
+//  2. The receiver of msg was removed: msg.To.ID <= slot.removed. Refuse msg with the reason
+//     StalePeer.
+//  3. msg can't create a peer (isInitialMessage). Refuse msg with the reason UnknownRegion.
+//  4. The store has no room for the peer: checkRoom returns an error. Return that error.
+//  5. Otherwise create the peer msg.To (replica.New), add it to the store ([Store.add]), and return
+//     it. If replica.New fails because it can't read the log, return that error.
 func (s *Store) targetPeer(msg *replica.Message) (*peer, error) {
 	if err := s.checkAddress(msg); err != nil {
 		return nil, err

@@ -91,26 +91,29 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 	return view
 }
 
-// createLog gives a log to the region regionID, which a split has created in this turn. Add the
-// necessary write to w.Log. The region's peer can already exist on this store, and must then keep
-// its term, its vote and its entries.
+// createLog makes sure that the region regionID has a log. A split has created that region in this
+// turn. The region's peer can already exist on this store, and must then keep its term, its vote
+// and its entries.
 //
-// Read the state of the region's log from Config.Log. There are three cases:
-//  1. The region has no log and no running peer ([Store.peer]). Create a new log with the term 0.
-//     With a higher term, the peer would have to wait for the end of an earlier leader's lease
-//     before it campaigns.
-//  2. The region has a log or a running peer, and the field Last of the state is zero. (A message
-//     has created a peer without data.) Create a new log with the term and the vote of that peer.
-//     If the peer is running, take both values from Replica.HardState, because the values on disk
-//     can be older.
-//  3. Last is not zero. (The split is applied a second time, after a crash.) Leave the log as it
-//     is, because other peers rely on its entries.
+// Read the state of the region's log from Config.Log. If that fails, return the error. Then find
+// the peer's term and vote. The first case that fits applies:
+//  1. The region has a running peer ([Store.peer]). Take both values from Replica.HardState,
+//     because the values on disk can be older.
+//  2. The region has a log. Take both values from the field Hard of the log's state.
+//  3. Otherwise both values are 0. Don't choose a higher term: before it campaigns, the peer would
+//     then have to wait for the end of an earlier leader's lease.
 //
-// A new log starts at replica.InitialPosition, and that position is committed. The write of a new
-// log must be synced (Work.Durability). Otherwise a crash could leave the region's record without a
-// log.
+// The field Last of the log's state decides what happens to the log:
+//   - Last is zero. Either there is no log, or the log belongs to a peer without data, which a
+//     message has created. Create a new log in w.Log, with the term and the vote from above.
+//   - Last is not zero. This happens when the split is applied a second time, after a crash. Leave
+//     the log as it is, because other peers rely on its entries.
 //
-// createLog returns the peer's term, or 0 if the peer has no term. Errors come from Config.Log.
+// A new log starts at replica.InitialPosition, and its commit index is the index of that position.
+// The write of a new log must be synced (Work.Durability). Otherwise a crash could leave the
+// region's record without a log.
+//
+// createLog returns the term from above, whether it has created a log or not.
 func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err error) {
 	state, _, err := s.cfg.Log.State(regionID)
 	if err != nil {
@@ -143,19 +146,20 @@ func (s *Store) runCreated() {
 	}
 }
 
-// runPeer starts this store's peer of c, a region that a split has created in the last turn. As
-// after a restart, open the peer with replica.Open, and add it to the store with [Store.add]. Pass
-// s.shared to Open, and replica.InitialPosition as the applied position.
+// runPeer starts this store's peer of the new region c. A split has created that region in the last
+// turn.
 //
 // You may assume that the region's record and log are written.
 //
+// Open the peer with replica.Open, as the store does after a restart. Pass s.shared, c.Record, and
+// replica.InitialPosition as the applied position. If Open fails, return its error. Then add the
+// peer to the store with [Store.add].
+//
 // Clients wait for the region, so its election must not wait for a timeout:
-//   - If c.Campaign is set, the peer campaigns.
+//   - If c.Campaign is set, let the peer campaign.
 //   - s.earlyVotes has vote requests that arrived before their peers existed (keepEarlyVote). Pass
 //     each request for this region to the peer (Replica.Step), and remove that request from
-//     s.earlyVotes. If Step returns an error, pass the error to countRefusal.
-//
-// runPeer returns the errors of replica.Open.
+//     s.earlyVotes. If Step returns an error, only pass the error to countRefusal, and go on.
 func (s *Store) runPeer(c *replica.NewRegion) error {
 	r, err := replica.Open(&s.shared, c.Record, replica.InitialPosition)
 	if err != nil {
@@ -183,16 +187,18 @@ func (s *Store) checkWaiting() error {
 // maxEarlyVotes bounds the vote requests that are kept for regions whose split is pending.
 const maxEarlyVotes = 16
 
-// keepEarlyVote keeps a vote request that has arrived before a split has created its peer. When
-// that peer starts, it gets the request.
-//   - If msg is a MsgVote or a MsgPreVote, add msg to s.earlyVotes. A candidate would repeat its
-//     request only after an election timeout.
-//   - Any other message is not kept. A leader repeats its messages soon.
+// keepEarlyVote keeps a vote request for a peer that doesn't run yet, because a split must first
+// create that peer. The peer gets the request when it starts.
 //
 // You may assume that the store has refused msg because a split is pending.
 //
-// s.earlyVotes has at most maxEarlyVotes requests, for all regions together. If the list is full,
-// the oldest request is dropped.
+// There are two cases:
+//   - msg.Raft is a MsgVote or a MsgPreVote. Add msg to s.earlyVotes, because a candidate would
+//     repeat its request only after an election timeout.
+//   - msg.Raft has another type. Nothing changes, because a leader repeats its messages soon.
+//
+// s.earlyVotes holds at most maxEarlyVotes requests, for all regions together. If the list is full,
+// drop the oldest request to make room for msg.
 func (s *Store) keepEarlyVote(msg *replica.Message) {
 	if msg.Raft.Type != raft.MsgVote && msg.Raft.Type != raft.MsgPreVote {
 		return
