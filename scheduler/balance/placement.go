@@ -18,48 +18,57 @@ const tolerance = 0.02
 // needs most, or nil. Operators must not undo each other: if nothing else changes in the cluster, a
 // time must come when no region needs an operator.
 //
-// If r's leader has sent no heartbeat yet (r.Term is 0), or if the leader's store doesn't respond,
-// the result is nil. No store could execute an operator.
+// The result is nil if r's leader has sent no heartbeat yet (r.Term is 0), or if the leader's store
+// doesn't respond. Only a leader can execute an operator.
 //
-// Below, a "place" is a store for a replica. To compare two places, use the first rule in which
-// they differ:
-//  1. A store that is not lost is better than a lost store.
-//  2. A store is better if its location (zone and rack) has less in common with the locations of
-//     the region's other replicas. [shared] measures how much is in common.
-//  3. The store with the lower load is better.
-//
-// A store can get a new replica only if the store is in all.accepting, has no replica of r, and is
-// at present receiving fewer than all.addLimit replicas.
-//
-// A region can have five needs, listed here with the most urgent need first. Find the first need
-// that r has, and return an operator for that need. If no such operator is possible now, return
-// nil.
+// Otherwise find the first of these five needs that r has, and return an operator for that need. If
+// that operator is not possible now, return nil, and don't go on to the next need.
+// [stores.operator] builds the operators for the needs 1 to 4. The words "target", "better" and
+// "allowed" are defined below.
 //  1. r has a learner, left from an unfinished operator. If the learner's store is lost, remove the
 //     learner. Otherwise promote the learner.
-//  2. r has more than all.replicas replicas. Remove the replica in the worst place.
-//  3. r lacks a replica (lacksReplica). Add a replica in the best place.
-//  4. A replica can move to a better place. Choose the move with the greatest improvement, by the
-//     three rules above.
-//  5. The leader's store leads too many regions (see the formula below). Move the leadership, in a
-//     single step, to the follower that [stores.operator] would choose in its step 2.
+//  2. r has more than all.replicas replicas. Remove the replica on the worst store.
+//  3. r lacks a replica (lacksReplica). Add a replica on the best target.
+//  4. At least one move of a replica is allowed. Make the best of the allowed moves.
+//  5. A transfer of the leadership is allowed. Return an operator with the single step
+//     TransferLeader.
 //
-// For need 4: if the new store is better only by its load (rule 3), the move needs two more
-// conditions:
+// The argument settled limits this list. settled is false for a minute after an administrator has
+// changed r by hand, and check must not undo that change. If settled is false, find the first need
+// in the same way, and then:
+//   - For the needs 1 and 3, return the operator.
+//   - For need 4, return the operator only if the replica moves away from a lost store.
+//   - In all other cases return nil.
+//
+// A target is a store that can get a new replica. All these conditions must hold:
+//   - The store is in all.accepting.
+//   - The store has no replica of r.
+//   - The store is receiving fewer than all.addLimit replicas (its field adding).
+//
+// To find the better of two stores for a replica, use the first rule in which they differ:
+//  1. A store that is not lost is better than a lost store.
+//  2. A store is better if its location (zone and rack) has less in common with the locations of
+//     r's other replicas. [shared] measures how much is in common. The replica that moves or is
+//     removed is not one of the other replicas.
+//  3. The store with the lower load is better.
+//
+// A move (need 4) takes a replica from its old store to a target. If the target is better than the
+// old store by rule 1 or rule 2, the move is allowed. If the target is better only by rule 3, the
+// move is allowed only under two more conditions:
 //   - The old store responds. A store that is silent now can come back.
-//   - After the move, the old store is still fuller than the new store (staysFuller).
+//   - After the move, the old store is still fuller than the target (staysFuller).
 //
-// For need 5: after the transfer of the leadership, the present leader's store would lead x
-// regions, and the follower's store would lead y regions.
-// The transfer is allowed only if x > (1+tolerance)*y.
+// To find the better of two moves, use the first rule in which they differ:
+//  1. A move away from a lost store is better.
+//  2. The move that lowers the result of [shared] more is better.
+//  3. The move with the greater difference (load of the old store - load of the target) is better.
 //
-// Example: the two stores lead 10 and 4 regions now, so x is 9 and y is 5.
+// A transfer (need 5) goes to the store that [stores.operator] would choose for the next leader if
+// it had no target store. After the transfer, the present leader's store would lead x regions, and
+// the chosen store would lead y regions. The transfer is allowed only if x > (1+tolerance)*y.
 //
-// The argument settled is false for a minute after an administrator has changed r by hand. check
-// must not undo such a change. So if settled is false, check returns nil unless the first need that
-// r has is one of these:
-//   - Need 1.
-//   - Need 3.
-//   - Need 4, if the replica moves away from a lost store.
+// Example: the two stores lead 10 and 4 regions now. Then x is 9 and y is 5, and the transfer is
+// allowed. With 6 and 4 regions, x and y are both 5, and the transfer is not allowed.
 func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 	if r.Term == 0 || !all.get(r.Leader.StoreID).responds {
 		return nil // there is no leader to execute it
@@ -118,24 +127,26 @@ func (all *stores) lacksReplica(peers []*store) bool {
 	return len(peers) < largestOdd
 }
 
-// operator returns an Operator, a list of steps, that adds, removes or moves one replica of the
-// region r. The Operator has RegionID, Steps and Reason set. reason is free text for the log.
+// operator builds an Operator, a list of steps, that adds, removes or moves one replica of the
+// region r. Set the fields RegionID, Steps and Reason. The argument reason is free text for the
+// log.
 //
 // The argument named "to" is the target store, which gets a voter. The argument named "from" is the
 // source store, which loses its replica. Each of the two can be nil. The steps are, in this order:
-//  1. If to != nil: AddLearner and then Promote, even if the target store already has a learner. A
-//     new replica begins as a learner, so that a majority of the voters always has the data.
-//  2. If the leader is on the source store: move the leadership to another store. A leader can't
-//     remove itself.
-//  3. If from != nil: remove the replica on the source store.
+//  1. If to != nil: AddLearner and then Promote, for the target store. Use both steps even if that
+//     store already has a learner. A new replica begins as a learner, so that a majority of the
+//     voters always has the data.
+//  2. If from != nil, and r's leader is on the source store: TransferLeader, to the next leader
+//     (see below). A leader can't remove itself.
+//  3. If from != nil: Remove, for the source store.
 //
-// The candidates for the leadership in step 2 are:
+// These stores can have the next leader:
 //   - The target store, if to != nil.
-//   - The store of each follower that is ready to lead: the store responds and is not lost, and the
-//     follower is in neither r.Pending nor r.Down.
+//   - The store of each follower that is ready to lead. A follower is ready if its store responds,
+//     its store is not lost, and its peer id is in neither r.Pending nor r.Down.
 //
-// Choose the candidate that leads the fewest regions. If step 2 has no candidate, operator returns
-// nil.
+// Among these stores, choose the store that leads the fewest regions. If step 2 is needed and there
+// is no such store, operator returns nil.
 func (all *stores) operator(r *cluster.RegionInfo, reason string, from, to *store) *Operator {
 	o := &Operator{RegionID: r.Region.ID, Reason: reason}
 	if to != nil {

@@ -25,23 +25,24 @@ func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads
 // view: all that the scheduler knows about the regions. Heartbeats can arrive in any order, and the
 // view must never go back to an older state.
 //
-// Below, "the record" means the RegionInfo that the view already has for the same region id. An
-// error leaves the view unchanged.
+// Below, "the record" means the RegionInfo that the view already has for the same region id. For a
+// new region there is no record.
 //
-// The error is ErrStale in each of these cases:
-//   - The record has a higher Version or a higher ConfVer than info.
-//   - The record has the same epoch as info, and a higher Term.
-//   - Another region in the view overlaps info's range, and has the same or a higher Version.
+// First check info. The first case that fits gives the error, and the view doesn't change. Without
+// a record, only case 5 can fit.
+//  1. info has a lower Version or a lower ConfVer than the record: ErrStale.
+//  2. info has the same epoch as the record, and a lower Term: ErrStale.
+//  3. info has the same Version as the record, but another range: ErrInvalid.
+//  4. info has the same ConfVer as the record, but another set of peers: ErrInvalid. The order of
+//     the peers doesn't matter.
+//  5. A region with another id overlaps info's range, and that region's Version >= info's Version:
+//     ErrStale.
 //
-// The error is ErrInvalid if info is not older than the record, but contradicts the record:
-//   - Both have the same Version, but different ranges.
-//   - Both have the same ConfVer, but different sets of peers. The order of the peers doesn't
-//     matter.
-//
-// Without an error, the view changes:
-//   - info replaces the record, and all other regions that info overlaps. Make this change in
-//     rs.byID, rs.ordered and rs.loads.
-//   - In rs.loads, every peer counts for the load of its store, even a learner.
+// If no case fits, info enters the view. It replaces the record, and all other regions that overlap
+// info's range:
+//   - rs.byID and rs.ordered have info, and no longer have the replaced regions.
+//   - rs.loads counts info, and no longer counts the replaced regions. Every peer, even a learner,
+//     counts for the Load of its store.
 //   - If info has the same range as the record, the elements of rs.ordered should not move. Most
 //     heartbeats are of this kind, so they should be cheap.
 //
@@ -223,9 +224,11 @@ func (rs *regions) firstEndingAfter(key []byte) int {
 	})
 }
 
-// scan returns the regions that overlap the range keys, in the order of their keys. If there are
-// more than limit such regions, scan returns only the first limit regions. If limit <= 0, the
-// result is empty. A part of the range for which the view knows no region is skipped.
+// scan returns the regions that overlap a range, in the order of their keys. The argument named
+// "keys" is that range. If the view knows no region for a part of the range, scan continues after
+// that gap.
+//
+// The result has at most limit regions: the first ones. If limit <= 0, the result is empty.
 //
 // Example: the view has [a, c), [c, f) and [m, z). For the range [d, p) and limit 5, the result is
 // [c, f) and [m, z).
