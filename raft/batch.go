@@ -16,16 +16,18 @@ func (r *raft) maybeSendProposal() {
 	}
 }
 
-// forwardProposal sends the proposal (t, data) to the leader r.lead, as an entry of a MsgProp. The
-// leader doesn't respond.
+// forwardProposal sends a proposal to the leader r.lead, as an entry of a MsgProp. The entry has
+// the Type t and the Data data. Consecutive proposals share one message. The leader doesn't
+// respond.
 //
 // You may assume that this node is not the leader.
 //
-// Consecutive proposals share one message. If the last message in outbox.immediate is a MsgProp to
-// r.lead, append the proposal to the entries of that message, and add no new message.
-//
-// If the node knows no leader, or if Config.DisableForwarding is set, nothing is sent and the error
-// wraps ErrProposalDropped.
+// The first case that fits applies:
+//  1. The node knows no leader, or Config.DisableForwarding is set. Send nothing, and return an
+//     error that wraps ErrProposalDropped.
+//  2. The last message in outbox.immediate is a MsgProp to r.lead. Add the entry at the end of that
+//     message's Entries, and add no new message.
+//  3. Otherwise send a new MsgProp with this one entry.
 func (r *raft) forwardProposal(t EntryType, data []byte) error {
 	if r.lead == None || r.cfg.DisableForwarding {
 		return fmt.Errorf("%w: node %d is not the leader of term %d", ErrProposalDropped, r.id, r.term)
@@ -42,16 +44,20 @@ func (r *raft) forwardProposal(t EntryType, data []byte) error {
 }
 
 // ackAppend acknowledges the append m: it tells the leader m.From that this node has all entries up
-// to index. The acknowledgement is a MsgAppResp with Index = index and Context = m.Context. It must
-// leave only after the write to disk, so it goes to outbox.deferred.
+// to index. An acknowledgement must leave only after the write to disk, so it goes to
+// outbox.deferred.
 //
-// Consecutive acknowledgements share one message. Let prev be the last message in outbox.deferred,
-// if there is one. Add no new message if all these conditions hold:
-//   - prev is a MsgAppResp with Reject = false.
+// Consecutive acknowledgements share one message. Let prev be the last message in outbox.deferred.
+// The new acknowledgement joins prev if all these conditions hold:
+//   - prev exists, and is a MsgAppResp with Reject = false.
 //   - prev.To == m.From.
 //   - prev.Term == r.term.
 //
-// Instead set prev.Index = max(prev.Index, index) and prev.Context = max(prev.Context, m.Context).
+// There are two cases:
+//   - The acknowledgement joins prev. Set prev.Index = max(prev.Index, index) and
+//     prev.Context = max(prev.Context, m.Context). Add no new message.
+//   - Otherwise add a new MsgAppResp for m.From, with Index = index and Context = m.Context.
+//
 // ackAppend changes no other message in the outbox.
 //
 // Example: (Index 7, Context 2) and then (Index 5, Context 3) become (Index 7, Context 3).
@@ -67,19 +73,21 @@ func (r *raft) ackAppend(m *Message, index uint64) {
 	r.sendDeferred(Message{Type: MsgAppResp, To: m.From, Index: index, Context: m.Context})
 }
 
-// maybeBroadcastCommit decides whether the followers must learn the commit index at once. The
-// argument before is the old commit index. The leader has just tried to raise the commit index.
+// maybeBroadcastCommit decides whether the followers must learn the commit index at once. It runs
+// after each attempt of the leader to raise the commit index. The argument named "before" is the
+// commit index before that attempt.
 //
 // You may assume that this node is the leader.
 //
-// If r.log.committed == before, nothing happens. Otherwise the leader broadcasts the commit index
-// (broadcastCommit) in each of these cases:
-//   - Config.EagerCommit is set.
-//   - A configuration change has just been committed:
-//     before < r.leader.pendingConfIndex <= r.log.committed.
+// The first case that fits applies:
+//  1. The commit index has not risen: r.log.committed == before. Send nothing.
+//  2. Config.EagerCommit is set. Broadcast the commit index (broadcastCommit).
+//  3. A configuration change has just been committed:
+//     before < r.leader.pendingConfIndex <= r.log.committed. Broadcast the commit index.
+//  4. Otherwise send nothing. The next append or heartbeat carries the commit index.
 //
-// In all other cases the leader sends nothing now. The next append or heartbeat carries the commit
-// index.
+// Example for case 3: pendingConfIndex is 8. The leader broadcasts when the commit index rises from
+// 7 to 9, but not when it rises from 8 to 9.
 func (r *raft) maybeBroadcastCommit(before uint64) {
 	if r.log.committed == before {
 		return

@@ -33,14 +33,15 @@ func (w *inflights) full() bool {
 	return w.count >= w.maxCount || w.count > 0 && w.bytes >= w.maxBytes
 }
 
-// add records one more append in flight. The argument last is the index of the append's last entry,
-// and the argument bytes is the size of the append. w.count and w.bytes include the append
-// afterwards.
+// add puts an append that the leader has just sent into the window. The argument last is the index
+// of the append's last entry, and the argument bytes is the size of the append. w.count grows by
+// one, and w.bytes grows by that size.
 //
 // You may assume that the window is not full, and that the new append ends at a higher index than
 // every append in flight.
 //
-// Allocate memory in proportion to w.count, not to w.maxCount, because most Raft groups are idle.
+// Let w.ring grow only when it needs more room: its size must be in proportion to w.count. Don't
+// allocate room for w.maxCount appends at the start, because most Raft groups are idle.
 func (w *inflights) add(last, bytes uint64) {
 	if w.count == len(w.ring) {
 		w.grow()
@@ -62,19 +63,23 @@ func (w *inflights) grow() {
 	w.ring, w.start = ring, 0
 }
 
-// freeTo removes from the window every append whose last entry has an index <= the argument index:
-// the follower has acknowledged these appends. A stale acknowledgement removes no append.
+// freeTo removes the appends that the follower has acknowledged from the window. The follower has
+// all entries up to index. So remove each append with last <= index, where last is the index of the
+// append's last entry. w.count and w.bytes no longer include the removed appends.
 //
 // Example: the appends end at 3, 6 and 9. freeTo(7) leaves only the append that ends at 9.
+// freeTo(2), from an old acknowledgement, removes no append.
 func (w *inflights) freeTo(index uint64) {
 	for w.count > 0 && w.ring[w.start].last <= index {
 		w.freeFirst()
 	}
 }
 
-// freeFirst removes the oldest append from the window. If the window is empty, nothing changes. The
-// leader calls freeFirst to make room in a full window, because it is possible that all appends in
-// the window were lost.
+// freeFirst removes the oldest append from the window, so w.count and w.bytes no longer include
+// that append. If the window is empty, nothing changes.
+//
+// The leader calls freeFirst to make room in a full window. Perhaps all appends in the window were
+// lost, and then no acknowledgement would ever make room.
 func (w *inflights) freeFirst() {
 	if w.count == 0 {
 		return

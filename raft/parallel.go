@@ -19,12 +19,15 @@ func (r *raft) send(m Message) {
 	r.outbox.immediate = append(r.outbox.immediate, m)
 }
 
-// Immediate returns the first rd.immediate messages of rd.Messages. The caller is allowed to send
-// these messages while it writes rd to the disk (dissertation §10.2.1). They are forwarded
-// requests, and a leader's appends and heartbeats. While this node's term is not durable,
-// rd.immediate is 0.
+// Immediate returns the messages that the caller is allowed to send while it still writes rd to the
+// disk (dissertation §10.2.1). The field rd.immediate is their number, and they are at the
+// beginning of rd.Messages.
 //
-// The caller is allowed to append to the result. Appending must not change rd.Messages.
+// These messages are a leader's appends and heartbeats, and the requests that a follower forwards.
+// While this node's term is not durable, rd.immediate is already 0, so the result is empty.
+//
+// The caller is allowed to add elements to the result with Go's built-in append. That must not
+// overwrite any element of rd.Messages.
 func (rd *Ready) Immediate() []Message { return rd.Messages[:rd.immediate:rd.immediate] }
 
 // Deferred returns the messages of rd.Messages that Immediate doesn't return. The caller sends
@@ -57,12 +60,13 @@ func (r *raft) persisted() {
 	}
 }
 
-// clipWrites updates u.writes, the records of the pending writes, after a truncation of the log.
-// All entries with an index > last were replaced.
+// clipWrites runs when the log is truncated: the entries up to the index last stay, and all later
+// entries are replaced. u.writes has one record for each pending write, with the index at which
+// that write ends.
 //
-// A pending write contains the old entries, so it must not mark the new entries as durable.
-// Therefore each record that ends at an index > last must now end at the index last. The other
-// records don't change.
+// Each record that ends at an index > last must now end at the index last. The other records don't
+// change. The reason is that a pending write contains the old entries. When that write is done, the
+// new entries at the same indexes are not durable yet.
 //
 // Example: two pending writes end at the indexes 4 and 9. After clipWrites(6) they end at 4 and 6.
 func (u *unstable) clipWrites(last uint64) {
