@@ -65,18 +65,20 @@ func (r *raft) readIndex(id uint64) error {
 // entries are committed (§8).
 func (r *raft) readsDue() bool { return len(r.leader.reads.asked) > 0 && r.committedInTerm() }
 
-// serveReads handles the requests for a read index that have collected in r.leader.reads.asked, and
-// empties that list. The given method readsDue reports whether the leader should do so now. If
-// readsDue reports false, nothing changes.
+// serveReads handles the requests for a read index that have collected in r.leader.reads.asked. All
+// these requests share at most one round of heartbeats.
 //
 // You may assume that this node is the leader.
 //
-// The read index of each request is the present commit index. There are two cases:
-//   - The leader holds a lease (inLease), or is a quorum by itself (selfIsQuorum). All requests are
-//     answered at once (answerRead).
-//   - Otherwise one new round begins (startRound), and all requests are added to reads.waiting with
-//     the number of that round. The leader sends one heartbeat to each other member
-//     (broadcastHeartbeat).
+// If the given method readsDue reports false, nothing changes. Otherwise set the field index of
+// each request to the present commit index. Then there are two cases:
+//   - The leader holds a lease (inLease), or is a quorum by itself (selfIsQuorum). Answer each
+//     request at once (answerRead).
+//   - Otherwise start one new round (startRound), whose number is then reads.round. Set the field
+//     round of each request to that number, and add the request to reads.waiting. Send one
+//     heartbeat to each other member (broadcastHeartbeat).
+//
+// In both cases reads.asked is empty afterwards.
 func (r *raft) serveReads() {
 	if !r.readsDue() {
 		return
@@ -147,18 +149,19 @@ func (r *raft) confirmReads() {
 	q.waiting = append(q.waiting[:0], q.waiting[n:]...)
 }
 
-// answerRead gives req.index to the node that has asked for a read index.
+// answerRead gives the read index req.index to the node that has asked for it.
 //
-// You may assume that this node is the leader, and that req is confirmed.
+// You may assume that this node is the leader, and that it has confirmed its leadership for req.
 //
-// If req.from is None, the request is this node's own. The outbox gets a ReadState with
-// RequestID = req.id and Index = req.index.
+// If req.from is None, the request is this node's own. Add a ReadState with RequestID = req.id and
+// Index = req.index to outbox.readStates.
 //
-// Otherwise the request comes from the node req.from:
-//   - Send that node a MsgReadIndexResp with Context = req.id and Index = req.index.
-//   - Set progress.sendCommit for that node, and for no other node. The leader will then send that
-//     node an append with the commit index, so that the read doesn't wait for a heartbeat.
-//   - If that node has no progress, it has left the configuration. Then send only the response.
+// Otherwise the request comes from the follower req.from:
+//   - Send the follower a MsgReadIndexResp with Context = req.id and Index = req.index.
+//   - If the follower has a progress, set progress.sendCommit for this follower, and for no other
+//     node. The leader will then send this follower an append with the commit index, so that the
+//     read doesn't wait for a heartbeat. A follower that has left the configuration has no
+//     progress, and gets only the response.
 func (r *raft) answerRead(req readRequest) {
 	if req.from == None {
 		r.outbox.readStates = append(r.outbox.readStates, ReadState{RequestID: req.id, Index: req.index})
@@ -192,13 +195,14 @@ func (r *raft) forwardReadsDue() bool {
 // nothing changes.
 //
 // To send a batch:
-//   - Move all requests from r.forwarded.collected to r.forwarded.sent.
-//   - Increase r.forwarded.batch by one, so that each batch has its own number. The field starts at
-//     a random value, so the numbers also differ from the numbers before a restart.
-//   - Send the message with sendReadBatch.
+//  1. Move all requests from r.forwarded.collected to r.forwarded.sent.
+//  2. Increase r.forwarded.batch by one, so that each batch has its own number. Given code starts
+//     the field at a random value, so the numbers also differ from the numbers before a restart.
+//  3. Send the message with sendReadBatch.
 //
-// No request joins a batch that is in flight, because the leader has perhaps chosen the index of
-// that batch before the request arrived.
+// A request that arrives later must wait in r.forwarded.collected for the next batch. It must not
+// join the batch in flight, because the leader has perhaps already chosen the read index for that
+// batch.
 func (r *raft) forwardReads() {
 	if !r.forwardReadsDue() {
 		return
@@ -231,12 +235,12 @@ func (r *raft) tickForwardedReads() {
 // handleReadIndexResp handles the leader's response to a batch of reads. m.Context is the number of
 // the batch that m answers.
 //
-// r.forwarded.sent has the requests of the batch that is in flight, and r.forwarded.batch is the
-// number of that batch.
+// r.forwarded.sent has the ids of the requests in the batch that is in flight. r.forwarded.batch is
+// the number of that batch.
 //   - If r.forwarded.sent is empty, or if m.Context != r.forwarded.batch, nothing changes. m is a
 //     duplicate, or answers another batch.
-//   - Otherwise add one ReadState with Index = m.Index to the outbox for each request in
-//     r.forwarded.sent. Afterwards r.forwarded.sent is empty.
+//   - Otherwise add one ReadState to outbox.readStates for each id in r.forwarded.sent, with that
+//     id as RequestID and with Index = m.Index. Afterwards r.forwarded.sent is empty.
 func (r *raft) handleReadIndexResp(m *Message) {
 	f := &r.forwarded
 	if len(f.sent) == 0 || m.Context != f.batch {

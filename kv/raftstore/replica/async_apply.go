@@ -78,16 +78,18 @@ func (r *Replica) Applying() bool { return r.queue.task != nil && !r.queue.task.
 // countForTask returns how many entries at the beginning of r.queue.entries can go into a new task
 // now.
 //
-// A task takes only writes (isWrite), because a write leaves the region as it is. So the result is
-// the number of entries before the first entry that is not a write. Example: for the queue [write,
-// write, split, write] the result is 2.
-//
 // The result is 0 in each of these cases:
-//   - r.queue.task or r.merge.postponed is not nil. These fields have earlier entries, which must
-//     be applied first.
-//   - A merge has frozen the region (r.merging is not nil). The merge's target can delete this
-//     peer's records, including the applied position, in any turn. A running task would then put
-//     the applied position back into the data store.
+//   - r.queue.task is not nil. That task has earlier entries, which must be applied first.
+//   - r.merge.postponed is not nil. That list also has earlier entries.
+//   - r.merging is not nil: this region is being merged into another region. The other region can
+//     delete this peer's applied position from the data store in any turn. A running task would
+//     then write the applied position again.
+//
+// Otherwise count the entries up to the first entry that is not a write (isWrite). If all entries
+// are writes, count them all. A task takes only writes, because a write doesn't change the region's
+// range or members.
+//
+// Example: for the queue [write, write, split, write] the result is 2.
 func (r *Replica) countForTask() int {
 	if r.queue.task != nil || r.merge.postponed != nil || r.merging != nil {
 		return 0
@@ -119,15 +121,15 @@ func (r *Replica) StartApply() *ApplyTask {
 }
 
 // finishApply copies the results of the task r.queue.task into the peer. It is the first step of
-// each turn. If the peer has no task, or if the task has not ended yet, nothing changes.
+// each turn. If r.queue.task is nil, or if the task's field ended is false, nothing changes.
 //
-// Otherwise the entries of the task count as applied, just as if the loop had applied them.
-// Afterwards:
-//   - r.applied is the position of the task's last entry.
-//   - r.inProgress.applied is the index of that entry, so raft will learn the index.
-//   - For each entry of the task, proposalQueue.entryApplied has been called with the entry's
-//     result. That call answers the proposer.
-//   - r.queue.task is nil.
+// Otherwise the entries of the task now count as applied, just as if the loop had applied them:
+//   - For each entry of the task, in order, call proposalQueue.entryApplied on r.proposals. Pass
+//     the entry's result from the task's list results. That call answers the proposer.
+//   - Set r.applied to the position of the task's last entry.
+//   - Set r.inProgress.applied to the index of that entry. Raft will learn the applied index from
+//     this field.
+//   - Set r.queue.task to nil.
 func (r *Replica) finishApply(w *Work) {
 	t := r.queue.task
 	if t == nil || !t.ended {

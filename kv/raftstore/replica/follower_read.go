@@ -32,15 +32,18 @@ type followerReads struct {
 // On any other peer, the first case that fits applies:
 //  1. The request fails [Replica.check]. Return the error of the check.
 //  2. The peer knows no leader. Return a NotLeaderError.
-//  3. Reads of an earlier term are still pending. Return a NotLeaderError. The next turn must fail
-//     those old reads, and a new read would make them look valid.
-//  4. Limits.MaxReads reads are pending. Return a region.BusyError.
-//  5. Otherwise the peer accepts the read.
+//  3. Reads are pending, and followerReads.asFollower is not the current term. Return a
+//     NotLeaderError. The pending reads are from an earlier term, and the next turn must fail them.
+//     A new read would set asFollower, and the old reads would then look valid.
+//  4. r.reads.count has reached Limits.MaxReads. Return a region.BusyError.
+//  5. Otherwise accept the read, and return nil.
 //
-// To accept the read, add it to r.reads.queued and count it in r.reads.count, as Read does. Also
-// set followerReads.asFollower, the term of the pending reads, to the current term. ReplicaRead
-// doesn't answer the read. The method answerReads does that later. On a follower, answerReads puts
-// the term 0 into the answer; you need no code for that.
+// To accept the read:
+//   - Add id to r.reads.queued, and count the read in r.reads.count, as Read does.
+//   - Set followerReads.asFollower, the term of the pending reads, to the current term.
+//
+// ReplicaRead doesn't answer the read. The method answerReads does that later. You need no code for
+// the term in the answer: on a follower, answerReads sets that term to 0.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)
@@ -67,9 +70,9 @@ func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 //     accepted a follower read.
 //   - The peer knows the leader.
 //
-// If the result is false, the next turn answers the pending reads with an error. The reason is that
-// a leader must suspend its lease for follower reads, and a new leader doesn't know about these
-// reads.
+// If the result is false, the next turn answers the pending reads with an error. Follower reads are
+// safe only if the leader knows about them, because the leader must suspend its lease for them. A
+// new leader doesn't know about the reads that began under an earlier leader.
 func (r *Replica) servesFollowerReads() bool {
 	return r.followerReads.asFollower == r.node.Term() && r.node.Lead() != raft.None
 }
@@ -85,16 +88,18 @@ func (r *Replica) failFollowerReads(w *Work) {
 	}
 }
 
-// followersMayShow reports whether a follower could be ahead of this leader's readers. That means:
-// a client could have read, on a follower, the effect of an entry after the given index. The result
-// is true if both conditions hold:
+// followersMayShow reports whether a follower could show clients newer data than this leader does.
+// The argument index is the applied index that readers on the leader see. Newer data comes from the
+// entries after that index.
+//
+// The result is true if both conditions hold:
 //   - followerReads.asLeader is the current term. That field has the last term in which a follower
 //     asked this leader for a read index. Without such a request, no follower serves reads.
-//   - Raft's commit index > index. Followers apply whatever raft has committed.
+//   - Raft's commit index is higher than the argument index. A follower can apply each committed
+//     entry before the leader does.
 //
-// The caller passes the applied index that readers on the leader see. While the result is true,
-// these readers have no lease. If they kept the lease, a client could read a new value on a
-// follower, and then an older value on the leader.
+// While the result is true, given code gives the readers on the leader no lease. With a lease, a
+// client could read a new value on a follower, and then an older value on the leader.
 func (r *Replica) followersMayShow(index uint64) bool {
 	return r.followerReads.asLeader == r.node.Term() && r.node.HardState().Commit > index
 }

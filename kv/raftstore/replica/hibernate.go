@@ -72,17 +72,18 @@ func (r *Replica) Touch() { r.idle.ticks = 0 }
 
 // CanHibernate reports whether this peer is a leader that needs no more ticks. The result is true
 // if all these conditions hold:
-//   - Hibernation is on: HibernateTicks is not 0.
-//   - This peer is the leader, and the region has been idle long enough:
-//     r.idle.ticks >= HibernateTicks.
+//   - Hibernation is on: Config.HibernateTicks is not 0.
+//   - This peer is the leader.
+//   - The region has been idle long enough: r.idle.ticks >= HibernateTicks.
 //   - This peer has no work left (isSettled).
-//   - The log has not grown since the last tick: the last index is r.idle.last.
-//   - Every other member, voter or learner, is active and has the whole log (raft.Status).
-//     Otherwise the leader needs ticks to repeat its messages.
+//   - The log has not grown since the last tick: the log's last index equals r.idle.last.
+//   - Every other member, voter or learner, is active and has the whole log. raft.Status has the
+//     progress of each member. For a member that is silent or lags, the leader needs ticks to
+//     repeat its messages.
 //   - r.followers.down and r.followers.pending are empty. Only ticks take members off these lists.
 //   - No leadership transfer is in progress. Only ticks end a transfer that fails.
-//   - The leader needs no compaction now: logTooLong is false, or compactionIndex is 0. Only a tick
-//     starts a compaction.
+//   - No compaction is due. A compaction is due if logTooLong is true and compactionIndex is not 0.
+//     Only a tick starts a compaction.
 func (r *Replica) CanHibernate() bool {
 	idleLongEnough := r.cfg.HibernateTicks != 0 && r.idle.ticks >= r.cfg.HibernateTicks
 	if !idleLongEnough || !r.node.IsLeader() || !r.isSettled() {
@@ -134,18 +135,17 @@ func (r *Replica) addIncarnation(messages []Message) {
 	}
 }
 
-// CanFollow reports whether this peer can hibernate after the message m. Only the leader's last
-// append before hibernation allows a follower to hibernate.
+// CanFollow reports whether this peer, as a follower, can hibernate after the message m. A leader
+// that begins to hibernate sends one last append. Only that append allows a follower to hibernate.
 //
 // You may assume that the peer has just processed m.
 //
 // The result is true if all these conditions hold:
-//   - m is a MsgApp of the current term.
+//   - m.Raft is a MsgApp of the current term.
 //   - m comes from this peer's present leader.
-//   - m.Incarnation is not 0. A leader sets that field in an append to tell its followers to
-//     hibernate.
-//   - The peer's log ends at m.Raft.Index. A hibernating leader sends nothing, so missing entries
-//     would never arrive.
+//   - m.Incarnation is not 0. That marks the last append: in other appends the field is 0.
+//   - The last index of the peer's log equals m.Raft.Index. A hibernating leader sends nothing, so
+//     missing entries would never arrive.
 //   - The peer has no work left (isSettled).
 func (r *Replica) CanFollow(m *Message) bool {
 	isLastAppend := m.Incarnation != 0 && m.Raft.Type == raft.MsgApp
@@ -153,16 +153,16 @@ func (r *Replica) CanFollow(m *Message) bool {
 	return isLastAppend && fromLeader && m.Raft.Index == r.node.LastIndex() && r.isSettled()
 }
 
-// Wakes reports whether the message m ends the hibernation of this peer. The first case that fits
-// applies:
-//  1. checkMessage refuses m: false. m can have no effect.
-//  2. m is an expected response: false.
-//  3. Otherwise: true.
+// Wakes reports whether the message m ends the hibernation of this peer. Every message does, with
+// two exceptions.
 //
-// m is an expected response if all these conditions hold:
+// The result is false if checkMessage returns an error for m. Such a message can have no effect.
+//
+// The result is also false if m is an expected response, which means that all these conditions
+// hold:
 //   - This peer is the leader.
-//   - m has the current term.
-//   - m is a MsgHeartbeatResp, or a MsgAppResp with Reject = false.
+//   - m.Raft has the current term.
+//   - m.Raft is one of these two: a MsgHeartbeatResp, or a MsgAppResp with Reject = false.
 //
 // Followers always send such responses to the leader's last messages before the hibernation. If
 // these responses woke the leader, no region could hibernate for long.
@@ -172,9 +172,11 @@ func (r *Replica) Wakes(m *Message) bool {
 	return !expected && r.checkMessage(m) == nil
 }
 
-// Wake ends the hibernation of this peer. The argument at is the time at which the store's last
-// tick was due. The argument silent is the number of ticks since the last message from the leader's
-// store.
+// Wake ends the hibernation of this peer, and tells raft how much time has passed. It uses three
+// values:
+//   - The argument named "at" is the time at which the store's last tick was due.
+//   - r.tickedAt is the same kind of time, for the last tick that this peer got.
+//   - The argument silent is the number of ticks since the last message from the leader's store.
 //
 // You may assume that at >= r.tickedAt, and that Wake runs before the peer processes anything else.
 //
@@ -189,8 +191,8 @@ func (r *Replica) Wakes(m *Message) bool {
 //
 // Example: missed is 100, and silent is 3. A leader skips 100 ticks, and a follower skips 3.
 //
-// Afterwards r.tickedAt = at. In r.idle, the fields ticks and incarnation are 0, so appends no
-// longer tell the followers to hibernate.
+// Last, set r.tickedAt = at, r.idle.ticks = 0 and r.idle.incarnation = 0. Without an incarnation, a
+// leader's appends no longer tell the followers to hibernate.
 func (r *Replica) Wake(at time.Duration, silent int) {
 	missed := int((at - r.tickedAt) / r.cfg.TickInterval)
 	if !r.node.IsLeader() {

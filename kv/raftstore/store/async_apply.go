@@ -46,20 +46,22 @@ func (s *Store) takeWaiting() []*peer {
 	return slices.DeleteFunc(waiting, func(p *peer) bool { return s.peer(p.RegionID()) != p })
 }
 
-// startApply starts a job with the tasks of the waiting peers. list has the effects of this turn,
-// and startApply returns the new list.
+// startApply starts a job with the tasks of the waiting peers. The argument list has the effects of
+// this turn. startApply returns that list, with one more effect if a job starts.
 //
-// If a job is already running, return list unchanged. The peers keep waiting. Otherwise:
-//  1. Call Replica.StartApply for each waiting peer (takeWaiting).
-//  2. If a peer returns a task, add the task to s.applying.job, and add the peer to
+// If a job is already running (s.applying.running is not empty), return list unchanged. The peers
+// keep waiting. Otherwise:
+//  1. Get the waiting peers from takeWaiting, and call Replica.StartApply for each of them.
+//  2. For each peer that returns a task, add the task to s.applying.job, and add the peer to
 //     s.applying.running.
 //  3. If no peer has returned a task, return list unchanged. Otherwise add an Apply effect for
 //     s.applying.job to list.
 //
 // The driver carries out the effects in their order, so the place of Apply in list matters:
-//   - If list has a WriteData, Apply comes after every WriteData. A WriteData can contain
-//     entries that the loop has applied, and a task can have the next entries of the same region.
-//   - Otherwise Apply comes before the WriteLog, so that the job doesn't wait for the sync of the
+//   - If list has a WriteData, put Apply after every WriteData. A WriteData can contain entries
+//     that the loop has applied. A task can have later entries of the same region, which must be
+//     written later.
+//   - Otherwise put Apply before any WriteLog, so that the job doesn't wait for the sync of the
 //     log.
 func (s *Store) startApply(list []Effect) []Effect {
 	q := &s.applying
@@ -82,11 +84,12 @@ func (s *Store) startApply(list []Effect) []Effect {
 }
 
 // applied handles the end of the running job. All work that has waited for the job must continue
-// now, and not only at the next tick. Afterwards:
-//   - Each task of the job has ended (ApplyTask.End), and its peer is queued for a turn (enqueue).
-//   - No job is running, and s.applying.job has no tasks.
-//   - Each delayed snapshot in s.applying.snapshots has been passed to receiveSnapshot exactly
-//     once, in the order of that list.
+// now, and not only at the next tick:
+//   - End each task of the job (ApplyTask.End), and queue the task's peer for a turn (enqueue). The
+//     peers are in s.applying.running.
+//   - Record that no job is running: s.applying.running is empty, and s.applying.job has no tasks.
+//   - Pass each delayed snapshot in s.applying.snapshots to receiveSnapshot exactly once, in the
+//     order of that list. Afterwards the list is empty.
 func (s *Store) applied() {
 	q := &s.applying
 	for i, p := range q.running {

@@ -124,19 +124,25 @@ func (s *Store) wakeFollowers(storeID uint64) {
 	}
 }
 
-// heardFrom records that the store msg.From.StoreID is alive, because that store has sent msg.
-// [Store.remote] returns the record of that store. Set the record's field silent, the number of
-// ticks without a message, to 0.
+// heardFrom records that another store is alive, and checks whether that store has restarted. The
+// other store has sent msg, and its id is msg.From.StoreID. [Store.remote] returns the record that
+// this store keeps about the other store.
 //
 // You may assume that msg.Incarnation is not 0: msg is the heartbeat of a store, or a leader's last
 // append before hibernation.
 //
-// If msg.Incarnation differs from the incarnation in the record, the other store has restarted, and
-// its peers are no longer leaders. Then wake ([Store.wake]) each hibernating peer whose leader was
-// on that store (leaderStore). No other peer wakes up.
+// Do two things, in this order:
+//  1. Compare msg.Incarnation with the field incarnation of the record. If they differ, the other
+//     store has restarted, and its peers are no longer leaders. Then wake ([Store.wake]) each
+//     hibernating peer whose field leaderStore names the other store. Wake no other peer.
+//  2. In every case, set the record's field silent to 0. That field counts the ticks without a
+//     message from the other store.
 //
-// Other code stores the known incarnation when an append arrives, so heardFrom doesn't have to
-// update that value.
+// The order matters, because wake reads silent. A follower's timeouts must count from the last
+// message before the restart.
+//
+// heardFrom doesn't have to update the record's incarnation. Given code does that when a leader's
+// last append arrives.
 func (s *Store) heardFrom(msg *replica.Message) {
 	remote := s.remote(msg.From.StoreID)
 	if remote.leaders > 0 && remote.incarnation != msg.Incarnation {
@@ -149,26 +155,27 @@ func (s *Store) heardFrom(msg *replica.Message) {
 // Hibernating regions need both, because they have no heartbeats and no election timeouts of their
 // own.
 //
-// tickRemotes runs in every turn, but most turns have no new tick:
-//   - If s.remotesAt == s.nextTick, nothing changes.
-//   - Otherwise set s.remotesAt = s.nextTick, and count exactly one tick. Do so even if this store
-//     was paused and has missed many ticks. The heartbeats of the other stores perhaps still wait
-//     in this store's queue.
+// tickRemotes runs in every turn, but must do its work only once for each tick. s.nextTick changes
+// at each tick, and s.remotesAt is the value that tickRemotes saw last:
+//   - If s.remotesAt == s.nextTick, there was no new tick. Nothing changes.
+//   - Otherwise set s.remotesAt = s.nextTick, and do the work of exactly one tick. Count only one
+//     tick even if this store was paused and has missed many. The other stores were perhaps not
+//     silent: their heartbeats can still wait in this store's queue.
 //
-// s.remotes has a record for each remote store. Its two counters count hibernating regions:
-//   - followers: the leader is here, and a follower is on the remote store.
-//   - leaders: a follower is here, and the leader is on the remote store.
+// s.remotes has a record for each remote store. Two fields of a record count hibernating regions:
+//   - followers counts the regions with the leader here, and a follower on the remote store.
+//   - leaders counts the regions with a follower here, and the leader on the remote store.
 //
-// A counted tick does two things:
-//  1. s.heartbeatElapsed grows by one, even if no region hibernates. When it reaches
-//     StoreHeartbeatTicks, set it to 0, and add one heartbeat to w.Immediate for each store with
+// The work of one tick has two parts:
+//  1. Add one to s.heartbeatElapsed, even if no region hibernates. If s.heartbeatElapsed has then
+//     reached StoreHeartbeatTicks, set it to 0, and send one heartbeat to each remote store with
 //     followers > 0.
-//  2. For each store with leaders > 0, the record's field silent grows by one. If
-//     silent >= ElectionTicks, that store is perhaps dead. Then wake each hibernating peer whose
-//     leader is on that store.
+//  2. For each remote store with leaders > 0, add one to the record's field silent. If then
+//     silent >= ElectionTicks, that store is perhaps dead. In that case wake each hibernating peer
+//     whose leader is on that store.
 //
-// The heartbeat is a raft.MsgHeartbeat with this store's incarnation and without a region. Its From
-// and To have only a StoreID.
+// To send a heartbeat, add a replica.Message without a region to w.Immediate. Its From and To have
+// only a StoreID. Its Incarnation is s.incarnation, and its Raft has the type raft.MsgHeartbeat.
 func (s *Store) tickRemotes(w *replica.Work) {
 	if s.remotesAt == s.nextTick {
 		return
