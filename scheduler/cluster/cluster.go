@@ -41,8 +41,16 @@ func New(meta Meta, saved []region.Region) (*Cluster, error) {
 	}
 	c := &Cluster{stores: map[uint64]StoreInfo{}, regions: newRegions(), hot: map[uint64]recentHeat{}}
 	for _, s := range meta.Stores {
-		// A tombstone may fail the check, because another store may have taken over its address.
-		if err := c.checkStore(s); err != nil && s.State != Tombstone {
+		// Only a store that is Up owns its address. Another store may have taken over the address
+		// of an offline store or a tombstone.
+		var err error
+		switch s.State {
+		case Up:
+			err = c.checkStore(s)
+		case Offline:
+			err = checkIDAndAddress(s)
+		}
+		if err != nil {
 			return nil, err
 		}
 		c.stores[s.ID] = StoreInfo{Store: s}

@@ -6,7 +6,9 @@
 package cluster_test
 
 import (
+	"fmt"
 	"math"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -186,6 +188,32 @@ func TestRestoreFromSavedState(t *testing.T) {
 	assert.Equal(t, uint64(clusterID), again.ID())
 	info, _ := again.RegionByKey([]byte("a"))
 	assert.Equal(t, region.Peer{}, info.Leader) // leaders are not saved
+}
+
+// Four stores register at three addresses, and are drained, undrained and removed, all at random.
+// The next leader must be able to load the state after each accepted change.
+func TestEveryAcceptedChangeOfStoresCanBeRestored(t *testing.T) {
+	for seed := range uint64(100) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		c := bootstrapped(t)
+		putStore := func(id uint64) (cluster.Change, error) {
+			return c.PutStore(cluster.Store{ID: id, Address: fmt.Sprintf("host%d:1", rng.IntN(3))})
+		}
+		// putStore is listed three times, so that stores move before they are all removed.
+		calls := []func(id uint64) (cluster.Change, error){
+			putStore, putStore, putStore, c.DrainStore, c.UndrainStore, c.RemoveStore, c.RemoveFailedStore,
+		}
+		for range 30 {
+			call := calls[rng.IntN(len(calls))]
+			change, err := call(1 + rng.Uint64N(4))
+			if err != nil {
+				continue // a refused change is not saved
+			}
+			c.Commit(change)
+			_, err = cluster.New(change.Meta, c.Regions())
+			require.NoError(t, err, "seed %d, stores %+v", seed, change.Meta.Stores)
+		}
+	}
 }
 
 func TestInterruptedBootstrapIsIgnored(t *testing.T) {

@@ -219,14 +219,22 @@ func unknownStore(id uint64) error {
 	return fmt.Errorf("invalid store ID %d, not found: %w", id, ErrUnknownStore)
 }
 
-// checkStore returns an error if s has an invalid id or address, if s was removed, or if another
-// store that is Up has the same address.
-func (c *Cluster) checkStore(s Store) error {
+// checkIDAndAddress returns ErrInvalid if s has the id 0, or an address that is not host:port.
+func checkIDAndAddress(s Store) error {
 	if s.ID == 0 {
 		return fmt.Errorf("%w: store id 0: use AllocID", ErrInvalid)
 	}
 	if _, port, err := net.SplitHostPort(s.Address); err != nil || port == "" || port == "0" {
 		return fmt.Errorf("%w: address %q of store %d is not host:port", ErrInvalid, s.Address, s.ID)
+	}
+	return nil
+}
+
+// checkStore returns an error if s has an invalid id or address, if s was removed, or if another
+// store that is Up has the same address.
+func (c *Cluster) checkStore(s Store) error {
+	if err := checkIDAndAddress(s); err != nil {
+		return err
 	}
 	for _, known := range c.stores {
 		isSameStore := known.Store.ID == s.ID
