@@ -189,7 +189,7 @@ func (c *Client) leaderClient(ctx context.Context) (pdpb.PDClient, *pdpb.Request
 	c.mu.Lock()
 	leader, id := c.leader, c.clusterID
 	c.mu.Unlock()
-	if leader == "" {
+	for leader == "" { // a concurrent call may forget the leader again right after discover
 		if _, err := c.discover(ctx); err != nil {
 			return nil, nil, "", err
 		}
