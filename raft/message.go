@@ -143,7 +143,8 @@ func (m *Message) checkEntries() error {
 		indexFollows := e.Index != 0 && e.Index-1 == index // index+1 could overflow
 		termFollows := e.Term != 0 && e.Term >= term
 		if !indexFollows || !termFollows {
-			return fmt.Errorf("%w: entry %d/%d after entry %d/%d", ErrBadMessage, e.Term, e.Index, term, index)
+			return fmt.Errorf("%w: entry %d of term %d after entry %d of term %d",
+				ErrBadMessage, e.Index, e.Term, index, term)
 		}
 		index, term = e.Index, e.Term
 	}

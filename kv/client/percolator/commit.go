@@ -44,7 +44,7 @@ type commit struct {
 	primary   []byte
 	mutations []txn.Mutation // the primary's mutation comes first
 
-	// The fast commits that are still possible.
+	// The fast commits that the transaction tries.
 	async, onePhase bool
 	unanswered      bool // a prewrite request got no response, so a copy of it may still reach a store
 
