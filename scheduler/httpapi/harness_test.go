@@ -112,7 +112,8 @@ func (h *harness) serve(r *http.Request) *httptest.ResponseRecorder {
 // send sends a request of the form "METHOD PATH BODY". PATH is below prefix, and BODY is optional.
 func (h *harness) send(request string) *httptest.ResponseRecorder {
 	parts := strings.SplitN(request+" ", " ", 3) // with the extra space, a missing body is an empty part
-	method, path, body := parts[0], parts[1], parts[2]
+	method, path := parts[0], parts[1]
+	body := parts[2]
 	return h.serve(httptest.NewRequest(method, prefix+path, strings.NewReader(body)))
 }
 

@@ -102,7 +102,8 @@ var (
 func findStubs(output string, p place) []string {
 	var stubs []string
 	for _, m := range course.StubPanic.FindAllStringSubmatch(output, -1) {
-		panicText, stage, function := m[0], m[1], m[2]
+		panicText := m[0]
+		stage, function := m[1], m[2]
 		stub := p.stubs[panicText]
 		// A stub that the stage's table doesn't list is a helper function of the stage's outline.
 		if _, known := course.ByID(stage); known && stub == "" {

@@ -384,7 +384,8 @@ var goTestSeed = regexp.MustCompile(`go test (\./\S+) (?:-\S+ )*-run '\^?(\w+)[^
 func useMakeCommand(text string, s course.Stage) string {
 	return goTestSeed.ReplaceAllStringFunc(text, func(command string) string {
 		m := goTestSeed.FindStringSubmatch(command)
-		pkg, test, seed := m[1], m[2], m[3]
+		pkg, test := m[1], m[2]
+		seed := m[3]
 		if pkg != "./"+s.TestDir {
 			return command
 		}
