@@ -183,7 +183,7 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 
 // huntOrder returns the tests of a stage in the order in which a hunt runs them. The tests that
 // reveal least about a mistake come first: the seeded runs of whole clusters, and then the seeded
-// tests named TestGenerated. The other tests follow if all is set, or if there is no seeded test.
+// tests of generated cases. The other tests follow if all is set, or if there is no seeded test.
 func huntOrder(s course.Stage, all bool) []course.Test {
 	var runs, generated, rest []course.Test
 	for _, t := range s.Tests {

@@ -267,7 +267,7 @@ func (k *failedRun) goTest(ctx context.Context, w io.Writer, here *workspace.Tre
 		return err
 	}
 	defer mounted.Close()
-	// go test matches each level of a name separately: "TestA/b" becomes "^TestA$/^b$".
+	// go test matches each level of a name separately: "Test/case" becomes "^Test$/^case$".
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(k.test), "/", "$/^") + "$"
 	cmd := exec.CommandContext(ctx, "go", "test", "-trimpath", mounted.Flag(), k.pkg, "-count=1", "-v", "-run", pattern,
 		"-replay="+k.trace)

@@ -27,7 +27,7 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// sumStage is worth 6 points. A function that always returns 0 fails only TestTwo, and gets 3.
+// sumStage is worth 6 points. A function that always returns 0 fails one test, and gets 3.
 var sumStage = course.Stage{
 	ID: "9a", Project: 9, Title: "A sum", TestDir: "labs/tests/9a", Handout: "labs/handouts/9a.md",
 	Functions: []course.Function{{File: "sum/sum.go", Name: "Of"}},
@@ -36,8 +36,8 @@ var sumStage = course.Stage{
 	},
 }
 
-// Three versions of sum/sum.go: the stub, a right solution and a wrong one. sumTests has the graded
-// tests.
+// Three versions of the package sum: the stub, a right solution and a wrong one. sumTests has the
+// graded tests.
 const (
 	sumHole  = "package sum\n\n// Of adds.\nfunc Of(n ...int) int { panic(\"9a: Of is not implemented\") }\n"
 	sumRight = "package sum\n\n// Of adds.\nfunc Of(n ...int) (s int) {\n" +
@@ -78,7 +78,7 @@ func TestSlow(t *testing.T) {
 `
 )
 
-// sumTree returns a new module with the tests of sumStage, and with source as its sum/sum.go.
+// sumTree returns a new module with the tests of sumStage, and with source as its package sum.
 func sumTree(t *testing.T, source string) *workspace.Tree {
 	t.Helper()
 	root := t.TempDir()
@@ -173,8 +173,8 @@ func TestDuplicateDeclarationIsExplained(t *testing.T) {
 	assert.Contains(t, r.Stages[0].BuildError, "sum/later.go comes from the reference while stage 9a is tested: rename")
 }
 
-// TestClusters is worth 3 points, and fails only with seed 17. Neither run may be recorded for labs
-// status. clusterTree and seededStage are in soak_test.go.
+// The seeded test is worth 3 points, and fails only with seed 17. Neither run may be recorded for
+// labs status. clusterTree and seededStage are in soak_test.go.
 func TestRunWithASeedDoesNotChangeThePoints(t *testing.T) {
 	here := clusterTree(t, "17")
 	stages := []course.Stage{seededStage}
@@ -364,7 +364,7 @@ func TestInterruptedRunReportsFinishedTests(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, r.Interrupted)
 	assert.False(t, r.Passed())
-	require.Equal(t, 2, r.Points()) // TestTwo has failed, and TestNone has passed
+	require.Equal(t, 2, r.Points()) // the test that is worth 2 points has passed
 	assert.Equal(t, grade.NotRun, r.Stages[0].Tests[2].Outcome)
 	assert.Contains(t, out.String(), "2 of 6 points, 1 of 3 tests",
 		"the output does not tell what is known:\n%s", out.String())

@@ -2,10 +2,14 @@
 // read here, because redcon's reader has no limits, and panics on a length that overflows.
 //
 // A client sends a command as an array of bulk strings, each with its length before it. An inline
-// command is a plain line, as a person types it. These two are the same command:
+// command is a plain line, as a person types it. These two are the same command. Each line ends
+// with a carriage return and a line feed.
 //
-//	*2\r\n$3\r\nGET\r\n$1\r\na\r\n
-//	GET a\r\n
+//	*2          GET a
+//	$3
+//	GET
+//	$1
+//	a
 
 package main
 

@@ -1,6 +1,6 @@
 // Conversions between the types of package txn and the protobuf messages of the transactional
-// calls. A function named toX converts a message to the Go type X. A function named fromX builds a
-// message from X.
+// calls. A function whose name begins with "to" converts a message to a Go type. A function whose
+// name begins with "from" builds a message from a Go type.
 
 package client
 

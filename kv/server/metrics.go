@@ -19,7 +19,7 @@ import (
 // kv_batch_get. In a frame the names lack the prefix Kv, so BatchGet has the same label.
 var messageTypes = func() map[string]string {
 	types := map[string]string{}
-	wordEnd := regexp.MustCompile(`([a-z])([A-Z])`) // matches "vB" and "hG" in "KvBatchGet"
+	wordEnd := regexp.MustCompile(`([a-z])([A-Z])`) // a lower-case letter before a capital one
 	for _, m := range tikvpb.Tikv_ServiceDesc.Methods {
 		label := strings.ToLower(wordEnd.ReplaceAllString(m.MethodName, "${1}_$2"))
 		types[m.MethodName] = label

@@ -10,7 +10,7 @@ import (
 
 var (
 	stageID      = regexp.MustCompile(`^[1-9][a-z]+$`)                           // "1a", "2ab"
-	testName     = regexp.MustCompile(`^Test[A-Z0-9_]\w*$`)                      // "TestPut", but not "Testput"
+	testName     = regexp.MustCompile(`^Test[A-Z0-9_]\w*$`)                      // as go test defines it
 	functionName = regexp.MustCompile(`^[\pL_][\pL\pN_]*(\.[\pL_][\pL\pN_]*)?$`) // "Open", "snapshot.Get"
 )
 

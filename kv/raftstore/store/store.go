@@ -47,7 +47,7 @@ type Config struct {
 
 	// StoreHeartbeatTicks is the time between two heartbeats that stand in for all hibernating
 	// regions. It should be less than half of ElectionTicks, so that the loss of one heartbeat does
-	// no harm. Default: Raft.HeartbeatTicks, but at least 1.
+	// no harm. Default: raft.Config.HeartbeatTicks, but at least 1.
 	StoreHeartbeatTicks int
 	// CheckFollowerStores makes stores answer these heartbeats, so that a leader that hibernates
 	// notices a lost follower (followers.go). All stores of a cluster need the same value.

@@ -78,8 +78,7 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 	assert.Equal(t, 1, queryOne[int](t, old, "SELECT n FROM kept"),
 		"a transaction that is older than the stores' life time")
 
-	// Group the new warnings by the line of TiDB's code that has logged them, such as
-	// "domain.go:12".
+	// Group the new warnings by the line of TiDB's code that has logged them.
 	bySource := map[string][]string{}
 	for _, line := range c.warnings(t)[earlierWarnings:] {
 		source := regexp.MustCompile(`\w+\.go:\d+`).FindString(line)

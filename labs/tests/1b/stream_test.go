@@ -10,7 +10,7 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// Short names for the generated types. A type inX wraps a request of the kind X for a frame.
+// Short names for the generated types. A type such as inRawBatchGet wraps a request for a frame.
 type (
 	request  = tikvpb.BatchCommandsRequest_Request
 	response = tikvpb.BatchCommandsResponse_Response

@@ -1,7 +1,7 @@
 // The follower's side of replication. The tests run only node 1, and make the appends of its leader
 // by hand:
 //
-//	app(term, previousIndex, previousTerm, commit, termsOfNewEntries...)
+//	app(term, previous index, previous term, commit, terms of new entries...)
 //
 // For example, app(3, 2, 1, 0, 3, 3) comes from the leader of term 3. It has the entries 3/3 and
 // 4/3, which follow the entry 2/1, and the commit index 0. 2/1 is the entry with index 2 and term

@@ -5,7 +5,7 @@
 // term 1, and its first proposal is entry 2. The responses of the followers are made by hand:
 //
 //	ack(from, term, lastIndex)
-//	reject(from, term, previousIndexOfTheAppend, hintIndex, hintTerm)
+//	reject(from, term, previous index of the append, hint index, hint term)
 //
 // A follower is in the state probe until it has acknowledged an append, and then in the state
 // replicate. So many tests begin with acknowledgements of the empty entry.

@@ -5,7 +5,7 @@
 // by hand:
 //
 //	ack(from, term, lastIndex)
-//	reject(from, term, previousIndexOfTheAppend, hintIndex, hintTerm)
+//	reject(from, term, previous index of the append, hint index, hint term)
 
 package stage2ab_test
 

@@ -4,8 +4,8 @@
 // HandleReadies does both until the node is idle. logOf(conf, terms...) is a disk whose log has
 // entries of these terms. The messages of other nodes are made by hand:
 //
-//	app(from, term, previousIndex, previousTerm, commit, entries...)
-//	entries(previousIndex, termOfEachEntry...)
+//	app(from, term, previous index, previous term, commit, entries...)
+//	entries(previous index, term of each entry...)
 //	heartbeat(from, term, commit)
 
 package stage2ac_test

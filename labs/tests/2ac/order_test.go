@@ -5,8 +5,8 @@
 // HandleReady does both, and HandleReadies repeats that until the node is idle. The messages of
 // other nodes are made by hand:
 //
-//	app(from, term, previousIndex, previousTerm, commit, entries...)
-//	entries(previousIndex, termOfEachEntry...)
+//	app(from, term, previous index, previous term, commit, entries...)
+//	entries(previous index, term of each entry...)
 
 package stage2ac_test
 

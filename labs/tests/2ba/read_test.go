@@ -3,8 +3,8 @@
 // A new log has the regions 1 and 2. Both are empty, and their first index is 6. 8/7 is the entry
 // with index 8 and term 7. Each entry counts logtest.EntryBytes toward a limit. The calls are:
 //
-//	l.Append(region, firstIndex, termOfEachEntry...)
-//	logtest.Entries(firstIndex, termOfEachEntry...)
+//	l.Append(region, first index, term of each entry...)
+//	logtest.Entries(first index, term of each entry...)
 //	l.CheckEntries(region, lo, hi, maxBytes, want)    reads the entries in [lo, hi)
 //	l.CheckTerm(region, index, want)
 

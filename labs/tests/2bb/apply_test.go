@@ -4,7 +4,7 @@
 // Every log starts after the entry 5/5 (index 5, term 5), and the first leader has term 6. Some
 // tests drop all messages, and play the leader for store 2 by hand:
 //
-//	deliverAppend(c, s, term, previousIndex, previousTerm, commit, entries...)
+//	deliverAppend(c, s, term, previous index, previous term, commit, entries...)
 //	storetest.PutEntry(index, term, key, value)
 //
 // checkData compares a store's data with the result of its applied entries. checkBatches checks

@@ -4,7 +4,7 @@
 // Every log starts after the entry 5/5 (index 5, term 5), and the first leader has term 6. Some
 // tests play the other stores by hand:
 //
-//	deliverAppend(c, s, term, previousIndex, previousTerm, commit, entries...)
+//	deliverAppend(c, s, term, previous index, previous term, commit, entries...)
 //	storetest.PutEntry(index, term, key, value)
 
 package stage2bb_test

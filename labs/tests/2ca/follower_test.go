@@ -4,8 +4,8 @@
 // for each of these terms. The tests run one node, and make its leader's messages by hand:
 //
 //	snap(from, term, snapshotAt(lastIndex, lastTerm, conf))
-//	app(from, term, previousIndex, previousTerm, commit, entries...)
-//	entries(previousIndex, termOfEachEntry...)
+//	app(from, term, previous index, previous term, commit, entries...)
+//	entries(previous index, term of each entry...)
 //	heartbeat(from, term, commit)
 
 package stage2ca_test

@@ -2,8 +2,8 @@
 // tests of whole clusters under faults.
 //
 // logOf(conf, terms...) is a disk whose log has entries of these terms, from index 1 on.
-// entries(previousIndex, terms...) returns the entries that follow previousIndex. 3/2 is the entry
-// with index 3 and term 2.
+// entries(index, terms...) returns the entries that follow that index. 3/2 is the entry with
+// index 3 and term 2.
 
 package stage2ca_test
 

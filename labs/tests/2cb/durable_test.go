@@ -7,7 +7,7 @@
 // runs until the test finishes it. Every log starts after the entry 5/5 (index 5, term 5). Some
 // tests play the leader by hand:
 //
-//	receiveAppend(c, s, term, previousEntry, commit, entries...)
+//	receiveAppend(c, s, term, previous entry, commit, entries...)
 
 package stage2cb_test
 

@@ -4,10 +4,10 @@
 // index is 6. 8/7 is the entry with index 8 and term 7, and logtest.At(8, 7) is its position. The
 // calls are:
 //
-//	l.Append(region, firstIndex, termOfEachEntry...)   returns the entries
-//	l.Compact(region, lastDeletedEntry)
-//	l.CheckLog(region, lastDeletedEntry, remainingEntries)
-//	l.Reopen(keep)                                     crashes and restarts
+//	l.Append(region, first index, term of each entry...)   returns the entries
+//	l.Compact(region, last deleted entry)
+//	l.CheckLog(region, last deleted entry, remaining entries)
+//	l.Reopen(keep)                                         crashes and restarts
 
 package stage2cb_test
 

@@ -9,7 +9,7 @@
 // sent so far. c.Isolate() without a store ends the isolation. Every log starts after the entry 5/5
 // (index 5, term 5). The tests of a replica play the leader by hand:
 //
-//	receiveAppend(c, s, term, previousEntry, commit, entries...)
+//	receiveAppend(c, s, term, previous entry, commit, entries...)
 //	compactEntry(c, index, term, command)
 
 package stage2cb_test
