@@ -71,8 +71,11 @@ func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.
 //     index and the term of this node's last entry.
 //   - The requests must leave only after the write to disk (sendDeferred), because a crash must not
 //     undo the candidate's own vote.
-//   - The node counts as having granted its own request. So if this node is the only voter, the
-//     node becomes the leader at once.
+//   - The node counts as having granted its own request.
+//
+// If this node is the only voter, its own grant is a quorum, and the node wins within this call. A
+// candidate then becomes the leader. A pre-candidate first becomes a candidate in the next term,
+// and then the leader.
 func (r *raft) campaign(force bool) {
 	if force || r.cfg.DisablePreVote {
 		r.becomeCandidate()

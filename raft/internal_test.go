@@ -205,8 +205,7 @@ func checkUnstable(t *testing.T, u *unstable, plain []Entry) {
 }
 
 // findConflictByTerm finds the last index up to which two logs can match (end of §5.3). In each
-// row, from and term are the arguments. index is the expected index, and there is the term of that
-// entry.
+// row, the fields from and term are its arguments, and the other two fields are its results.
 func TestFindConflictByTerm(t *testing.T) {
 	s := NewMemoryStorage()
 	terms := []uint64{1, 1, 2, 2, 5, 5, 7} // the entries 1 to 7
@@ -215,17 +214,17 @@ func TestFindConflictByTerm(t *testing.T) {
 	}
 	l, err := newRaftLog(s, HardState{}, 0)
 	require.NoError(t, err)
-	for _, tt := range []struct{ from, term, index, there uint64 }{
-		{from: 7, term: 7, index: 7, there: 7},
-		{from: 7, term: 6, index: 6, there: 5},
-		{from: 7, term: 4, index: 4, there: 2},
-		{from: 99, term: 4, index: 4, there: 2},
-		{from: 3, term: 9, index: 3, there: 2},
-		{from: 7, term: 0, index: 0, there: 0},
+	for _, tt := range []struct{ from, term, wantIndex, wantTerm uint64 }{
+		{from: 7, term: 7, wantIndex: 7, wantTerm: 7},
+		{from: 7, term: 6, wantIndex: 6, wantTerm: 5},
+		{from: 7, term: 4, wantIndex: 4, wantTerm: 2},
+		{from: 99, term: 4, wantIndex: 4, wantTerm: 2},
+		{from: 3, term: 9, wantIndex: 3, wantTerm: 2},
+		{from: 7, term: 0, wantIndex: 0, wantTerm: 0},
 	} {
-		index, there, err := l.findConflictByTerm(tt.from, tt.term)
-		assert.Equal(t, tt.index, index)
-		assert.Equal(t, tt.there, there)
+		index, term, err := l.findConflictByTerm(tt.from, tt.term)
+		assert.Equal(t, tt.wantIndex, index)
+		assert.Equal(t, tt.wantTerm, term)
 		assert.NoError(t, err)
 	}
 }

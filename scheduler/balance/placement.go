@@ -140,7 +140,7 @@ func (all *stores) lacksReplica(peers []*store) bool {
 //     (see below). A leader can't remove itself.
 //  3. If from != nil: Remove, for the source store.
 //
-// These stores can have the next leader:
+// The next leader must be on one of these stores:
 //   - The target store, if to != nil.
 //   - The store of each follower that is ready to lead. A follower is ready if its store responds,
 //     its store is not lost, and its peer id is in neither r.Pending nor r.Down.

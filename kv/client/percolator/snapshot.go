@@ -61,7 +61,7 @@ func (s Snapshot) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byt
 	return values, nil
 }
 
-// Scan returns the next pairs of a range. Errors come from BatchGet.
+// Scan returns the next pairs of a range. Errors come from Cluster.Scan and from BatchGet.
 func (s Snapshot) Scan(ctx context.Context, options txn.ScanOptions) (Page, error) {
 	page, err := s.Cluster.Scan(ctx, options, txn.Read{TS: s.TS})
 	if err != nil {

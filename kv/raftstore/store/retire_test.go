@@ -1,5 +1,7 @@
 // Tests of followers whose disk has lost its last synced write. That happens if the disk reports a
 // sync that it has not done, or if a power failure damages the last block.
+//
+// A peer that notices such a loss retires: it stops working, and waits to be replaced.
 
 package store_test
 
@@ -35,9 +37,10 @@ func rememberLog(t *testing.T, s *storetest.Store, regionID uint64) (crash func(
 	}
 }
 
-// Store 1 is a deposed leader with uncommitted entries at the end of its log. A write replaces
-// these entries, and the disk then loses that write. So the log is not too short, and the commit
-// index of a heartbeat would commit the old entries. The peer must retire instead.
+// Store 1 is a deposed leader with uncommitted entries at the end of its log. The new leader's
+// entries replace them, and the disk then loses that change. The log of store 1 is still as long as
+// the leader expects, but it has the old entries again. The commit index of a heartbeat would
+// commit them. The peer must notice their wrong term, and retire.
 func TestForgetfulFollowerDoesNotApplyEntriesThatWereNeverCommitted(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	s1, s2 := c.Elect(1), c.Store(2)

@@ -69,7 +69,7 @@ func TestHandoutWithoutHints(t *testing.T) {
 }
 
 // Each case replaces old by new in the valid handout. The error must contain want.
-func TestParseErrorsNameTheLine(t *testing.T) {
+func TestParseErrorsSayWhatIsWrong(t *testing.T) {
 	for name, c := range map[string]struct{ old, new, want string }{
 		"gap in numbers": {"Hint 1a.2", "Hint 1a.3", "line 27"},
 		"other stage":    {"Hint 1a.1", "Hint 1b.1", "line 10"},
@@ -79,7 +79,7 @@ func TestParseErrorsNameTheLine(t *testing.T) {
 		"tier not closed": {"One per request.</details>", "One per request.",
 			"Way begins before the tier above it ends"},
 		"empty tier":      {"One per request.", "", "the Idea of hint 1a.1 is empty"},
-		"fence left open": {"Snapshot()\n```", "Snapshot()\n", ""},
+		"fence left open": {"Snapshot()\n```", "Snapshot()\n", "a block of code is not closed"},
 	} {
 		_, err := hint.Parse("1a", strings.Replace(handout, c.old, c.new, 1))
 		assert.ErrorContains(t, err, c.want, name)

@@ -253,27 +253,29 @@ func (s *source) types(fields *ast.FieldList) (types []string) {
 }
 
 // dispatch returns the statement by which the original function calls an entry's copy. The original
-// is the function was in the file old. The entry's version is the function f in the file now, and
-// its copy has the given name.
+// is oldFunc in oldFile. The entry's version is newFunc in newFile, and its copy has the given
+// name.
 //
 // dispatch reports false if the copy can't take the place of the original: it has another type, is
 // generic, or calls recover, which works only when the deferred function calls it directly.
-func dispatch(old *source, was *ast.FuncDecl, now *source, f *ast.FuncDecl, name string) (string, bool) {
-	same := slices.Equal(old.types(was.Recv), now.types(f.Recv)) &&
-		slices.Equal(old.types(was.Type.Params), now.types(f.Type.Params)) &&
-		slices.Equal(old.types(was.Type.Results), now.types(f.Type.Results))
-	isGeneric := was.Type.TypeParams != nil
+func dispatch(
+	oldFile *source, oldFunc *ast.FuncDecl, newFile *source, newFunc *ast.FuncDecl, name string,
+) (string, bool) {
+	same := slices.Equal(oldFile.types(oldFunc.Recv), newFile.types(newFunc.Recv)) &&
+		slices.Equal(oldFile.types(oldFunc.Type.Params), newFile.types(newFunc.Type.Params)) &&
+		slices.Equal(oldFile.types(oldFunc.Type.Results), newFile.types(newFunc.Type.Results))
+	isGeneric := oldFunc.Type.TypeParams != nil
 	if !same || isGeneric {
 		return "", false
 	}
-	if strings.Contains(old.text(was)+now.text(f), "recover()") {
+	if strings.Contains(oldFile.text(oldFunc)+newFile.text(newFunc), "recover()") {
 		return "", false
 	}
-	call := name + "(" + strings.Join(arguments(old, was.Type.Params), ", ") + ")"
-	if was.Recv != nil {
-		call = arguments(old, was.Recv)[0] + "." + call
+	call := name + "(" + strings.Join(arguments(oldFile, oldFunc.Type.Params), ", ") + ")"
+	if oldFunc.Recv != nil {
+		call = arguments(oldFile, oldFunc.Recv)[0] + "." + call
 	}
-	if was.Type.Results != nil {
+	if oldFunc.Type.Results != nil {
 		return "return " + call, true
 	}
 	return call + "; return", true

@@ -1,23 +1,23 @@
 // Package workspace lays out and reads the directory in which a learner works: the code of TinyKV
 // with stubs in place of the functions to implement, the handouts and the graded tests.
 //
-//	clone of TinyKV                     a learner's workspace
-//	  the reference      --Create-->      the starter (package starter), handouts, graded tests
-//	  labs/mutants                        Makefile, README.md for a learner
-//	                                      .vscode, .run             settings for the test button of VS Code and GoLand
-//	                                      .labs/workspace.json      the first stage that has stubs
-//	                                      .labs/reference.tar.gz    the reference
-//	                                      .git                      one commit, so that git diff shows the learner's
-//	                                                                work
-//	a later clone        --Update-->      merges the new starter into the learner's work
+// Create makes a workspace from the reference: a clone of TinyKV, which has all solutions. Update
+// merges the starter of a later clone into the learner's work. A workspace has:
+//
+//	the starter               the code with stubs (package starter), the handouts, the graded tests
+//	Makefile, README.md       in versions for a learner
+//	.vscode, .run             settings for the test button of VS Code and GoLand
+//	.labs/workspace.json      the first stage that has stubs
+//	.labs/reference.tar.gz    the archive, which holds the reference
+//	.git                      one commit, so that git diff shows the learner's work
 //
 // Invariants:
 //
 //  1. Create writes only to a directory outside the clone that is empty or does not exist. If it
 //     fails, it removes what it wrote.
 //  2. Nothing in a workspace names the machine or the clone: it can be copied, pushed and cloned.
-//  3. The solutions are in the archive only: not in the code, its tests, the mutants or the
-//     history.
+//  3. The solutions are in the archive only: not in the code, its tests or the history. The mutants
+//     quote the solutions, so they too are only in the archive.
 //  4. After Create, everything works without a network.
 //  5. The same tree gives the same archive, byte for byte.
 //
