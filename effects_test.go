@@ -37,8 +37,8 @@ func TestBothDriversKnowEveryEffect(t *testing.T) {
 	}
 }
 
-// Every driver calls store.Open, and calls the core's Done after each turn. So a file that has
-// one of these calls outside of the two drivers' folders is a third driver.
+// Every driver must call store.Open and the core's method Done. So a file that has one of these
+// calls outside of the two drivers' folders is a third driver.
 func TestOnlyTheTwoDriversRunAStore(t *testing.T) {
 	drives := regexp.MustCompile(`\bstore\.Open\(|\b[cC]ore\.Done\(`)
 	allowed := []string{path.Dir(driverFiles[0]), path.Dir(driverFiles[1])}

@@ -24,9 +24,8 @@ import (
 // that ends in "/..." stands for the package and everything below it. A package that is listed with
 // nothing imports nothing of ours.
 //
-// Packages that decide (raft, engines, regions, timestamps) import nothing of ours. Packages with
-// network and disk I/O import those that decide. The main programs import everything that they
-// connect.
+// The basic packages (raft, kv/engine, kv/region, scheduler/tso) import nothing of ours. Packages
+// with network and disk I/O build on them. The main programs import everything that they connect.
 var directions = map[string][]string{
 	"raft":          {},
 	"raft/rafttest": {"raft", "kv/sim/simkit"},
@@ -278,8 +277,8 @@ func TestConnectionsAndServersAreMadeInOnePlace(t *testing.T) {
 	}
 	for _, f := range sourceFiles(t) {
 		if strings.HasPrefix(f, "kv/sys/") || strings.HasPrefix(f, "labs/study/") {
-			// kv/sys implements the helpers. A study connects only to 127.0.0.1, for which Go
-			// never uses a proxy.
+			// kv/sys implements the helpers. The programs in labs/study connect only to
+			// 127.0.0.1, for which Go never uses a proxy.
 			continue
 		}
 		text, err := os.ReadFile(f)

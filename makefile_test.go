@@ -22,7 +22,8 @@ import (
 
 // runMake runs make as a person would, and returns what it prints.
 func runMake(t *testing.T, args ...string) (string, error) {
-	// The cache of go test notices a change only in the files that this process reads.
+	// The cache of go test notices a change only in the files that this process reads. So read
+	// the files that make will use, or an edit of them would leave the cached result valid.
 	readFile(t, "Makefile")
 	readFile(t, "labs/help.awk")
 	cmd := exec.CommandContext(t.Context(), "make", args...)

@@ -79,8 +79,8 @@ func TestReadmeCommandsRun(t *testing.T) {
 		}
 	}
 
-	// The README's commands end in a new workspace of a learner. The test adds one command there:
-	// the export of the book fails if a page links to a file that the workspace lacks.
+	// The README's commands end in a new workspace of a learner. There the test also exports the
+	// book, because that command fails if a page links to a file that the workspace lacks.
 	for _, line := range append(blocks(t, "sh"), "bin/labs book --export site") {
 		t.Log(line)
 		command, comment, _ := strings.Cut(line, "#")
@@ -131,7 +131,7 @@ func run(ctx context.Context) error {
 func TestReadmeClientCodeWritesBothKeys(t *testing.T) {
 	dir := newClone(t)
 
-	// Start the server with the README's command. Its first line names the scheduler's address.
+	// Start the server with the README's command. It first prints the scheduler's address.
 	serve := findAll(t, "`(go run ./kv serve[^`]*)`", readFile(t, "README.md"))[0][1]
 	// The usual ports may be taken. With port 0 the system chooses free ones.
 	server := script(t, dir, serve+" --addr 127.0.0.1:0 --scheduler-addr 127.0.0.1:0 --status-addr 127.0.0.1:0")

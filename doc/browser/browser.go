@@ -81,7 +81,7 @@ func isError(event any) bool {
 }
 
 // run performs an action in the tab and returns its result. If the action fails or takes longer
-// than waitLimit, the test fails with the message what.
+// than waitLimit, the test fails. The argument what names the action in that failure.
 func run[T any](b *Browser, what string, action chromedp.Action[T]) T {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.tab, waitLimit)

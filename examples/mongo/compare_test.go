@@ -55,7 +55,7 @@ func (g generator) value(depth int) any {
 	return g.scalar()
 }
 
-// list returns an array of least to least+2 items.
+// list returns an array with least <= length <= least+2. It calls item for each element.
 func (g generator) list(least int, item func() any) bson.A {
 	list := bson.A{}
 	for range least + g.IntN(3) {
@@ -90,7 +90,7 @@ func (g generator) path() string {
 	return pick(g, "a", "b", "c", "a", "b", "a.b", "b.a", "c.c", "a.b.c", "a.0", "b.1", "a.0.b", "a.b.1")
 }
 
-// operators returns a condition on one field, such as {$gt: 1}. operand draws the values in it.
+// operators returns a condition on one field, such as {$gt: 1}. It calls operand for the values.
 func (g generator) operators(operand func() any) bson.D {
 	op := pick(g, "$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$in", "$nin", "$all",
 		"$exists", "$size", "$regex", "$not", "range")

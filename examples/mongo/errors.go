@@ -73,8 +73,8 @@ func translate(err error) *commandError {
 	case errors.As(err, &known):
 		return known
 	case errors.Is(err, client.ErrUndetermined):
-		// A driver repeats a commit that has labelUnknown, unless the code is maxTimeExpired.
-		// Repeating would be useless here, because the front would give the same answer again.
+		// A driver repeats a commit whose error has labelUnknown, unless the code is
+		// maxTimeExpired. So use that code: a repeated commit would only get the same answer.
 		return maxTimeExpired.errorf("read before you repeat this: %v", err).withLabel(labelUnknown)
 	case client.IsConflict(err):
 		return writeConflict.errorf("%v", err).withLabel(labelTransient)

@@ -213,8 +213,8 @@ func TestTransactionsMapOntoOurs(t *testing.T) {
 		assert.Equal(t, success, s.handle(ctx, commit("restart")))
 		assertError(t, newServer(cluster.Client).handle(ctx, commit("restart")), noSuchTransaction)
 	})
-	// The commit takes effect, but its reply is lost. The loss cancels the commit's context, so the
-	// front can't find out what happened.
+	// The commit takes effect, but its reply is lost. At that moment the test cancels the commit's
+	// context, so the front can't find out what happened.
 	t.Run("an unknown outcome is reported and not repeated", func(t *testing.T) {
 		hurried, giveUp := context.WithCancel(ctx)
 		defer giveUp()
@@ -226,6 +226,7 @@ func TestTransactionsMapOntoOurs(t *testing.T) {
 	})
 }
 
+// The front refuses a snapshot read outside of a transaction, and serves it inside of one.
 func TestSnapshotIsReadOnlyInATransaction(t *testing.T) {
 	c := newCollection(t)
 	count := func(ctx context.Context) (any, error) { return c.CountDocuments(ctx, bson.D{}) }

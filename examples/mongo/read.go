@@ -27,12 +27,12 @@ const (
 // a time, in the transaction of the find or getMore that asks for it. So, as in MongoDB, its
 // batches come from one snapshot only if these commands belong to the same transaction.
 type cursor struct {
-	owner       *client.Txn // the session's transaction that may call getMore; nil: it was opened outside of one
+	owner       *client.Txn // the session's transaction that opened the cursor, or nil; getMore must have the same
 	collection  collection
 	filter      filter // its start moves on with each batch
 	order       bson.D
 	project     func(bson.D) bson.D
-	skip, limit int64     // how many more documents to skip, and then to read; limit 0: all are read
+	skip, limit int64     // how many more documents to skip, and then to read; limit 0: nothing is left to read
 	ready       []stored  // read, but not yet returned
 	used        time.Time // when it last returned a batch
 }
@@ -101,7 +101,7 @@ func killCursors(r *request) (bson.D, error) {
 }
 
 // takeCursor removes a cursor from the server and returns it. It returns nil, and removes nothing,
-// if there is no such cursor or if allowed refuses it.
+// if there is no such cursor or if the function allowed returns false for it.
 func (s *server) takeCursor(id int64, allowed func(*cursor) bool) *cursor {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,9 +113,9 @@ func (s *server) takeCursor(id int64, allowed func(*cursor) bool) *cursor {
 	return c
 }
 
-// nextBatch returns the reply with up to size documents. name is the reply's field for them,
-// "firstBatch" or "nextBatch". If the cursor has more documents, the server keeps it under id.
-// Otherwise the reply has the cursor id 0.
+// nextBatch returns the reply with up to size documents. The argument name is the reply's field for
+// them, "firstBatch" or "nextBatch". If the cursor has more documents, the server keeps it under
+// id. Otherwise the reply has the cursor id 0.
 func (r *request) nextBatch(c *cursor, id int64, name string, size int64) (bson.D, error) {
 	if err := r.fill(c, size); err != nil {
 		return nil, err
@@ -149,7 +149,7 @@ func cursorReply(id int64, namespace, name string, batch bson.A) bson.D {
 	return document("cursor", document(name, batch, "id", id, "ns", namespace))
 }
 
-// fill reads documents into c.ready until it has size of them, or until maxBatchBytes are read. If
+// fill reads documents into c.ready until len(c.ready) >= size, or until maxBatchBytes are read. If
 // the documents must be sorted, it reads all. When the query has no more documents to read, fill
 // sets c.limit to 0.
 func (r *request) fill(c *cursor, size int64) error {
@@ -314,8 +314,9 @@ func leafKeys(value any, path []string) (keys []string, inArray bool) {
 	return keys, true
 }
 
-// projection compiles the projection in the command's field name, and returns the function that
-// applies it to a document. {a: 1} keeps only the fields a and _id. {a: 0} keeps all fields but a.
+// projection compiles the projection that the command has under the given name, and returns the
+// function that applies it to a document. {a: 1} keeps only the fields a and _id. {a: 0} keeps all
+// fields except "a".
 func (r *request) projection(name string) func(bson.D) bson.D {
 	keep := map[string]bool{"_id": true}
 	var includes, excludes bool
@@ -381,8 +382,8 @@ func aggregate(r *request) (bson.D, error) {
 	stages := required[bson.A](r.arguments, "pipeline")
 	r.ignore("cursor")
 
-	// Turn the stages into unread fields of the command, so that countMatches finds "skip" and
-	// "limit" where the command count has them.
+	// countMatches expects "skip" and "limit" as fields of the command, as in a "count" command. So
+	// add each stage to r.left, the fields of the command that have not been read yet.
 	for _, name := range []string{"match", "skip", "limit", "group"} {
 		if len(stages) == 0 {
 			break

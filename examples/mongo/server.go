@@ -34,8 +34,8 @@ type request struct {
 	*arguments
 	server *server
 	ctx    context.Context
-	txn    *client.Txn // nil for a local command
-	owner  *client.Txn // txn, if it is the transaction of a session
+	txn    *client.Txn // may be nil for one of localCommands
+	owner  *client.Txn // equals txn if that is the transaction of a session; otherwise nil
 	name   string      // the command's name, which is the key of its first field
 	db     string
 }

@@ -141,7 +141,7 @@ func (s *server) closeCursors(owner *client.Txn) {
 	maps.DeleteFunc(s.cursors, func(_ int64, c *cursor) bool { return c.owner == owner })
 }
 
-// session returns the session with an id, which may be new.
+// session returns the session with this id, and creates it if there is none.
 func (s *server) session(id string) (*session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -96,9 +96,9 @@ func compileChange(op, path string, operand any) (change, error) {
 	return c, nil
 }
 
-// apply returns the updated document, and leaves old unchanged. inserts is true for an upsert that
-// found no document. Then old has only the fields that the filter requires, and $setOnInsert
-// applies.
+// apply returns an updated copy of the document old. The argument inserts is true for an upsert
+// that found no document. Then the document old has only the fields that the filter requires, and
+// $setOnInsert applies.
 func (u update) apply(old bson.D, inserts bool) (bson.D, error) {
 	id := field(old, "_id")
 	var value any = old
@@ -127,7 +127,7 @@ func (u update) apply(old bson.D, inserts bool) (bson.D, error) {
 }
 
 // withID returns a document with _id as its first field. The document keeps its own _id. If it has
-// none, it gets the argument id. If id is missing, too, it gets a new ObjectID.
+// none, it gets the argument id. If that is missing{}, it gets a new ObjectID.
 func withID(doc bson.D, id any) bson.D {
 	if own := field(doc, "_id"); own != (missing{}) {
 		id = own
@@ -199,8 +199,8 @@ func (c change) apply(value any, path []string) (any, error) {
 	return array, err
 }
 
-// withField returns a copy of doc in which the field name has a value. A new field comes last. The
-// value missing{} removes the field.
+// withField returns a copy of doc in which the field with this name has this value. A new field
+// comes last. The value missing{} removes the field.
 func withField(doc bson.D, name string, value any) bson.D {
 	doc = append(bson.D{}, doc...)
 	i := slices.IndexFunc(doc, func(e bson.E) bool { return e.Key == name })
@@ -215,7 +215,8 @@ func withField(doc bson.D, name string, value any) bson.D {
 	return doc
 }
 
-// newValue returns the value that the operator makes of old. Either may be missing{}.
+// newValue applies the operator to a field's old value. The argument and the result may be
+// missing{}.
 func (c change) newValue(old any) (any, error) {
 	switch c.op {
 	case "$unset":

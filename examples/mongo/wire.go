@@ -43,8 +43,8 @@ var (
 	errMalformed = invalidBSON.errorf("the message is malformed")
 )
 
-// ServeConn implements front.Server. It returns if a header is invalid, because the start of the
-// next message is unknown then.
+// ServeConn implements front.Server. It stops serving at an invalid header, because the start of
+// the next message is unknown then.
 func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 	header := make([]byte, headerBytes)
 	for {

@@ -108,8 +108,8 @@ func (r *request) insert(c collection, doc bson.D, taken map[string]bool) error 
 	return r.txn.Set(pair.Key, pair.Value)
 }
 
-// selectDocuments returns the first limit documents that match f. With a nil order they are in the
-// order of their _id.
+// selectDocuments returns the documents that match f, at most limit of them. If the argument order
+// is nil, they are sorted by _id.
 func (r *request) selectDocuments(c collection, f filter, order bson.D, limit int64) ([]stored, error) {
 	selected := &cursor{collection: c, filter: f, order: order, limit: limit}
 	for selected.limit > 0 { // one fill may stop at maxBatchBytes; the last one sets the limit to 0

@@ -1,4 +1,7 @@
 // The comparison: both designs side by side, under one schedule of faults.
+//
+// The design "cluster" uses one replicated database. The design "units" uses several isolated
+// databases, the units. Its prober places a test order in each unit, to find out which ones work.
 
 package main
 
@@ -34,8 +37,8 @@ var schedule = slices.Concat(
 
 func repeat(p phase, seconds int) []phase { return slices.Repeat([]phase{p}, seconds) }
 
-// faults makes the fault of a phase on the machines of a design. The caller calls end when the
-// phase is over.
+// faults is a function that injects the fault of a phase into the machines of a design. The caller
+// calls the returned function end when the phase is over.
 type faults func(ctx context.Context, p phase) (end func() error, err error)
 
 // noEnd is the end function of a phase that leaves nothing to undo.
@@ -126,7 +129,7 @@ func finalOutcome(ctx context.Context, l *load) (o outcome, err error) {
 	return o, err
 }
 
-// runSecond starts the calls of one second, spread evenly over it, and adds them to calls. No call
+// runSecond starts the calls of one second, spread evenly over it, in the given WaitGroup. No call
 // waits for another, because real buyers arrive independently.
 func (c comparison) runSecond(ctx context.Context, l *load, second int, calls *sync.WaitGroup) {
 	if units, isUnits := l.service.(*Units); isUnits {

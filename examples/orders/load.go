@@ -33,7 +33,7 @@ type load struct {
 // counts are the calls that began in one second and failed.
 type counts struct{ creations, queries, payments, transfers, wrongSums int }
 
-// keepReply is the argument lose for a call that loses no reply.
+// keepReply names the value false for the parameter "lose" of load.call.
 const keepReply = false
 
 // call runs f, a call of the service, and reports whether it has succeeded. Otherwise it increments

@@ -16,7 +16,8 @@ import (
 	"tinykv/kv/tools/play"
 )
 
-// machineCount is how many units, and how many stores, a design begins with.
+// machineCount is the initial number of machines in each design: isolated databases in the design
+// "units", and stores in the design "cluster".
 const machineCount = 3
 
 // machines starts databases.
@@ -61,7 +62,8 @@ func (m *machines) close() {
 	}
 }
 
-// disturb makes a store hang or kills it, if the phase says so. end brings the store back.
+// disturb makes a store hang or kills it, if the phase says so. The returned function brings the
+// store back.
 func (db database) disturb(ctx context.Context, p phase, store uint64) (end func() error, _ error) {
 	switch p {
 	case hang:

@@ -18,8 +18,8 @@
 //
 // # What it leaves out
 //
-// The standbys of a unit, data centers, the copy for complex queries, and the storage of the route
-// table.
+// These parts of the article's system: standby replicas of each unit, data centers, a copy of the
+// data for complex queries, and the storage of the route table, which lists the units.
 package main
 
 import (
@@ -73,8 +73,8 @@ func main() {
 }
 
 // run starts the machines, runs the comparison, and removes the machines with their data. It
-// returns the outcome of the units, then the outcome of the cluster. none is the empty result that
-// goes with an error.
+// returns the outcome of the units, then the outcome of the cluster. The result named none stays
+// empty, and is returned with an error.
 func run(ctx context.Context, cfg config, progress io.Writer) (none [2]outcome, _ error) {
 	dir, err := os.MkdirTemp("", "tinykv-orders-")
 	if err != nil {

@@ -187,8 +187,9 @@ func (r records) debit(t Transfer) error {
 
 func (r records) credit(t Transfer) error { return r.book("credit/"+t.ID, t.To, t.Cents) }
 
-// book adds cents, which may be negative, to an account's balance. It also writes a record with the
-// key entry, which marks the change as done. If that record exists already, book does nothing.
+// book adds cents, which may be negative, to an account's balance. It also writes a record that
+// marks the change as done, with the argument entry as its key. If that record exists already, book
+// does nothing.
 func (r records) book(entry string, account int, cents int64) error {
 	var balance int64
 	if err := r.get(entry, new(int64)); !errors.Is(err, ErrNotFound) {

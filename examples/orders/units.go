@@ -21,7 +21,7 @@ type Units struct {
 	accountUnits int
 
 	mu        sync.Mutex   // guards all below
-	condemned map[int]bool // units that have failed their last probe
+	condemned map[int]bool // units that have failed their last probe (a test order, see Probe)
 	credits   map[int]int  // by unit: the state of the weighted round robin in choose
 }
 

@@ -34,7 +34,7 @@ func fenceKey(unit int, n uint64) []byte {
 }
 
 // read runs f in a transaction of a unit. It returns errMoved if the unit's fence is set. If f
-// writes, use write instead.
+// changes records, use Units.write instead.
 func (u *Units) read(ctx context.Context, unit int, f func(records) error) error {
 	units := u.routes.Table().Units
 	if unit < 1 || unit > len(units) {

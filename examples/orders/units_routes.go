@@ -1,4 +1,5 @@
-// The route table, the probes, and the choice of a unit for a new order.
+// The route table, the choice of a unit for a new order, and probes: test orders that find out
+// which units work.
 
 package main
 
@@ -12,8 +13,8 @@ import (
 // Route describes a unit.
 type Route struct {
 	DB        Database
-	Weight    int    // its share of new orders; a unit with a new release starts with a small one
-	Partition string // it takes new orders only of this partition's merchants
+	Weight    int    // its share of new orders; kept small while the unit tries a new software release
+	Partition string // its group of units; it takes new orders only from that group's merchants
 	Blocked   bool   // an operator has suspended new orders
 	Full      bool   // it takes no new orders any more
 }

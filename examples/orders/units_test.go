@@ -51,8 +51,8 @@ func (l *link) Run(ctx context.Context, f func(*client.Txn) error) error {
 // fixture is a service with three units of weight 10. Unit n uses links[n-1]. A test may ask for
 // two more links: links[3] for a unit that it adds, and links[4] for cold storage.
 //
-// Each unit has its own key prefix, so all units share one store. Cold storage has a second store,
-// because a moved unit keeps its prefix.
+// Each unit has its own key prefix, so all units share one store. Cold storage has a second store:
+// a moved unit keeps its prefix, so in the same store the copy would be the original.
 type fixture struct {
 	*Units
 	store testcluster.Cluster
@@ -74,8 +74,8 @@ func newFixture(t *testing.T, links int) fixture {
 	return f
 }
 
-// calls returns how often each link was used since the previous call of calls. Tests also call it
-// only to reset the counts.
+// calls returns the number of transactions of each link, and resets these counts. A test that
+// ignores the result only wants the reset.
 func (f fixture) calls() (counts []int64) {
 	for _, l := range f.links {
 		counts = append(counts, l.calls.Swap(0))
@@ -272,8 +272,9 @@ func TestMoveToColdStorageLosesNoPayment(t *testing.T) {
 }
 
 // The service crashes during a transfer of 30 cents between two units, after 1, 2 or 3 of its
-// transactions. These are the check of the receiver, the debit and the credit. Only after the debit
-// are the 30 cents missing from the sum. In every case Relay must leave the sum at 200.
+// transactions. These are the check of the receiver, the debit and the credit. Only a crash between
+// the debit and the credit leaves the 30 cents missing from the sum. In every case Relay must leave
+// the sum at 200.
 func TestCrashWithinATransferLosesAndDoublesNothing(t *testing.T) {
 	for steps, sumAfterCrash := range map[int]int64{1: 200, 2: 170, 3: 200} {
 		f := newFixture(t, 3)

@@ -1,4 +1,7 @@
 // What a command works with: its arguments, its keys, and their fields.
+//
+// Each Redis key has one meta pair in the cluster, stored under its meta key (see layout.go). A
+// command works on an object, which is the copy of a meta pair in memory.
 
 package main
 
@@ -23,7 +26,7 @@ type call struct {
 	name string
 	args []string // without the name
 
-	objects map[string]*object // the keys that the command has looked up, by meta key (see layout.go)
+	objects map[string]*object // the keys that the command has looked up, by meta key
 	refusal string             // the text of the first refusal, or ""
 }
 
@@ -162,8 +165,8 @@ func (c *call) allFields(o *object) map[string]string {
 	return found
 }
 
-// setField writes a field or member, and counts it if it is new. known must be the result of a
-// getFields that asked for name. setField adds the new value to known.
+// setField writes a field or member, and counts it if it is new. The map known must come from a
+// call of getFields that asked for this name. setField adds the new value to that map.
 func (c *call) setField(o *object, known map[string]string, name, value string) {
 	if _, found := known[name]; !found {
 		o.count++

@@ -36,9 +36,9 @@ type Server interface {
 	Sweep(ctx context.Context) (more bool, err error)
 }
 
-// Main runs a front until it is interrupted. name begins each log line, and port is the default
-// port. try is a client command that Main suggests to the user, with %s for the port, such as
-// "redis-cli -p %s".
+// Main runs a front until it is interrupted. The argument name begins each log line, and port is
+// the default port. The argument try is a client command that Main suggests to the user, with %s
+// for the port, such as "redis-cli -p %s".
 func Main(name, port, try string, newServer func(*client.Client) Server) {
 	log.SetFlags(0)
 	log.SetPrefix(name + ": ")

@@ -78,9 +78,9 @@ func (c Cluster) KillLeader(ctx context.Context) error {
 	return c.Kill(info.Leader.StoreID)
 }
 
-// LosingClient returns a client that loses the reply to every prewrite, and calls lost after each
-// loss. A small transaction commits with its prewrite alone. So the commit takes effect, but the
-// client can't know that.
+// LosingClient returns a client that loses the reply to every prewrite, and calls the function
+// lost each time. A small transaction commits with its prewrite alone. So the commit takes effect,
+// but the client can't know that.
 func (c Cluster) LosingClient(t testing.TB, lost func()) *client.Client {
 	lose := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker,
 		opts ...grpc.CallOption,
