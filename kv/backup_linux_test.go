@@ -201,9 +201,11 @@ func transferAndSplit(ctx context.Context, kv *client.Client, random *rand.Rand)
 	}
 }
 
-// measure runs kv with args against a cluster, and calls meanwhile while the command runs. It
-// checks the peak memory of the command, and the growth of each store's memory. It leaves out the
-// store except, which meanwhile may kill. It returns the command's duration and output.
+// measure runs the program kv with args against a cluster, and returns the command's duration and
+// output. It checks the peak memory of the command, and the growth of each store's memory.
+//
+// The callback named meanwhile is called while the command runs, and may kill one store. The
+// argument except is the id of that store, whose memory is not checked.
 func measure(
 	t *testing.T, c *play.Cluster, except uint64, args []string, meanwhile func(*launcher.Process),
 ) (time.Duration, string) {

@@ -44,8 +44,9 @@ func (f *failPoints) inject(t *testing.T) (fault string) {
 	return next(t)
 }
 
-// plan fills f.next, in a random order, with each task at each fail point, and with three clients
-// that die after each of two phases of a commit.
+// plan fills f.next with faults in a random order. Each fail point gets each task, which is what a
+// store does at the point: crash, pause or fail. Six more faults let a client die: three after the
+// prewrite, and three after the commit of the primary key.
 func (f *failPoints) plan() {
 	for _, name := range node.FailPoints {
 		for _, task := range []string{"crash", "pause", "fail"} {
@@ -67,9 +68,9 @@ func (f *failPoints) plan() {
 	f.random.Shuffle(len(f.next), func(i, j int) { f.next[i], f.next[j] = f.next[j], f.next[i] })
 }
 
-// fire makes the fail point name run its task, and ends the fault after a while. Not every store
+// fire makes the named fail point run a task, and ends the fault after a while. Not every store
 // reaches every point soon: for example, only some stores get a snapshot. So fire sets the point on
-// one more store in each round, until it fires somewhere.
+// one store after another, until it fires somewhere.
 func (f *failPoints) fire(t *testing.T, name, task string) {
 	stores := f.cluster.Stores()
 	before := f.fired(t, name)

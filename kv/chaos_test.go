@@ -84,8 +84,8 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 	changes := newRegionChanges(t, c)
 	clients.Go(func() { changes.runUntil(ctx) })
 
-	// Inject one fault in each round. An extra client dies during commits, and reads all keys at
-	// the end.
+	// Inject one fault in each round. Some faults make an extra client abandon a commit, as if it
+	// had died. That client also reads all keys at the end.
 	extra := newClient(rawClients + txnClients)
 	random := rand.New(rand.NewPCG(*seed, 7))
 	faults := map[string]int{}
@@ -129,8 +129,8 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 }
 
 // countWoken reads from each store's metrics which kinds of requests have waited there for a lock,
-// and adds 1 to woken for each such kind. The test calls it in every round, because a store loses
-// its metrics when it is killed.
+// and increments woken[kind] for each of them. The test calls it in every round, because a store
+// loses its metrics when it is killed.
 func countWoken(t *testing.T, c *play.Cluster, woken map[string]int) {
 	web := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Second}
 	for _, s := range c.List(t.Context()) {

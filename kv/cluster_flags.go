@@ -14,8 +14,8 @@ import (
 	"tinykv/kv/sys/security"
 )
 
-// withCluster gives a command the flags that name a cluster, and makes it call run with a client. A
-// signal ends the context of run.
+// withCluster gives a command the flags that name a cluster, and makes it call the function run
+// with a client. A signal cancels the context that this function gets.
 func withCluster(
 	cmd *cobra.Command, run func(ctx context.Context, c *client.Client, tls *security.TLS, args []string) error,
 ) *cobra.Command {

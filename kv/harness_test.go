@@ -89,7 +89,7 @@ func awaitExit(t *testing.T, p *launcher.Process) (status int) {
 }
 
 // assertRefused runs kv with args. It asserts that kv exits with status 1, and that its error
-// output is one line that contains says.
+// output is one line that contains the given text.
 func assertRefused(t *testing.T, says string, args ...string) {
 	t.Helper()
 	p := run(t, program, args...)

@@ -63,8 +63,8 @@ func (p *patient) await(check func(c *assert.CollectT)) {
 	require.EventuallyWithT(p.t, check, stepLimit, 250*time.Millisecond)
 }
 
-// awaitPage waits until the response to a GET contains want. It searches the HTTP status, a
-// newline, and the body. url has no scheme.
+// awaitPage waits until the response to a GET contains the wanted text. The response is taken as
+// the HTTP status, a newline, and the body. url has no scheme.
 func (p *patient) awaitPage(url, want string) {
 	p.t.Helper()
 	p.await(func(c *assert.CollectT) {
@@ -86,8 +86,8 @@ func problemsAt(t require.TestingT, tls *security.TLS, addr string) (health sche
 	return health
 }
 
-// awaitRemedy waits until the scheduler at addr reports a problem of a kind, with a text that
-// contains says. If the test then applies the remedy, awaitHealthy shows that it works.
+// awaitRemedy waits until the scheduler at addr reports a problem of this kind, whose description
+// contains the given text. If the test then applies the remedy, awaitHealthy shows that it works.
 func awaitRemedy(t *testing.T, tls *security.TLS, addr, kind, says string) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -152,9 +152,9 @@ func TestStoreWithAFlippedBitInItsLastRecordStopsWithTheRemedy(t *testing.T) {
 	assert.Regexp(t, `health +critical`, status.out.String())
 }
 
-// Store 1 is drained, and the only store that could take its replica has just died. The scheduler
-// begins to move the replica there. When a spare store joins, the scheduler must give that move up
-// and use the spare store.
+// A drain of store 1 begins, and the only store that could take its replica has just died. The
+// scheduler begins to move the replica there. When a spare store joins, the scheduler must give
+// that move up and use the spare store.
 func TestDrainEndsAlthoughItsTargetIsDead(t *testing.T) {
 	p := newPatient(t)
 	dead, err := p.AddStore(step(t))
@@ -304,7 +304,8 @@ func TestStoreWhoseSyncHangsSaysSoAndLosesItsLeaders(t *testing.T) {
 
 // Store 1 leads a region that is idle for 4 seconds, so the region hibernates and sends no
 // heartbeats. Then store 1 is cut off from the other stores. The client still takes it for the
-// leader, but the next put must succeed, and must not get an unknown outcome there.
+// leader. Store 1 must not accept the next put, whose outcome would then be unknown. The put must
+// succeed at the new leader.
 func TestHibernatingLeaderThatIsCutOffTakesNoWrite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for 14 seconds: make stress NAME=health, make race")

@@ -5,10 +5,10 @@
 // reads the number n from a latest key. Each check on the left then shows the property on the
 // right:
 //
-//	the latest keys are equal                  batches are atomic
-//	n >= the last acknowledged write           no acknowledged write is lost
-//	n <= the last write that was sent          nothing else was written
-//	the slots have the last 16 numbers up to n no earlier write is lost, repeated or reordered
+//	the latest keys are equal                     batches are atomic
+//	n >= the last acknowledged write              no acknowledged write is lost
+//	n <= the last write that was sent             nothing else was written
+//	the slots have the last 16 numbers up to n    no earlier write is lost, repeated or reordered
 //
 //	go test ./kv -run '^TestKilled' -kills 300 -seed 7
 

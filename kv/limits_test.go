@@ -23,7 +23,7 @@ import (
 )
 
 // The file size limit simulates a full disk. By default a process that exceeds it is killed by
-// SIGXFSZ.
+// SIGXFSZ. So the store ignores that signal, and gets an error from its write instead.
 func init() {
 	if os.Getenv(asProgram) != "" {
 		signal.Ignore(syscall.SIGXFSZ)

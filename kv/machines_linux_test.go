@@ -101,8 +101,8 @@ func (l *lan) boot(n int) *machine {
 	m.output = bufio.NewScanner(out)
 	m.powerOff = func() { _ = bash.Process.Kill() }
 	l.t.Cleanup(func() { m.close(bash) })
-	// Errors go to the output, a command that fails sets $failed for run, and the machine gets its
-	// own /etc/hosts.
+	// Errors go to the output. A command that fails sets $failed, which m.run checks. The machine
+	// gets its own /etc/hosts.
 	m.run("exec 2>&1; trap 'failed=1' ERR; mount --bind hosts /etc/hosts")
 	l.machines[n] = m
 	return m

@@ -13,8 +13,8 @@
 //	go run ./kv remove-failed-stores 2,3                    the last resort after the loss of a majority
 //	go run ./kv blacklist                                   the SQL that prepares a TiDB for these stores
 //
-// This package has flags and commands only. The server is package node, the cluster of play is
-// package play.
+// This package has flags and commands only. The server is in package node. The cluster that the
+// command "play" starts is in package play.
 package main
 
 import (

@@ -38,8 +38,9 @@ var pageURL = regexp.MustCompile(`See it in a browser:\s+(http://\S+)`)
 
 var picture = flag.String("picture", "", "save the README's screenshot as `PREFIX`-light.png and PREFIX-dark.png")
 
-// playInBrowser starts kv play and a browser. open opens the page in a window of some width. It
-// returns when the page shows the given number of regions, each with a leader and three replicas.
+// playInBrowser starts kv play and a browser. The returned function opens the page in a window of
+// some width. It waits until the page shows the given number of regions, each with a leader and
+// three replicas.
 func playInBrowser(t *testing.T) (b *browser.Browser, open func(width, regions int)) {
 	b = browser.Start(t)
 	c := newCommand(t, "play")

@@ -127,8 +127,8 @@ func runPlay(ctx context.Context, f playFlags, t terminal) error {
 	})
 }
 
-// withPlayground starts a cluster on a temporary directory, and calls use. Then it stops the
-// cluster and removes the directory. Each store gets serveFlags after its other flags, so
+// withPlayground starts a cluster on a temporary directory, and passes it to the callback. Then it
+// stops the cluster and removes the directory. Each store gets serveFlags after its other flags, so
 // serveFlags override them.
 func withPlayground(
 	ctx context.Context, f playFlags, t terminal, serveFlags []string, use func(context.Context, playground) error,
@@ -218,7 +218,8 @@ func servePage(ctx context.Context, cluster *play.Cluster, c *client.Client) (ur
 	if err != nil {
 		return "", fmt.Errorf("cannot serve the page of the cluster: %w", err)
 	}
-	// The page's buttons send lines of shell commands. run runs them, and returns their output.
+	// The page's buttons send lines of shell commands. This function runs them, and returns their
+	// output.
 	run := func(ctx context.Context, lines string) (string, error) {
 		var output bytes.Buffer
 		t := terminal{out: &output, err: &output}

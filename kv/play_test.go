@@ -32,7 +32,7 @@ type command struct {
 	tmp      string
 	out, err lockedBuffer
 	input    io.Writer // set by start and startOnTerminal
-	read     int       // how many bytes of out await has consumed
+	read     int       // how many bytes of c.out the method await has consumed
 }
 
 func newCommand(t *testing.T, args ...string) *command {
@@ -211,8 +211,8 @@ func TestPlayEndedByASignalLeavesNothing(t *testing.T) {
 // leaderInSummary finds the leader in the summary that ends the output of "status".
 var leaderInSummary = regexp.MustCompile(`^region 1: leader is store (\d)`)
 
-// leader waits until a store other than old leads, and returns that store's id. With "" for old,
-// any leader will do.
+// leader waits for a leader, and returns its store's id. The argument old is the id of a store that
+// doesn't count, or "" if any leader will do.
 func (c *command) leader(old string) string {
 	c.t.Helper()
 	for {

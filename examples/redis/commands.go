@@ -20,8 +20,8 @@ const (
 	writes
 )
 
-// keyPositions says which arguments of a command are keys: of the first count arguments, every
-// step-th one. A command that writes takes the latches of these keys. Their meta pairs (see
+// keyPositions says which arguments of a command are keys: args[i] for i = 0, step, 2*step, and so
+// on, while i < count. A command that writes takes the latches of these keys. Their meta pairs (see
 // layout.go) are read in one round trip.
 type keyPositions struct{ count, step int }
 

@@ -236,7 +236,7 @@ func (c *comparison) popTheSame(words []string, got any) any {
 	return got
 }
 
-// normalize removes the allowed differences between two replies to the command name: an arbitrary
+// normalize removes the allowed differences between two replies to the named command: an arbitrary
 // order, the id of the connection, and the time that passed between the requests to the two
 // servers.
 func normalize(name string, got, want any) (any, any) {
@@ -255,8 +255,8 @@ func normalize(name string, got, want any) (any, any) {
 	return got, want
 }
 
-// differOnlyByDelay reports whether the time between the two servers explains the difference of
-// their replies to TTL or a similar command.
+// differOnlyByDelay reports whether the replies to TTL or a similar command differ only because the
+// two servers got their requests at different times.
 func differOnlyByDelay(name string, got, want any) bool {
 	var ours, theirs int64
 	fmt.Sscanf(fmt.Sprint(got, " ", want), ":%d :%d", &ours, &theirs)

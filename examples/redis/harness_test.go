@@ -93,7 +93,7 @@ func (c *connection) send(data string) {
 	require.NoError(c.t, err)
 }
 
-// receive reads one reply, and returns it in the form that do describes.
+// receive reads one reply, and returns it in the same form as connection.do.
 func (c *connection) receive() any {
 	line, err := c.in.ReadString('\n')
 	require.NoError(c.t, err)

@@ -80,8 +80,8 @@ func hsetNX(c *call) reply {
 	return integer(1)
 }
 
-// updateNumber replaces the value of the field that the second argument names by the result of
-// update, and returns that result. A missing field counts as "0".
+// updateNumber sets the field c.args[1] to update(old value), and returns the new value. A missing
+// field counts as "0".
 func (c *call) updateNumber(update func(old string) string) string {
 	o, known := c.hashFields(c.args[1])
 	value, found := known[c.args[1]]

@@ -26,12 +26,13 @@ import (
 
 var operationCount = flag.Int64("operations", 600, "length of the history that is checked for linearizability")
 
-// operation acts on a pair of keys, and returns the old value of the key on one side. By its kind:
+// operation acts on a pair of keys. It reads the key that the field side selects, and returns that
+// key's old value. What it writes depends on its kind:
 //
 //	get      changes nothing
 //	incr     adds 1 to that key
-//	getset   sets that key to value
-//	multi    sets the pair's other key to value, in the same MULTI block as the read
+//	getset   sets that key to op.value
+//	multi    sets the pair's other key to op.value, in the same MULTI block as the read
 type operation struct {
 	kind       string
 	pair, side int // the key is "pair/side", and side is 0 or 1
@@ -81,9 +82,9 @@ func connect(t *testing.T, addr string) *redis.Client {
 	return c
 }
 
-// Half of the clients use each of two fronts. After a third of the operations the leader's store is
-// killed, and after two thirds one front. Its clients move to the other front. No operation spans
-// two pairs of keys, so porcupine checks the history of each pair by itself.
+// Two fronts each serve half of the clients. After a third of the operations the leader's store is
+// killed. After two thirds, one front is killed, and its clients move to the other. No operation
+// spans two pairs of keys, so porcupine checks the history of each pair by itself.
 func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 	const clients, pairs = 8, 3
 	cluster := testcluster.Start(t, 3)

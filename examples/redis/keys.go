@@ -41,7 +41,7 @@ func rename(c *call) reply {
 	}
 	if from != to {
 		c.replace(to, from.meta)
-		from.meta = meta{} // not with replace, which would leave the elements to the sweeper
+		from.meta = meta{} // c.replace would mark the elements as garbage, but the new key uses them
 		from.changed = true
 	}
 	if c.name == "renamenx" {
@@ -72,7 +72,7 @@ func (f timeFormat) origin(now int64) int64 {
 }
 
 // time parses an argument in the format f, and returns it as Unix time in milliseconds. It refuses
-// the command if the number in the argument is below lowest, or if the result would overflow.
+// the command if the parsed number n has n < lowest, or if the result would overflow.
 func (c *call) time(text string, f timeFormat, lowest int64) int64 {
 	n := c.int(text)
 	origin := f.origin(c.t.now)
@@ -113,9 +113,9 @@ func expire(f timeFormat) handler {
 	}
 }
 
-// allowsExpiry reports whether the options of EXPIRE allow a change of the expiry from old to at.
-// NX requires that the key has no expiry, and XX that it has one. GT requires that at is later than
-// old, and LT that it is earlier.
+// allowsExpiry reports whether the options of EXPIRE allow the new expiry, the argument at, to
+// replace the old one. NX requires that the key has no expiry, and XX that it has one. GT requires
+// at > old, and LT requires at < old.
 func allowsExpiry(has map[string]bool, old, at int64) bool {
 	if old == 0 { // the key never expires, which is later than any time
 		return !has["xx"] && !has["gt"]

@@ -1,7 +1,9 @@
 // How Redis's keys are stored as pairs of the cluster. Each Redis key has one meta pair, which also
 // holds the value of a string. A collection (a hash, set, list or sorted set) has an id, and
 // further pairs for its elements. All keys of pairs begin with "redis/", and continue as below.
-// A single letter stands for itself, and "hash" is hashOf the name that follows.
+// A single letter stands for itself. "hash" in a key is not Redis's type, but the number that
+// hashOf computes from the name after it. The pair's value is right of the arrow, and "nothing" is
+// the empty value.
 //
 //	m db hash key          → kind, expiry, and a string, or the id, count and head of a collection
 //	e id f hash field      → the value of a hash's field; nothing for a set's member; the score of a sorted set's member
@@ -30,8 +32,8 @@ const (
 	garbagePrefix = "redis/g"
 	expiryPrefix  = "redis/x"
 	// keyspaceKey has no value, and stands for all keys that don't exist yet. A transaction that
-	// lists keys and then writes can't lock those, so it locks keyspaceKey. Then two such
-	// transactions conflict, and can't both miss the key that the other creates.
+	// lists keys and then writes can't lock the keys that it didn't find, so it locks keyspaceKey.
+	// Then two such transactions conflict, and can't both miss the key that the other creates.
 	keyspaceKey = "redis/k"
 )
 
@@ -142,7 +144,7 @@ func (m meta) position(i int64) string { return elementPrefix + m.value + "p" + 
 // scorePrefix returns the prefix of the pairs that order a sorted set by score.
 func (m meta) scorePrefix() string { return elementPrefix + m.value + "s" }
 
-// expiryKey returns the key that tells the sweeper when a Redis key expires.
+// expiryKey returns the key that tells the sweeper (sweep.go) when a Redis key expires.
 func expiryKey(at int64, metaKey string) string { return expiryPrefix + encodeInt(at) + metaKey }
 
 // newID returns an id that no other collection has. It consists of the transaction's start
@@ -198,7 +200,7 @@ func (t *transaction) store(o *object) {
 	t.set(o.metaKey, value)
 }
 
-// discard leaves the elements of a collection to the sweeper.
+// discard marks the elements of a collection as garbage, which the sweeper deletes later.
 func (t *transaction) discard(m meta) {
 	if m.count > 0 {
 		t.set(garbagePrefix+m.value, "")

@@ -66,9 +66,9 @@ func indexRange(start, stop, length int64) (first, count int64) {
 var floatSyntax = regexp.MustCompile(
 	`^[+-]?(?:inf|infinity|(\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|0x([\da-f]+\.?[\da-f]*|\.[\da-f]+)(?:p[+-]?\d+)?)$`)
 
-// goFloat translates a float from C's syntax to Go's. ordinary reports whether the text means
-// neither zero nor infinity. If an ordinary number is parsed as zero or infinity, it was out of
-// range.
+// goFloat translates a float from C's syntax to Go's. The result named ordinary is true if the text
+// means neither zero nor infinity. If the caller then parses it as zero or infinity, the number was
+// out of range.
 func goFloat(text string) (translated string, ordinary, valid bool) {
 	text = strings.ToLower(text)
 	groups := floatSyntax.FindStringSubmatch(text)

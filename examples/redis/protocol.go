@@ -2,10 +2,12 @@
 // read here, because redcon's reader has no limits, and panics on a length that overflows.
 //
 // A client sends a command as an array of bulk strings, each with its length before it. An inline
-// command is a plain line, as a person types it. These two are the same command. Each line ends
-// with a carriage return and a line feed.
+// command is a plain line, as a person types it. The two columns below show the same command. Each
+// line ends with a carriage return and a line feed.
 //
-//	*2          GET a
+//	as an array   inline
+//
+//	*2            GET a
 //	$3
 //	GET
 //	$1
@@ -26,7 +28,7 @@ import (
 // Limits of a request.
 const (
 	maxLineBytes    = 64 << 10  // bounds an inline command, as in Redis
-	maxValueBytes   = 6_000_000 // bounds an argument or a string, so that it fits into a value with its header
+	maxValueBytes   = 6_000_000 // bounds an argument or a string, so that its meta pair fits into the cluster
 	maxCommandBytes = 64 << 20  // bounds a command, and the commands of a MULTI block together
 	argumentBytes   = 64        // the overhead that each argument adds to the size of a command
 	maxBulkBytes    = 512 << 20 // beyond this a length is malformed, as in Redis

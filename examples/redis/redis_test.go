@@ -190,8 +190,9 @@ func TestWebPageCannotSendCommands(t *testing.T) {
 	assert.Equal(t, "nil", dial(t, addr).do("get", "a"))
 }
 
-// The commit of INCR takes effect, but its reply is lost. The loss cancels the command's context,
-// so the front can't find out what happened. It must say so, and must not increment again.
+// The commit of INCR takes effect, but its reply is lost. At that moment the test cancels the
+// command's context, so the front can't find out what happened. It must say so, and must not
+// increment again.
 func TestUnknownOutcomeIsReportedAndNotRepeated(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	ctx, giveUp := context.WithCancel(t.Context())

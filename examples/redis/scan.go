@@ -13,8 +13,8 @@ import (
 )
 
 // existing takes the meta pairs that a scan has found, and returns the objects of the keys that
-// exist: neither expired keys nor placeholders. It records the pairs and keyspaceKey as read, so
-// the transaction locks them if it writes.
+// exist. It leaves out expired keys, and the placeholders that WATCH stores for missing keys. It
+// records the pairs and keyspaceKey as read, so the transaction locks them if it writes.
 func (c *call) existing(pairs []client.Pair) (objects []*object) {
 	c.t.read = append(c.t.read, []byte(keyspaceKey))
 	for _, pair := range pairs {
@@ -96,8 +96,9 @@ func (c *call) scanOptions(args []string) scanOptions {
 	return opts
 }
 
-// page returns up to count pairs of a table, from the hash cursor on. next is the cursor for the
-// following page: the hash of the first name that was not returned, or 0 if there is none.
+// page returns up to count pairs of a table whose names have a hash >= cursor. The second result is
+// the cursor for the following page: the hash of the first name that was not returned, or 0 if
+// there is none.
 func (c *call) page(names table, cursor, count int64) (pairs []client.Pair, next reply) {
 	count = min(max(count, 1), math.MaxInt32)
 	pairs = c.t.scan(names.from(cursor), ascending, count+1) // the extra pair begins the next page
@@ -160,8 +161,8 @@ func matches(pattern, name string) bool {
 		// as "no filter".
 		return pattern == "" || pattern == "*"
 	}
-	// afterStar is the pattern after the last star. retry is the part of the name that this star
-	// has not consumed. After a mismatch the star consumes one more byte.
+	// afterStar is the pattern after the last star. The variable retry is the part of the name that
+	// this star has not consumed. After a mismatch the star consumes one more byte.
 	var afterStar, retry string
 	starred := false
 	for name != "" {

@@ -107,8 +107,9 @@ func memory(c *call) reply {
 }
 
 // alreadySo returns a handler that answers OK to these subcommands, and does nothing. They need no
-// work in this front: there are no functions to flush, the data is always read from the cluster,
-// and no reply depends on encodings or on the sweeper.
+// work in this front. FUNCTION FLUSH has no functions to delete. DEBUG RELOAD and LOADAOF have
+// nothing to load, because the data is always read from the cluster. The other subcommands of DEBUG
+// tune encodings and the deletion of expired keys, and no reply depends on these.
 func alreadySo(subcommands ...string) handler {
 	return func(c *call) reply {
 		if !slices.Contains(subcommands, strings.ToLower(c.args[0])) {

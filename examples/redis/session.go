@@ -78,8 +78,8 @@ func isHTTP(word string) bool {
 	return strings.EqualFold(word, "post") || strings.EqualFold(word, "host:")
 }
 
-// flushingReader sends the replies before it waits for more commands. So a pipeline is answered
-// with few writes.
+// flushingReader sends the replies before it waits for more commands. Until then they collect in a
+// buffer, so a pipeline is answered with few writes to the network.
 type flushingReader struct {
 	in  io.Reader
 	out *bufio.Writer
@@ -196,7 +196,7 @@ func (s *session) watch(ctx context.Context, keys []string) reply {
 				found[o.metaKey] = watch{t.commitTS(o.metaKey), o.expiry}
 			}
 			c.save()
-			again = t.wrote // the next round reads the commit timestamps of the placeholders
+			again = t.wrote // a second transaction must read the commit timestamps of the new placeholders
 		})
 		if err != nil {
 			return failure(err)

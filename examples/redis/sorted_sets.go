@@ -51,8 +51,8 @@ func (c *call) removeMembers(o *object, members []member) {
 	}
 }
 
-// membersReply returns members, or members and their scores in turn. With paired, each member and
-// its score are an array of their own.
+// membersReply returns members, or members and their scores in turn. If the argument paired is
+// true, each member and its score are an array of their own.
 func (c *call) membersReply(members []member, withScores, paired bool) reply {
 	var items []reply
 	for _, m := range members {
@@ -214,7 +214,7 @@ const (
 type selection struct {
 	by            rangeKind
 	direction     direction
-	offset, limit int64 // skip offset members, and take at most limit; a negative limit takes all
+	offset, limit int64 // how many members to skip, and the most to take; a negative limit takes all
 }
 
 // bound is a place in the index: before the entries that begin with prefix, or after them.
@@ -232,7 +232,7 @@ func (b bound) key(base string) string {
 	return base + b.prefix
 }
 
-// The values for the argument upper of scoreBound and lexBound.
+// The values for the parameter "upper" of scoreBound and lexBound.
 const (
 	lowerBound = false
 	upperBound = true
@@ -317,8 +317,8 @@ func (c *call) selectMembers(s selection) (*object, []member) {
 	return o, members[min(int(s.offset), len(members)):]
 }
 
-// walkByLex selects a range of names from a sorted set whose scores differ. members are all its
-// members, in the direction of s.
+// walkByLex selects a range of names from a sorted set whose scores differ. The first argument has
+// all members of the set, in the direction of s.
 //
 // The names of such a set are not sorted, and Redis promises no particular result. walkByLex does
 // what Redis does with a small set. The near bound is the bound at which the walk starts, and the

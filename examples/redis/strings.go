@@ -63,8 +63,8 @@ type setOptions struct {
 
 var expiryOptions = map[string]timeFormat{"ex": inSeconds, "px": inMillis, "exat": atSeconds, "pxat": atMillis}
 
-// setOptions parses the options in args. Valid are the options in allowed, and always the ones in
-// expiryOptions. An option may be repeated.
+// setOptions parses the options in args. It accepts the options in expiryOptions, and the ones that
+// the caller lists as allowed. An option may be repeated.
 func (c *call) setOptions(args []string, allowed ...string) (opts setOptions) {
 	// choose stores an option in its field, and refuses a second, different option for that field.
 	choose := func(choice *string, option string) {

@@ -32,7 +32,7 @@ func (t *transaction) deleteExpired() (more bool) {
 	}
 	t.readMetas(metaKeys...)
 	for _, key := range metaKeys {
-		// load returns an expired key as missing, so store deletes it.
+		// t.load returns an expired key as missing, and t.store deletes the pair of a missing key.
 		t.store(t.load(key))
 	}
 	return len(metaKeys) == sweptKeys

@@ -136,7 +136,7 @@ type transaction struct {
 	txn    *client.Txn
 	now    int64 // Unix time in milliseconds
 
-	metas map[string][]byte // the meta pairs that it has read or written; nil: there is none
+	metas map[string][]byte // the meta pairs that it has read or written; a nil value: that pair is missing
 	read  [][]byte          // keys to lock if it writes
 	wrote bool
 	ids   uint32 // how many ids newID has returned
