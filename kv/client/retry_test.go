@@ -142,7 +142,8 @@ func TestServerIsBusyBackoffIsKept(t *testing.T) {
 	})
 }
 
-// The requests of one round fail for several reasons, and are all sent again together.
+// A round is the requests that one call sends concurrently. They may fail for several reasons, but
+// are all sent again together, after one backoff.
 func TestBusyStoreDeterminesTheBackoffOfItsRound(t *testing.T) {
 	busyStore := outcome{err: errors.New("busy"), reason: busy}
 	for reason := range numReasons {

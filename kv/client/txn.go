@@ -48,9 +48,10 @@ type Txn struct {
 	released  bool   // finish has released the locks, or does so in the background
 
 	pessimistic bool // see RunOptions
-	// readUnlocked is set once the transaction has read keys without locking them. Commit must then
-	// not lock the written keys first. Such a lock succeeds even if another transaction has written
-	// the key since the read, so that update would be lost.
+	// readUnlocked is set once the transaction has read keys without locking them. Normally the
+	// Commit of a pessimistic transaction begins with LockKeys on the written keys. After such a
+	// read it must not: LockKeys succeeds even if another transaction has written the key since the
+	// read, so the other transaction's update would be lost.
 	readUnlocked bool
 }
 
@@ -164,8 +165,8 @@ func IsConflict(err error) bool {
 		errors.Is(err, ErrDeadlock)
 }
 
-// StartTS returns the timestamp of the snapshot. No other transaction has the same one. The locks
-// of the transaction carry an earlier timestamp if Run has locked keys before it took the snapshot.
+// StartTS returns the timestamp of the snapshot. No other transaction has the same one. If Run has
+// locked keys before it took the snapshot, the transaction's locks carry an earlier timestamp.
 func (t *Txn) StartTS() uint64 { return t.readTS }
 
 // Get returns the value of key, and whether it has one. An empty value is a value.
@@ -225,8 +226,8 @@ func (t *Txn) Delete(key []byte) error { return t.core.Delete(key) }
 // Commit fails if another transaction has written or locked one of them since this one began. That
 // prevents write skew. The call sends nothing and never waits. It has the same errors as Set.
 //
-// LockAtCommit has no effect on a key that is also passed to LockKeys. Read such a key only after
-// LockKeys.
+// LockAtCommit has no effect on a key that is also passed to LockKeys. Commit then doesn't notice
+// if another transaction wrote the key before LockKeys, so read such a key only after LockKeys.
 func (t *Txn) LockAtCommit(keys ...[]byte) error { return t.core.LockAtCommit(keys...) }
 
 // LockKeys locks keys until the transaction ends. It waits for other transactions that have locked

@@ -42,9 +42,9 @@ func readAll(t *testing.T, txn *client.Txn) string {
 	return value
 }
 
-// eachRequest runs test in each commit mode with request = 1, 2, ..., each time on a new cluster.
-// test injects a fault at that request of a commit, and reports whether the commit has sent so many
-// requests. When test reports false, eachRequest goes on to the next mode.
+// eachRequest calls the function test in each commit mode with request = 1, 2, ..., each time on a
+// new cluster. The function injects a fault at that request of a commit, and reports whether the
+// commit has sent so many requests. When it reports false, eachRequest goes on to the next mode.
 func eachRequest(
 	t *testing.T, test func(t *testing.T, cluster *txnCluster, mode client.CommitMode, request int64) (reached bool),
 ) {
@@ -294,8 +294,9 @@ func TestTransactionStaysAtomicIfARepeatedCommitFails(t *testing.T) {
 	})
 }
 
-// A client reads keys at a timestamp in the future. A fast commit of such a key would land above
-// that read, where the next transaction would miss it. So the key's store refuses the fast commit.
+// A client reads keys at a timestamp in the future. In a fast commit (async, or in one phase), a
+// store chooses a commit timestamp above all reads of the key. That would be in the future too,
+// where the next transaction would miss the write. So the key's store refuses the fast commit.
 // Whether one store refuses or both, the commit must fall back to two phases, and the next reader
 // must see both writes. The key a is the primary.
 func TestFallbackToTwoPhasesCommitsAboveAReadOfTheFuture(t *testing.T) {

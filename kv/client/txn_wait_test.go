@@ -22,8 +22,8 @@ import (
 // the lock in the order in which they began.
 //
 // Each transaction keeps the lock for a round trip, so the last one waits for about two seconds. A
-// store ends a wait for the same holder after one second. Here the holder keeps changing, so no
-// transaction must have to send its request again.
+// store ends a wait after one second, but only if the holder has stayed the same. Here the holder
+// keeps changing, so each transaction must get the lock with its first request.
 func TestLockIsGrantedByAgeWithOneRequest(t *testing.T) {
 	const waiters = 200
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
@@ -83,8 +83,8 @@ func TestLockThatWasLongAwaitedHasItsFullTimeToLive(t *testing.T) {
 }
 
 // meetLock lets f send a request that meets the lock of an older transaction on the key a. The
-// older transaction commits when the request has been in the store for the duration held. meetLock
-// returns how many requests f has sent.
+// argument held says how long the request is in the store before the older transaction commits.
+// meetLock returns how many requests f has sent.
 func meetLock(
 	t *testing.T, cluster *txnCluster, mode client.CommitMode, held time.Duration, f func(*client.Txn),
 ) int64 {

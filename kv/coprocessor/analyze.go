@@ -4,6 +4,7 @@
 //
 // A handle is the part of a row's key that identifies the row. It is either an integer or a "common
 // handle": the encoded columns of the primary key.
+//
 // Statistics decide which plan runs, but never what the plan returns. So they may be inexact: we
 // ignore collations, and count two strings as different whenever their bytes differ.
 

@@ -72,7 +72,7 @@ func (r record) value() (b []byte) {
 }
 
 // snapshotOf returns a snapshot in which the records are committed before readTS. Each function in
-// more fills a further batch, for example with a lock.
+// the argument more fills a further batch, for example with a lock.
 func snapshotOf(t testing.TB, records []record, more ...func(*engine.Batch)) engine.Snapshot {
 	t.Helper()
 	e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
@@ -96,7 +96,8 @@ func snapshotOf(t testing.TB, records []record, more ...func(*engine.Batch)) eng
 }
 
 // sequence returns count records with the ids 0, 1, 2 and so on. The column n is id % 10. The
-// column s is different in each record: the encoded id, followed by padding zero bytes.
+// column s is different in each record: the encoded id, followed by zero bytes. The argument
+// padding says how many.
 func sequence(count, padding int) (records []record) {
 	for id := range int64(count) {
 		s := append(sortable(id), make([]byte, padding)...)
@@ -138,7 +139,7 @@ func first(n int) *tipb.Executor {
 	return &tipb.Executor{Tp: tipb.ExecType_TypeLimit, Limit: &tipb.Limit{Limit: uint64(n)}}
 }
 
-// largest returns the step ORDER BY by DESC LIMIT n.
+// largest returns the step ORDER BY <by> DESC LIMIT <n>.
 func largest(n int, by *tipb.Expr) *tipb.Executor {
 	return &tipb.Executor{
 		Tp:   tipb.ExecType_TypeTopN,
@@ -146,7 +147,7 @@ func largest(n int, by *tipb.Expr) *tipb.Executor {
 	}
 }
 
-// grouped returns the step SELECT f(of), by... GROUP BY by.
+// grouped returns the step SELECT <f>(<of>), <by> GROUP BY <by>.
 func grouped(f tipb.ExprType, of *tipb.Expr, by ...*tipb.Expr) *tipb.Executor {
 	return &tipb.Executor{Tp: tipb.ExecType_TypeAggregation, Aggregation: &tipb.Aggregation{
 		GroupBy: by, AggFunc: []*tipb.Expr{{Tp: f, Children: []*tipb.Expr{of}}},
@@ -364,7 +365,7 @@ func TestMemoryDoesNotGrowWithTheTable(t *testing.T) {
 func costlyCount(t *testing.T, rows, work int) (engine.Snapshot, Request) {
 	const isNull = 3116 // the signature of IS NULL for strings
 	const rowBytes = 1 << 20
-	const workOfCondition = rowBytes / 16 // a condition reads the row's string, at 16 bytes per step
+	const workOfCondition = rowBytes / 16 // a condition reads the row's string, at 16 bytes per unit of work
 	stringIsNull := &tipb.Expr{Tp: tipb.ExprType_ScalarFunc, Sig: isNull, Children: []*tipb.Expr{column(sColumn)}}
 	alwaysTrue := function(greater, stringIsNull, -1) // IS NULL gives 0 or 1
 	conditions := slices.Repeat([]*tipb.Expr{alwaysTrue}, work/workOfCondition)

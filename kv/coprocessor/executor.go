@@ -53,7 +53,7 @@ func (s *scan) next() (table.Row, bool, error) {
 		return nil, false, err
 	}
 	row, err := s.decode(pair.Key, pair.Value)
-	s.env.Work += 1 + len(row) // one step for the pair, and one for each column
+	s.env.Work += 1 + len(row) // one unit of work for the pair, and one for each column
 	if s.env.Work >= s.workLimit {
 		s.cursor.stop()
 	}

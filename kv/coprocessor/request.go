@@ -72,8 +72,8 @@ type Result struct {
 // expr.ErrInvalid, table.ErrMalformed; any error from the snapshot.
 func Run(snap engine.Snapshot, req Request) (Result, error) {
 	if !ascend(req.Ranges) || req.Kind != Select {
-		// No pages: with unsorted ranges, one key can't say what has been read. And TiDB asks for
-		// the rest only after a Select.
+		// Use no pages. Result.Rest is a single key, which can't say what is left of unsorted
+		// ranges. And TiDB asks for a further page only after a Select.
 		req.PageRows = 0
 	}
 	c := newCursor(snap, req)

@@ -315,10 +315,11 @@ func (c *commit) prewrite(ctx context.Context) error {
 // a WriteConflictError. Attempts count from 0. Other errors come from the cluster.
 func (c *commit) checkWait(ctx context.Context, attempt int, locks []*txn.KeyIsLockedError) error {
 	at := slices.IndexFunc(locks, func(l *txn.KeyIsLockedError) bool {
-		// The holder of the lock may be dead, and then some client has to resolve the lock. After a
-		// conflict this client begins a new transaction. That transaction may wait for a prewritten
-		// lock, and so resolves it. But PrewriteMayWait never allows a wait for a pessimistic lock.
-		// So the first attempt makes an exception, which lets resolve check such a lock once.
+		// The holder of the lock may be dead, and a commit resolves only the locks that it waits
+		// for. PrewriteMayWait never allows a wait for a pessimistic lock, so a dead client's lock
+		// would make every commit fail. So the first attempt makes an exception, which lets resolve
+		// check such a lock once. A prewritten lock needs no exception: after the conflict, this
+		// client begins a new transaction, which is younger than the holder and may wait.
 		if attempt == 0 && l.Lock.Kind == mvcc.KindPessimistic {
 			return false
 		}

@@ -5,10 +5,10 @@
 //	Set, Delete ───► writes, in memory
 //	Get, Scan   ──────────────────────► BatchGet, Scan at the start timestamp ─┐
 //	LockKeys    ──────────────────────► LockKeys ──────────────────────────────┤
-//	Commit      ──┬───────────────────► Prewrite all keys ─────────────────────┼─► a lock of another transaction:
-//	              ├───────────────────► Timestamp                              │   resolve asks its primary, and ends
-//	              └───────────────────► CommitPrimary: committed               │   it, passes it, or waits
-//	Finish      ──────────────────────► Commit the other keys ◄────────────────┘
+//	Commit      ──┬───────────────────► Prewrite all keys ─────────────────────┴─► may meet a lock
+//	              ├───────────────────► Timestamp
+//	              └───────────────────► CommitPrimary: committed
+//	Finish      ──────────────────────► Commit the other keys
 //
 // A request may meet a lock of another transaction. The function resolve then gets the status of
 // that transaction from its primary key. Depending on the status, the client commits or rolls back

@@ -31,7 +31,7 @@ const (
 // any of them. From then on the transaction sees the newest value of the key, and no other
 // transaction can change it.
 //
-// The keys are locked in their sort order, so two calls never wait for each other.
+// The keys are locked in their sort order, so two calls can't deadlock with each other.
 //
 // The request sets txn.LockRequest.Force, which locks a key even if the key has a version newer
 // than the request. Without Force, the commit of the previous holder would be a write conflict, and

@@ -1,11 +1,11 @@
 // Locks of other transactions: a client that meets one finds out whether its transaction has
 // committed.
 //
-//	status of the primary            what the client does
-//	committed or rolled back         does the same to the locked keys
-//	expired: rolled back just now    rolls back the locked keys
-//	alive, will commit later         a reader ignores the lock
-//	alive                            waits, and looks again
+//	status of the primary                    what the client does
+//	committed or rolled back                 does the same to the locked keys
+//	expired: rolled back just now            rolls back the locked keys
+//	alive, can only commit above the read    ignores the lock, and reads
+//	alive otherwise                          waits, and looks again
 
 package percolator
 
