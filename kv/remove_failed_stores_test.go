@@ -29,7 +29,8 @@ func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 	}
 	both := fmt.Sprint(first, ",", followers[0])
 
-	// The command refuses a list with a live store, without a dead store, or with an unknown store.
+	// The command refuses a list that names a live store, that leaves out one of the dead stores,
+	// or that names an unknown store.
 	require.NoError(t, c.Kill(followers[0]))
 	assertRefused(t, fmt.Sprintf("store %d has not failed", first), remove(both, "--yes")...)
 	// The survivor has this write, and may not know that it is committed.

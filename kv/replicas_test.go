@@ -184,7 +184,7 @@ func (l *load) call(t *testing.T, kv client.Raw, key, value []byte) {
 }
 
 // await waits until isDone holds for every region and no region has a learner. It returns the
-// number of replicas by store. what describes the goal in a failure.
+// number of replicas by store. The argument what names the goal in the message of a failure.
 func (l *load) await(t *testing.T, what string, isDone func(r region.Region) bool) (replicas map[uint64]int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), placementLimit)

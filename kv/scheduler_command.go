@@ -57,7 +57,7 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			launcher.ExitWithParent()
 			// The embedded etcd would reach its other members through the proxy in HTTP_PROXY. Only
-			// this variable can prevent that.
+			// the variable NO_PROXY can prevent that.
 			os.Setenv("NO_PROXY", "*")
 			if err := f.complete(cmd); err != nil {
 				return err

@@ -354,7 +354,7 @@ func TestLostDirectoryIsRecovered(t *testing.T) {
 	require.NoError(t, err)
 	p.Kill()
 
-	// The refusal makes the scheduler log the advice.
+	// When the new scheduler refuses a client of the old cluster, it logs how to recover.
 	advice := fmt.Sprint("--recover-cluster ", pd.ClusterID())
 	dir := t.TempDir()
 	p, addr = start("--data-dir", dir)
@@ -407,8 +407,8 @@ func TestDamagedDataSayWhatToDo(t *testing.T) {
 	}
 }
 
-// With each set of wrong arguments the scheduler must exit with one line that contains want. It
-// must neither create its directory nor write into a directory that has other files.
+// With each set of wrong arguments the scheduler must exit with one line that has the wanted text.
+// It must neither create its directory nor write into a directory that has other files.
 func TestSchedulerRefusesWhatCannotWork(t *testing.T) {
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -472,7 +472,7 @@ func TestSchedulerHasTheFlagsOfAStore(t *testing.T) {
 }
 
 // A new file system has a directory lost+found. A scheduler, a store and a backup must all accept
-// such a directory as empty.
+// a data directory that contains only lost+found as empty.
 func TestNewVolumesAreEmpty(t *testing.T) {
 	volume := func() string {
 		dir := t.TempDir()

@@ -95,8 +95,8 @@ type terminal struct {
 }
 
 // newShell returns a shell on the cluster of c. tls is nil for a cluster without TLS. timeout
-// bounds each command. processes is for commands such as kill, and is nil unless this program has
-// started the stores.
+// bounds each command. The last argument lets commands such as "kill" control the stores'
+// processes. It is nil unless this program has started the stores.
 func newShell(
 	c *client.Client, tls *security.TLS, t terminal, asJSON bool, timeout time.Duration, processes shell.Processes,
 ) *shell.Shell {

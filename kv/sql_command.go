@@ -81,8 +81,8 @@ func runSQL(ctx context.Context, p playground, t terminal, program string, serve
 	fmt.Fprintf(t.err, "See it in a browser:  %s\nLogs:  %s\nTiDB creates its own tables, which takes some seconds.\n",
 		url, p.dir)
 
-	// If a TiDB server ends, fail cancels ctx. During the start, ctrl-C cancels the context
-	// starting. Afterwards the prompt handles ctrl-C itself.
+	// The end of any TiDB server cancels ctx. While the servers start, ctrl-C cancels the context
+	// named "starting". Afterwards the prompt handles ctrl-C itself.
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	starting, releaseCtrlC := signal.NotifyContext(ctx, os.Interrupt)

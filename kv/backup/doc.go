@@ -1,5 +1,5 @@
 // Package backup holds the format of backups. Package kv/tools/backup saves and restores a cluster
-// in such files.
+// in that format.
 //
 // A data file holds the pairs of one range of keys, in ascending order. A Writer and a Reader
 // stream it, and keep one pair in memory.

@@ -128,7 +128,7 @@ type Writer struct {
 	record []byte // a buffer that each Add reuses
 }
 
-// NewWriter begins a data file. The caller syncs and closes out after Finish.
+// NewWriter begins a data file. After Finish, the caller syncs and closes the underlying writer.
 func NewWriter(out io.Writer) *Writer {
 	w := &Writer{tally: tally{digest: sha256.New()}}
 	w.out = bufio.NewWriterSize(io.MultiWriter(out, &w.tally), bufferBytes)
@@ -172,7 +172,7 @@ type Reader struct {
 	err    error  // returned by each call of Next from now on
 }
 
-// NewReader returns a Reader of the data file in.
+// NewReader returns a Reader of the given data file.
 func NewReader(in io.Reader) *Reader {
 	r := &Reader{tally: tally{digest: sha256.New()}}
 	r.in = bufio.NewReaderSize(io.TeeReader(in, &r.tally), bufferBytes)

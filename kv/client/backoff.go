@@ -9,10 +9,11 @@ import (
 )
 
 // retryReason is why a request must be sent again. Each reason has its own range of delays in
-// backoffRanges. For example, a busy store needs a longer rest than an outdated region.
+// backoffRanges. For example, the client waits longer for a busy store than for an outdated region.
 //
-// If the requests of one round fail for several reasons, the last reason in this list determines
-// the delay. So an overloaded store always gets its rest.
+// A call on many keys sends several requests at once. If they fail for different reasons, the
+// greatest retryReason determines the delay. The greatest of all is busy, so an overloaded store
+// always gets its long delay.
 type retryReason uint8
 
 const (
@@ -42,8 +43,9 @@ var backoffRanges = [numReasons]backoffRange{
 	locked: {2 * time.Millisecond, 500 * time.Millisecond},
 }
 
-// backoff counts the attempts of one call. Delays double, and are drawn at random from the upper
-// half of their range, so that clients that failed together don't return together.
+// backoff counts the attempts of one call. The full delay doubles with each retry. The actual delay
+// is drawn at random between half of the full delay and all of it, so that clients that failed
+// together don't return together.
 type backoff struct {
 	source   rand.PCG
 	attempts [numReasons]int // the retries so far, by reason
@@ -54,7 +56,7 @@ func newBackoff(seed uint64) *backoff { return &backoff{source: *rand.NewPCG(see
 // reset makes the next delay for each reason the shortest one again.
 func (b *backoff) reset() { b.attempts = [numReasons]int{} }
 
-// next returns the delay before the next attempt. It is at least hint, the store's suggestion.
+// next returns the delay before the next attempt. It is at least the hint that the store gave.
 func (b *backoff) next(reason retryReason, hint time.Duration) time.Duration {
 	r := backoffRanges[reason]
 	doublings := min(b.attempts[reason], maxDoublings)

@@ -1,5 +1,5 @@
-// The calls of the protocol: each as a unary call and, if the protocol has it, as a request of a
-// BatchCommands frame.
+// The calls of the protocol. Each can be sent as a unary gRPC call. Most can also be sent in a
+// frame, which is one message of a BatchCommands stream and holds many requests.
 
 package client
 
@@ -14,13 +14,14 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// request is a call that can be sent as a unary call and, unless frame is nil, in a frame.
+// request is what one attempt of a client's call sends to a store. It can be sent as a unary call
+// and, unless the field frame is nil, in a frame.
 type request struct {
 	name string
 	// slow says that the time of the call depends on the amount of data or on a queue. Only the
 	// caller's deadline bounds such a call.
 	slow   bool
-	waited time.Duration // how long its call has taken before this attempt
+	waited time.Duration // the time since the first attempt of the client's call
 	unary  func(ctx context.Context, kv tikvpb.TikvClient, opts ...grpc.CallOption) (response, error)
 	frame  *frameRequest                         // nil: unary only
 	unwrap func(*frameResponse) (response, bool) // takes the response out of a frame; false: wrong type
@@ -66,11 +67,11 @@ func unaryRPC[Req any, Res responsePointer](name string, req *Req, unary unaryMe
 	return rpc(name, req, unary, nil, nil)
 }
 
-// rpc builds the request for a call. frame is req as a part of a frame, and unwrap takes the
-// response out of a frame.
+// rpc builds the request for a call. The argument frame is req, wrapped for use in a frame. The
+// function unwrap takes the response out of a frame.
 //
-// Callers pass method expressions, such as tikvpb.TikvClient.RawGet for unary. A method expression
-// takes the receiver as its first argument.
+// The arguments unary and unwrap are method expressions, such as tikvpb.TikvClient.RawGet. A method
+// expression takes the receiver as its first argument.
 func rpc[Req any, Res responsePointer](
 	name string, req *Req, unary unaryMethod[Req, Res], frame *frameRequest, unwrap func(*frameResponse) Res,
 ) request {

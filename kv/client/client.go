@@ -43,9 +43,9 @@ const (
 type Options struct {
 	Scheduler []string // required: addresses of the scheduler, host:port
 
-	// Batch sends requests in frames, over one BatchCommands stream per connection, instead of as
-	// unary calls. That is cheaper for many concurrent callers, and a little slower for a single
-	// one.
+	// Batch sends many requests in one message (a frame), over one BatchCommands stream per
+	// connection, instead of as unary calls. That is cheaper for many concurrent callers, and a
+	// little slower for a single one.
 	Batch       bool
 	Connections int // to each store; 0 means DefaultConnections
 
@@ -68,8 +68,8 @@ var (
 	// ErrRefused means that the request is invalid or the store has failed. A retry won't help.
 	ErrRefused = errors.New("the store refused the request")
 	// ErrTooLarge is an ErrRefused: the response would exceed the limit of a store. Request less.
-	// Scans and batch gets do that by themselves, so from them it means that a single pair is too
-	// large.
+	// Scans and batch gets retry with fewer pairs by themselves, so they return this error only if
+	// a single pair is too large.
 	ErrTooLarge = fmt.Errorf("%w: the response would be too large", ErrRefused)
 	// ErrTxnEnded means that the transaction was committed or rolled back before.
 	ErrTxnEnded = percolator.ErrEnded
@@ -103,7 +103,7 @@ type Client struct {
 }
 
 // transport sends one request to the store at an address, until ctx ends. Network errors are gRPC
-// statuses. An error that is or wraps unsent means that the request was not sent.
+// statuses. An error that is or wraps the type unsent means that the request was not sent.
 type transport interface {
 	send(ctx context.Context, addr string, req request) (response, error)
 	close() error
@@ -189,8 +189,8 @@ func (c *Client) locate(ctx context.Context, key []byte) (regionLocation, bool, 
 	return c.locateWith(ctx, find, ask)
 }
 
-// locateWith returns the cached region that find selects. If the region is missing or outdated, it
-// asks the scheduler first.
+// locateWith returns the cached region that the function find selects. If the region is missing or
+// outdated, it asks the scheduler first.
 func (c *Client) locateWith(
 	ctx context.Context, find func() (regionLocation, bool),
 	ask func(ctx context.Context) (scheduler.RegionInfo, bool, error),
@@ -227,8 +227,8 @@ func (c *Client) locateWith(
 // maxKey is greater than all keys that a store accepts, which have at most 8 KiB.
 var maxKey = bytes.Repeat([]byte{0xff}, 8<<10+1)
 
-// locateBefore returns the region of the keys right before end. An empty end is beyond the last
-// key.
+// locateBefore returns the region of the keys just below the key end. An empty end is beyond the
+// last key.
 func (c *Client) locateBefore(ctx context.Context, end []byte) (regionLocation, bool, error) {
 	find := func() (regionLocation, bool) { return c.cache.FindBefore(end) }
 	ask := func(ctx context.Context) (scheduler.RegionInfo, bool, error) {
@@ -298,7 +298,7 @@ func (c *Client) markUnreachable(at regionLocation) {
 	c.moved[at.Peer.StoreID] = true
 }
 
-// sleep waits for d, unless the call must end first. Error: the error of ended.
+// sleep waits for d, unless the call must end first. Error: the result of c.ended.
 func (c *Client) sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
@@ -308,7 +308,8 @@ func (c *Client) sleep(ctx context.Context, d time.Duration) error {
 	return c.ended(ctx)
 }
 
-// timeoutError returns the error of a call that must end. last is why the last attempt failed.
+// timeoutError returns the error of a call that must end. The argument what names the call, and the
+// argument last is the error of its last attempt, or nil.
 func (c *Client) timeoutError(ctx context.Context, what string, last error) error {
 	if c.ctx.Err() != nil {
 		return fmt.Errorf("%s: %w", what, ErrClosed)

@@ -45,7 +45,7 @@ type testCluster struct {
 	regions          []region.Region
 	leaders          map[uint64]uint64 // region -> store that leads
 	schedulerRegions []region.Region   // the scheduler's outdated view of regions; nil: it is up to date
-	schedulerLeaders map[uint64]uint64 // the leaders that belong to schedulerRegions
+	schedulerLeaders map[uint64]uint64 // the leaders in that outdated view
 	pairs            map[string]string
 	listeners        map[string]*bufconn.Listener
 	stop             map[string]func() // by address: stops the server
@@ -187,7 +187,7 @@ func (cluster *testCluster) count(call string) int {
 	return cluster.calls[call]
 }
 
-// fakePD is a scheduler that returns schedulerRegions.
+// fakePD is a scheduler. It returns schedulerRegions, or the current regions if that is nil.
 type fakePD struct {
 	pdpb.UnimplementedPDServer
 	cluster *testCluster
@@ -489,7 +489,7 @@ func (f *fakeStore) RawGetKeyTTL(
 		return &kvrpcpb.RawGetKeyTTLResponse{RegionError: e}, err
 	}
 	_, ok := f.cluster.pairs[string(r.Key)]
-	return &kvrpcpb.RawGetKeyTTLResponse{NotFound: !ok, Ttl: 7}, nil // the fake stores no times to live
+	return &kvrpcpb.RawGetKeyTTLResponse{NotFound: !ok, Ttl: 7}, nil // the fake keeps no times to live
 }
 
 func (f *fakeStore) RawCompareAndSwap(_ context.Context, r *kvrpcpb.RawCASRequest) (*kvrpcpb.RawCASResponse, error) {

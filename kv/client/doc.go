@@ -6,9 +6,9 @@
 //	      ▼
 //	   routing ───► cache of regions ──miss──► scheduler
 //	      │              ▲
-//	      │              │ classify: how to react to a region error
+//	      │              │ a region error corrects the cache (see classify)
 //	      ▼              │
-//	   one attempt ──────┘──► backoff, then the next attempt, until the context ends
+//	   one attempt ──────┘     after a transient error: backoff, then routing again, until the context ends
 //	      │
 //	      ▼
 //	   transport: unary calls, or frames of a BatchCommands stream
@@ -27,14 +27,14 @@
 //  2. A call on one key is atomic. A call on a batch or a range, such as a scan, is not atomic. It
 //     is split by region, and a few parts at a time run in parallel. Other writes can come in
 //     between, and after an error some parts may have been written.
-//  3. A write is retried only if the previous attempt has certainly had no effect. Otherwise the
-//     error is ErrUndetermined, since a second copy could overwrite what other clients wrote in
+//  3. A raw write is retried only if the previous attempt has certainly had no effect. Otherwise
+//     the error is ErrUndetermined, since a second copy could overwrite what other clients wrote in
 //     between. After any other error the write has not happened.
 //  4. The cache, the classification of errors and the backoff do no I/O, and all randomness comes
 //     from a seed.
 //  5. After Close every call fails, and no goroutine and no connection is left.
-//  6. A transaction is committed on all of its keys or on none, whichever process crashes. Its
-//     commands may be sent twice.
+//  6. A transaction is committed on all of its keys or on none, whichever process crashes. Unlike
+//     raw writes, its commands may be sent twice.
 //
 // # Where to start
 //

@@ -144,8 +144,9 @@ func TestScanAcrossASplitReturnsEachPairOnce(t *testing.T) {
 			require.NoError(t, err)
 			n++
 			if n%1000 == 500 {
-				// Split at the keys 500, 1500 and 2500 in turn. A forward scan is near that key. A
-				// reverse scan has it first ahead, then near, and then behind.
+				// Split at the keys 500, 1500 and 2500 in turn. A forward scan has just reached the
+				// key each time. A reverse scan has not reached the first key yet, has just reached
+				// the second, and has passed the third.
 				splitKey := fmt.Sprintf("%05d", n*7%3000)
 				newRegionID := uint64(n)
 				cluster.split(splitKey, newRegionID)
@@ -387,7 +388,8 @@ func withHangingStore(t *testing.T, f func(t *testing.T, c *client.Client)) {
 			t.Logf("frames=%v", batch)
 			cluster := newTestCluster(t)
 			cluster.fail = func(uint64, string, *kvrpcpb.Context) (*errorpb.Error, error) {
-				// The store calls fail with the mutex held. Release it while this request hangs.
+				// The store holds the mutex while it calls this function. Release the mutex while
+				// this request hangs.
 				cluster.mu.Unlock()
 				defer cluster.mu.Lock()
 				<-t.Context().Done()

@@ -31,7 +31,8 @@ const (
 type job[T any] struct {
 	what   string // names the call in errors
 	effect effect // says whether a request may be sent twice
-	// ordered sends no item before all earlier items are done. The items must be sorted by key.
+	// If ordered is true, no item is sent before all earlier items are done. The items must then be
+	// sorted by key.
 	ordered bool
 	// blocksOthers says that the caller may hold locks for which other transactions wait. So on a
 	// full disk the job gives up after diskFullPatience.
@@ -39,15 +40,16 @@ type job[T any] struct {
 	key          func(T) []byte // returns the key that selects an item's region
 	size         func(T) int    // returns the bytes that an item adds to a request
 	// clip divides an item that is a range. r is the range of the region that contains the item's
-	// key. part lies in r. If more is true, rest lies after r. clip is nil if each item is a single
-	// key.
+	// key. It returns the part of the item in r, the rest after r, and whether there is such a
+	// rest. clip is nil if each item is a single key.
 	clip  func(item T, r region.Range) (part, rest T, more bool)
 	build func(items []T) builder // makes the request for one group
-	// done processes a response. Calls are not concurrent. An error from done ends the job, except
-	// ErrTooLarge: then the items are sent again in smaller groups.
+	// done processes a response, and never runs concurrently with itself. Its error ends the job,
+	// except ErrTooLarge: then the items are sent again in smaller groups.
 	done func(items []T, res response) error
 	// unanswered, if not nil, gets the items of each request whose outcome is unknown. Such a
-	// request may still take effect, even after a retry. Calls are not concurrent.
+	// request may still take effect, even after a retry. This function never runs concurrently with
+	// itself.
 	unanswered func(items []T)
 }
 
@@ -101,8 +103,8 @@ func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 		}
 		if round.progress {
 			// Start again with the shortest delays: the failures of the finished items say nothing
-			// about the remaining items. And if a transaction waited long here, it would delay all
-			// transactions that wait for its first locks.
+			// about the remaining items. Also, if the finished items have locked keys for a
+			// transaction, a long delay here would hold up all others that wait for these locks.
 			b.reset()
 		}
 		if round.slowest.err == nil {
@@ -124,9 +126,9 @@ func (c *Client) timeoutOr(ctx context.Context, what string, last, err error) er
 	return fmt.Errorf("%s: %w", what, err)
 }
 
-// split groups items by region, with at most maxKeys items in each group. unlocated are the items
-// whose region is unknown at present. An ordered job gets only its first group, and later has the
-// other items.
+// split groups items by region, with at most maxKeys items in each group. The result unlocated has
+// the items whose region is unknown at present. An ordered job gets only its first group, and its
+// other items are in the result named later.
 func split[T any](
 	ctx context.Context, c *Client, j job[T], items []T, maxKeys int,
 ) (groups []*group[T], unlocated, later []T, err error) {
@@ -181,7 +183,7 @@ type round[T any] struct {
 	permanent    error      // the first error that a retry can't fix
 	undetermined error      // the error of a request that may have taken effect
 	// tooLarge is the number of items of the largest group whose response would have been too
-	// large. They are also in failed.
+	// large. Its items are also in the field failed.
 	tooLarge int
 }
 

@@ -61,8 +61,8 @@ func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build 
 	return res, err == nil && res.GetRegionError() == nil
 }
 
-// chooseFollower returns a random follower whose store hasn't failed within followerPause. It takes
-// at.Peer for the leader.
+// chooseFollower returns a random follower whose store hasn't failed within followerPause. It
+// assumes that at.Peer is the leader.
 func (c *Client) chooseFollower(at regionLocation) (region.Peer, bool) {
 	c.mu.Lock()
 	followers := slices.DeleteFunc(slices.Clone(at.Region.Peers), func(p region.Peer) bool {

@@ -88,8 +88,8 @@ func (f *frames) send(ctx context.Context, req request) (response, error) {
 }
 
 // cancelRequest gives a request up, and returns the error for its caller. If the writer has not
-// taken the request yet, it never will, and the error is wrapped in unsent: then even a write may
-// be retried.
+// taken the request yet, it never will, and the error is wrapped in the type unsent. Then the
+// caller may retry even a request that changes data.
 func (f *frames) cancelRequest(p *pending, err error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -37,8 +37,8 @@ func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uin
 	// locks that it writes only after the scan below.
 	upTo = min(upTo, now)
 
-	// Register this collection with the scheduler, without a time limit. held is the earliest
-	// timestamp at which any service still reads.
+	// Register this collection with the scheduler, without a time limit. The scheduler answers with
+	// the earliest timestamp at which any service still reads.
 	held, err := c.scheduler.HoldSafePoint(ctx, gcWorker, upTo, math.MaxInt64)
 	if err != nil {
 		return 0, err
@@ -54,7 +54,7 @@ func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uin
 }
 
 // scanLocks returns up to limit locks from the region of scan.Start, whose transactions began at
-// upTo or before. If more is true, the scan continues at the key next.
+// upTo or before. The other results are the key at which the scan continues, and whether it does.
 func (s txnStores) scanLocks(
 	ctx context.Context, scan ScanOptions, upTo uint64, limit int,
 ) (locks []*txn.KeyIsLockedError, next []byte, more bool, err error) {

@@ -58,8 +58,8 @@ func TestSafePointStaysBelowLiveTransactionsAndEndsDeadOnes(t *testing.T) {
 		assert.Equal(t, "new", get(t, begin(t, others), "x"))
 
 		// Collect up to an earlier timestamp. The scheduler answers with the higher timestamp of
-		// the first request. The client must not use that one, because its scan has looked only for
-		// older locks.
+		// the first request. The client must not make that the safe point: its scan looks only for
+		// locks up to the earlier timestamp, and so misses the lock of the live transaction.
 		safePoint, err = others.CollectGarbage(t.Context(), dead.StartTS())
 		require.NoError(t, err)
 		assert.Less(t, safePoint, live.StartTS(),

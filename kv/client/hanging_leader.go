@@ -1,8 +1,9 @@
 // A leader that hangs: it neither responds nor closes its connections, and another peer is elected.
 //
 // A short timeout for each attempt would mistake a slow store for a hanging one. So while an
-// attempt takes long, the client sends empty scans to the region's peers. It gives the attempt up
-// if its store doesn't respond, and another one responds as the leader.
+// attempt takes long, the client sends probes, which are empty scans, to the region's peers. It
+// gives the attempt up if the attempt's peer doesn't answer its probe, and another peer answers as
+// the leader.
 
 package client
 
@@ -35,7 +36,7 @@ func (c *Client) cancelIfReplaced(ctx context.Context, cancel context.CancelFunc
 	if len(at.Region.Peers) <= 1 {
 		return
 	}
-	// The loop needs no pause of its own: replaced takes probeInterval whenever it returns false.
+	// The loop needs no pause of its own: c.replaced takes probeInterval if it returns false.
 	check := func() (any, error) { return c.replaced(at), nil }
 	for c.ended(ctx) == nil {
 		// All attempts at one peer share their probes.

@@ -20,8 +20,8 @@ import (
 
 const roundTrip = 100 * time.Millisecond
 
-// slowTransport answers each request after a roundTrip, as if its region were empty. Only a
-// checksum counts one pair for each region.
+// slowTransport answers each request after a roundTrip, as if its region were empty. The exception
+// is a checksum, which reports one pair, so that the test can count the regions in the sum.
 type slowTransport struct {
 	mu       sync.Mutex
 	requests int // so far

@@ -157,7 +157,8 @@ func (r Raw) CompareAndSwap(ctx context.Context, s Swap) (Swapped, error) {
 	return swapped, nil
 }
 
-// responseError is textError with what, the name of the call, before the message.
+// responseError is like textError, but puts the name of the call, the argument what, before the
+// message.
 func responseError(what, text string) error {
 	if err := textError(text); err != nil {
 		return fmt.Errorf("%s: %w", what, err)

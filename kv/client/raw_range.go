@@ -58,14 +58,15 @@ func firstPairs(scan iter.Seq2[Pair, error], limit int) (pairs []Pair, _ error) 
 	return pairs, nil
 }
 
-// All yields all pairs of a range of any size, and ends after an error. Each page is read at a
-// different time, within DefaultTimeout if ctx has no deadline.
+// All yields all pairs of a range of any size, and ends after an error. It reads them in pages, one
+// request each. Each page is read at a different time, within DefaultTimeout if ctx has no
+// deadline.
 func (r Raw) All(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, error] {
 	return r.c.all(ctx, r, opts, math.MaxInt)
 }
 
-// all yields the pairs of a scan, and ends after an error. The caller wants the first limit pairs:
-// no page is requested beyond them.
+// all yields the pairs of a scan, and ends after an error. The argument limit is how many pairs the
+// caller wants: no page is requested beyond them.
 func (c *Client) all(ctx context.Context, r pageReader, opts ScanOptions, limit int) iter.Seq2[Pair, error] {
 	return func(yield func(Pair, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -103,8 +104,8 @@ func (r Raw) find(opts ScanOptions) locateFunc {
 }
 
 // page implements pageReader. It reads up to limit pairs from the region in which the scan begins.
-// If more is true, the scan continues at the key next. While the response would be too large, page
-// tries again with half the limit.
+// It also returns the key at which the scan continues, and whether it does. While the response
+// would be too large, it tries again with half the limit.
 func (r Raw) page(
 	ctx context.Context, opts ScanOptions, limit int,
 ) (pairs []Pair, next []byte, more bool, err error) {
@@ -186,8 +187,8 @@ func (o ScanOptions) after(key []byte) []byte {
 	return append(bytes.Clone(key), 0) // the smallest key above key
 }
 
-// nextRegion returns the key at which the scan continues after the region with the range r. more is
-// false if the scan ends in that region.
+// nextRegion returns the key at which the scan continues after the region with the range r. It
+// returns false if the scan ends in that region.
 func (o ScanOptions) nextRegion(r region.Range) (next []byte, more bool) {
 	if o.Reverse {
 		return r.Start, len(r.Start) > 0 && bytes.Compare(r.Start, o.End) > 0
@@ -247,7 +248,7 @@ func (r Raw) Checksum(ctx context.Context, keys region.Range) (Checksum, error) 
 }
 
 // eachRegion sends a request to each region of a range, for the part of the range in that region.
-// done processes a response; calls are not concurrent.
+// The function done processes a response, and never runs concurrently with itself.
 func (r Raw) eachRegion(
 	ctx context.Context, what string, e effect, keys region.Range,
 	build func(part region.Range, kv *kvrpcpb.Context) request, done func(response) error,
@@ -266,9 +267,9 @@ func (r Raw) eachRegion(
 	return run(ctx, r.c, j, []region.Range{keys})
 }
 
-// clip serves as job.clip. r is the range of the region that contains keys.Start. part is the
-// part of keys in that region. If more is true, keys goes on beyond the region, and rest is the
-// remainder.
+// clip serves as job.clip. r is the range of the region that contains keys.Start. It returns the
+// part of the range keys in that region, the rest beyond the region, and whether there is such a
+// rest.
 func clip(keys, r region.Range) (part, rest region.Range, more bool) {
 	upwards := ScanOptions{End: keys.End}
 	next, more := upwards.nextRegion(r)
