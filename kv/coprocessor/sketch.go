@@ -26,9 +26,9 @@ const (
 	maxCounters = 4 << 20
 )
 
-// sampler chooses random rows. If size is positive, it keeps size rows, and every row has the same
-// chance to be among them (Vitter, "Random sampling with a reservoir", 1985, algorithm R).
-// Otherwise it keeps each row with the probability rate.
+// sampler chooses random rows. If the field size is positive, it keeps that many rows, and every
+// row has the same chance to be among them (Vitter, "Random sampling with a reservoir", 1985,
+// algorithm R). Otherwise the field rate is the probability with which it keeps each row.
 type sampler struct {
 	size    int64
 	rate    float64

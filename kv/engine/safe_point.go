@@ -1,10 +1,11 @@
 // The safe point of a store: the highest timestamp up to which garbage was collected in its data.
 //
-//	meta    "safe point" │ ^safe point (8 bytes, big-endian)    no value
+//	family   key                                                  value
+//	meta     "safe point" │ ^safe point (8 bytes, big-endian)     empty
 //
-// A collection writes this record in the batch that deletes versions. So every copy of the data
-// that has the deletions also has the record: each replica, each snapshot of the engine, and the
-// engine after a crash.
+// Garbage collection writes this record in the batch that deletes versions. So every copy of the
+// data that has the deletions also has the record: each replica, each snapshot of the engine, and
+// the engine after a crash.
 //
 // The number is in the key, not in the value. The regions of a store apply their logs in any order,
 // so a lower number in a value could overwrite a higher one. With a key for each number, a put can
@@ -29,7 +30,7 @@ func safePointKey(at uint64) []byte {
 // safePointKeys are the bounds of all safe points above 0, the highest first.
 var safePointKeys = IterOptions{Lower: safePointKey(math.MaxUint64), Upper: safePointKey(0)}
 
-// RaiseSafePoint adds an operation that records the timestamp at. Once the batch is written,
+// RaiseSafePoint adds an operation that records the given timestamp. Once the batch is written,
 // SafePoint returns that timestamp or a higher one.
 func (b *Batch) RaiseSafePoint(at uint64) {
 	b.add(Op{Kind: OpPut, CF: Meta, Key: safePointKey(at), Value: []byte{}})

@@ -1,5 +1,7 @@
 // Arithmetic. A result that doesn't fit its type is an error, and a division by zero is NULL with a
 // warning.
+//
+// A builder is a function that makes the evaluator for one call in a plan: see the type call.
 
 package expr
 

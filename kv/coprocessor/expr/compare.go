@@ -1,4 +1,6 @@
 // Comparisons and logic. SQL's logic has three values: NULL means "unknown".
+//
+// A builder is a function that makes the evaluator for one call in a plan: see the type call.
 
 package expr
 
@@ -72,7 +74,7 @@ func comparison(less, equal, greater bool) func(*call) evaluator {
 	})
 }
 
-// nullSafeEqual is a <=> b, for which NULL is a value like any other.
+// nullSafeEqual evaluates "a <=> b", for which NULL is a value like any other.
 func nullSafeEqual(c *call) evaluator {
 	return func(row table.Row) (datum, error) {
 		a, b, err := c.both(row)
@@ -80,8 +82,8 @@ func nullSafeEqual(c *call) evaluator {
 	}
 }
 
-// in is a IN (b, c, …), which means a = b OR a = c OR …. The list may have thousands of constants,
-// so it sorts them once, and searches among them.
+// in evaluates "a IN (b, c, …)", which means "a = b OR a = c OR …". The list may have thousands of
+// constants, so the function sorts them once, and searches among them.
 func in(c *call) evaluator {
 	var constants []datum
 	var others []Expr // the elements of the list that are evaluated for each row
@@ -125,8 +127,8 @@ func in(c *call) evaluator {
 	}
 }
 
-// connective returns the builder for AND if decisive is false, and for OR if decisive is true. If
-// one argument has the truth value decisive, that is the result, even if the other is NULL.
+// connective returns the builder for AND or OR. The argument decisive is false for AND, and true
+// for OR. If one operand has that truth value, it is the result, even if the other operand is NULL.
 func connective(decisive bool) func(*call) evaluator {
 	return func(c *call) evaluator {
 		return func(row table.Row) (datum, error) {
@@ -149,8 +151,8 @@ func connective(decisive bool) func(*call) evaluator {
 
 func xor(_ *call, a, b datum) (datum, error) { return boolean((a.Bits != 0) != (b.Bits != 0)), nil }
 
-// is returns the builder for IS TRUE, IS FALSE or NOT. The function's result is ifNull for NULL.
-// Otherwise the result says whether the argument has the truth value want.
+// is returns the builder for IS TRUE, IS FALSE or NOT. If the operand is NULL, the result is the
+// argument ifNull. Otherwise it says whether the operand's truth value equals the argument want.
 func is(want bool, ifNull datum) func(*call) evaluator {
 	return func(c *call) evaluator {
 		return func(row table.Row) (datum, error) {
@@ -171,7 +173,7 @@ func isNull(c *call) evaluator {
 	}
 }
 
-// like is a LIKE pattern ESCAPE e. Trailing spaces count in every collation.
+// like evaluates "s LIKE pattern ESCAPE e". Trailing spaces count in every collation.
 func like(c *call) evaluator {
 	escape := c.args[2].as(integers)
 	c.args = []Expr{c.args[0].as(texts), c.args[1].as(texts)} // for c.both
@@ -190,7 +192,7 @@ func like(c *call) evaluator {
 }
 
 // match reports whether s matches a pattern, in which _ is any one character and % is any number
-// (also zero) of characters. The character escape makes the next character of the pattern literal.
+// (also zero) of characters. In the pattern, the argument escape makes the next character literal.
 //
 // After a mismatch only the last % has to take one more character, so the time is at most the
 // product of the lengths.

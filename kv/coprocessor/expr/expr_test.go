@@ -315,7 +315,8 @@ func TestStringsCompareInTheCollationOfTheFunction(t *testing.T) {
 }
 
 // The list of IN has KEY0, KEY2, KEY4 and so on, in a random order. The test looks up keys from all
-// over that range, in a collation that ignores case. 199*i is even, and so in the list, if i is.
+// over that range, in a collation that ignores case. The list has only even numbers, so it has the
+// key with the number 199*i if and only if i is even.
 func TestWorkOfInDoesNotGrowWithItsConstants(t *testing.T) {
 	const constants = 10_000
 	node, _ := apply(&tipb.Expr{Tp: tipb.ExprType_ScalarFunc, Sig: numberOf("InString")}, []value{str("")})
@@ -356,8 +357,8 @@ func TestCountOfSeveralArgumentsCountsRowsWithoutNull(t *testing.T) {
 }
 
 func TestBinaryLiteralIsSummedAsANumber(t *testing.T) {
-	// The sum has two rows. With 0 decimals, the constant is the literal 0x41, which is 65. With -1
-	// it is the string _binary 'A', which counts as 0.
+	// The sum has two rows. If the field Decimal is 0, the constant is the literal 0x41, which is
+	// 65. If that field is -1, the constant is the string _binary 'A', which counts as 0.
 	for decimals, want := range map[int32]float64{0: 130, -1: 0} {
 		field := &tipb.FieldType{Tp: table.TypeVarString, Collate: int32(table.Bytewise), Decimal: decimals}
 		node := &tipb.Expr{Tp: tipb.ExprType_Sum, Children: []*tipb.Expr{

@@ -2,8 +2,9 @@
 //
 // In each of TiDB's collations a character has a weight of zero or more bytes. The sort key of a
 // string is the weights of its characters, and strings compare as their sort keys do. In a binary
-// collation a character is its own weight. The others have a file in the folder weights, whose
-// lines are runs of characters, in hexadecimal:
+// collation a character is its own weight. The others have a file in the folder weights. Each line
+// describes a run of consecutive characters with three hexadecimal numbers: the first character,
+// the step from one weight to the next, and the first weight.
 //
 //	61 1 0041     from U+0061 on, the weights are 0041, 0042, 0043 …
 //	10000 0 fffd  from U+10000 on, all weights are fffd

@@ -11,9 +11,9 @@
 //	10    JSON (json.go)
 //	20    a vector: its length in 4 bytes little-endian, and 4 bytes for each element
 //
-// Where there are two forms, keys use the first, because its bytes sort like the values. That is
-// also why bits are flipped: negative numbers must sort first. We read both forms and write the
-// second.
+// A line with two flags describes two forms, one for each flag. Keys use the first form, because
+// its bytes sort like the values. That is also why bits are flipped: negative numbers must sort
+// first. We read both forms and write the second.
 
 package table
 

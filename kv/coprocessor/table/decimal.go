@@ -48,8 +48,8 @@ func NewDecimal(d *apd.Decimal) Datum {
 	return Datum{Kind: Decimal, Decimal: d, Bits: uint64(words * WordDigits)}
 }
 
-// groups appends to sizes the number of digits in each group of a decimal that has whole digits
-// before the point and scale digits after it. For example, 10 and 4 give the sizes 1, 9 and 4.
+// groups appends to sizes the number of digits in each group of a decimal. The arguments whole and
+// scale count the digits before and after the point. For example, 10 and 4 give 1, 9 and 4.
 func groups(sizes []int, whole, scale int) []int {
 	if whole%WordDigits > 0 {
 		sizes = append(sizes, whole%WordDigits)

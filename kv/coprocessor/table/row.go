@@ -1,10 +1,10 @@
 // Rows. The value of a row has one of two formats. Format 1 is a list of datums, in which column
 // ids and their values alternate. Format 2 lets a reader find a column without decoding the others:
 //
-//	128 │ flags │ values │ NULLs │ ids of the values │ ids of the NULLs │ where each value ends │ the values
-//	              2 bytes 2 bytes  1 byte each                            2 bytes each
+//	128 │ flags │ n       │ m       │ n ids of values │ m ids of NULLs │ where each value ends │ n values
+//	              2 bytes   2 bytes   1 byte each       1 byte each      2 bytes each
 //
-// The fields "values" and "NULLs" count the columns that are not NULL, and the columns that are.
+// n counts the columns that have a value, and m counts the columns that are NULL.
 // With the flag "large", ids and offsets have 4 bytes. Numbers are little-endian. An integer has 1,
 // 2, 4 or 8 bytes. A string is just its bytes. Any other value is the body of its datum.
 

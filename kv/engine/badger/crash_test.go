@@ -37,8 +37,8 @@ func crashed(t *testing.T, dir string, keys ...string) (image string) {
 	return image
 }
 
-// wantKeys checks that the engine in dir has exactly the keys want, with the values that crashed
-// gives them.
+// wantKeys checks that the engine in dir has exactly the given keys, with the values that the
+// function crashed writes.
 func wantKeys(t *testing.T, dir string, want ...string) {
 	t.Helper()
 	e, err := badger.Open(dir, badger.Options{NoCompaction: true})

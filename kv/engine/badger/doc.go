@@ -2,15 +2,17 @@
 // that was written for the first TinyKV course. It is the engine of exercise 1a, and small enough
 // to read. A single store may use it; clusters run on pebble.
 //
-//	Write ─► group ─► one transaction ─► badger: value log ─► memory table ─► tables       keys: family byte, user key
-//	          share a sync     │ stage: operations as pending writes                       values: checksum, value
-//	                           │ commit: read back
+//	Write ─► group ─► stage ─► commit ─► badger: value log ─► memory table ─► tables
+//
+// Concurrent writes form a group, which shares one transaction and its sync. Their operations are
+// staged as the pending writes of that transaction, and then it is committed. A stored key begins
+// with a byte for its column family, and a stored value begins with a checksum.
 //
 // Each item below names a defect of badger, and after the colon how this package handles it:
 //
-//   - Commit returns nil although the log could not be written or synced: each transaction writes a
-//     number, and reads it back (commit.go).
-//   - A failed flush is only logged, and later writes hang: an error in badger's log ends the
+//   - Commit returns nil although the value log could not be written or synced: each transaction
+//     writes a number, and reads it back (commit.go).
+//   - A failed flush causes only an error message, and later writes hang: any such message ends the
 //     process (open.go).
 //   - A point get in an old snapshot can miss a key: reads use an iterator (transaction.go).
 //   - Tables have no checksums: each value has one (checksum.go).
@@ -23,6 +25,6 @@
 // Badger needs cgo. In a program that was built without a C compiler, Open returns ErrNoCgo.
 //
 // What it leaves out: cheap range deletes (deleting more keys than a batch may hold returns
-// engine.ErrTooLarge) and cheap estimates of sizes. Badger mistakes damage in its log or its
-// manifest for a torn write, and drops what follows.
+// engine.ErrTooLarge) and cheap estimates of sizes. Badger mistakes damage in its value log or
+// its manifest for a torn write, and drops what follows.
 package badger

@@ -3,8 +3,11 @@
 // Iterators. A cursor (see transaction.go) moves in one direction only. So an iterator has a cursor
 // for each direction, and changes its direction by a seek of the other cursor.
 //
-//	offLow ◄── Prev ── pair ── Next ──► offHigh         unpositioned: Next is First, Prev is Last
-//	   └── Next: First    ▲    Prev: Last ──┘
+//	        ── Next ──►              ── Next ──►             ── Next ──►
+//	offLow               first pair       …       last pair               offHigh
+//	        ◄── Prev ──              ◄── Prev ──             ◄── Prev ──
+//
+// A new iterator is unpositioned. There, Next is First, and Prev is Last.
 
 package badger
 

@@ -38,9 +38,9 @@ func EncodeKey(cf engine.CF, key []byte) []byte {
 // copy.
 func decodeKey(encoded []byte) []byte { return encoded[1:] }
 
-// EncodeRange translates the range [start, end) of the column family cf into a range [lower, upper)
-// of badger's keys. A range includes its first bound, and excludes its second bound. Both results
-// are new slices.
+// EncodeRange translates the range [start, end) of the column family cf into a range of badger's
+// keys, [lower, upper). A range includes its first bound, and excludes its second bound. Both
+// results are new slices.
 //
 // [lower, upper) must contain EncodeKey(cf, k) for these keys k:
 //   - If end is not empty: each k with start <= k < end.

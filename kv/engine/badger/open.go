@@ -25,8 +25,8 @@ const (
 	cacheBytes    = 16 << 20 // for the blocks of tables
 	valueLogBytes = 16 << 20 // preallocated: most of what a fresh store takes on disk
 
-	// logBufferBytes is the size of the write buffer of badger's log. When the buffer is full,
-	// badger writes it out and ignores any error. So the buffer must hold a whole transaction.
+	// logBufferBytes is the size of the write buffer of badger's value log. When the buffer is
+	// full, badger writes it out and ignores any error. So it must hold a whole transaction.
 	// Each entry has up to 30 bytes of overhead, which MaxBatchSize includes (engine.OpOverhead).
 	// The additional MiB has room for the sequence key.
 	logBufferBytes = engine.MaxBatchSize + 1<<20
@@ -93,7 +93,7 @@ func openBadger(dir string, opts Options) (db *badger.DB, err error) {
 	return db, err
 }
 
-// messages is the io.Writer of badger's log. It calls fatal for each error that badger logs,
+// messages is the io.Writer for badger's messages. It calls fatal for each error among them,
 // because the errors of badger's background work appear nowhere else. Badger stops flushing after
 // the first such error, and later writes would wait forever.
 type messages struct{ fatal func(error) }

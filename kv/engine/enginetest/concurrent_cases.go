@@ -255,8 +255,8 @@ func (suite Suite) TestCloseSnapshotDuringReads(t *testing.T) {
 	}
 }
 
-// readUntilClosed reads the key "a" until the snapshot is closed. It calls started after its first
-// read.
+// readUntilClosed reads the key "a" until the snapshot is closed. It calls the function started
+// after its first read.
 func readUntilClosed(s engine.Snapshot, started func()) error {
 	read := func() error {
 		value, err := s.Get(engine.Default, []byte("a"))

@@ -51,7 +51,7 @@ func (suite Suite) histories(t testing.TB) func(*explain.Case) {
 }
 
 // replaceEngine deletes the engine, and opens an empty one in a directory with the given name. It
-// reports failures to the test named running instead of h.t, because h.t may be a testing.F, whose
+// reports failures to the argument running instead of h.t, because h.t may be a testing.F, whose
 // methods a fuzz target must not call.
 func (h *Harness) replaceEngine(running testing.TB, name string) {
 	owner := h.t
@@ -237,7 +237,7 @@ func (g *generator) view() view {
 }
 
 // ruleOf returns the rule to blame for a wrong read of cf in the snapshot v. If cf has changed
-// since v was taken, that rule is SnapshotImmutable. If not, it is the argument otherwise.
+// since v was taken, that rule is SnapshotImmutable. If not, ruleOf returns its last argument.
 func (g *generator) ruleOf(v view, cf engine.CF, otherwise explain.Rule) explain.Rule {
 	if !maps.Equal(v.model[cf], g.model[cf]) {
 		return SnapshotImmutable
@@ -267,8 +267,8 @@ func (g *generator) get() {
 	})
 }
 
-// lend calls use with the key in a larger buffer. It checks that the buffer is unchanged, and then
-// overwrites the buffer, as a caller may.
+// lend passes the key, in a larger buffer, to the function use. It checks that the buffer is
+// unchanged, and then overwrites the buffer, as a caller may.
 func (g *generator) lend(key string, use func([]byte)) {
 	lent := explain.Input(key)
 	buffer := lent[:cap(lent)]
