@@ -161,8 +161,8 @@ func (c *backupCluster) deleteAll() {
 	}
 }
 
-// interrupted calls run, which is c.job.Backup or c.job.Restore, and cancels it after the given
-// number of calls to stores. It returns nil if the job has finished before that.
+// interrupted starts the given function, c.job.Backup or c.job.Restore, and cancels it after the
+// given number of calls to stores. It returns nil if the job has finished before that.
 func (c *backupCluster) interrupted(calls int, run func(context.Context) (*backup.Manifest, error)) error {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
@@ -179,8 +179,8 @@ func (c *backupCluster) mustBackUp() *backup.Manifest {
 	return m
 }
 
-// assertRestoreIsRefused checks that a restore fails with an error that contains says, and writes
-// nothing.
+// assertRestoreIsRefused checks that a restore fails with an error that contains the given text,
+// and writes nothing.
 func (c *backupCluster) assertRestoreIsRefused(says string) {
 	c.t.Helper()
 	before := c.writes.Load()

@@ -17,7 +17,7 @@ import (
 )
 
 // Each case changes a valid configuration that listens on 127.0.0.1. Start must fail with an error
-// that contains the case's text says, before it creates the data directory.
+// that contains the case's second string, before it creates the data directory.
 func TestConfigThatCannotWorkIsRefused(t *testing.T) {
 	for _, c := range []struct {
 		name, says string

@@ -40,7 +40,7 @@ func TestBriefWaitsSaveRequests(t *testing.T) {
 
 // updateHotKeys lets 64 clients run transactions that each update four keys in two regions, as
 // BenchmarkTransactions does. The keys have a Zipf distribution, so a few of them are hot. The
-// argument without names the optimizations to turn off.
+// arguments after t are the optimizations to turn off.
 //
 // updateHotKeys returns the requests by method, the aborts, the log entries and the milliseconds,
 // each divided by the number of commits.

@@ -41,7 +41,7 @@ func (s *replicatedStore) registerDiagnostics(page *http.ServeMux) {
 }
 
 // withID returns a handler that parses the URL parameter with the given name as an id, and passes
-// the id to handle. For example, withID("region", f) serves ?region=7.
+// the id to the function handle. For example, withID("region", f) serves ?region=7.
 func withID(name string, handle func(ctx context.Context, id uint64) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		id, err := strconv.ParseUint(r.FormValue(name), 10, 64)

@@ -42,8 +42,8 @@ func (h *Harness) start() {
 }
 
 // Copy returns a harness for dir, which has a copy of this engine's files. The record of the new
-// harness has the calls so far, followed by steps. Its engine is closed: the caller opens it with
-// Reopen, and closes it.
+// harness has the calls so far, followed by the given steps. Its engine is closed: the caller opens
+// it with Reopen, and closes it.
 func (h *Harness) Copy(dir string, steps ...string) *Harness {
 	return &Harness{Rule: h.Rule, Dir: dir, t: h.t, suite: h.suite, steps: slices.Concat(h.steps, steps)}
 }
@@ -153,7 +153,7 @@ var errorNames = map[error]string{
 	engine.ErrUnknownCF: "engine.ErrUnknownCF",
 }
 
-// WantError checks that got, the error of the last call, is the error want of package engine.
+// WantError checks the error of the last call. The argument want is an error of package engine.
 func (h *Harness) WantError(got, want error) {
 	h.t.Helper()
 	if !errors.Is(got, want) {

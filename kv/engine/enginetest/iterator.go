@@ -88,7 +88,7 @@ func (w *Iterator) Close() {
 	w.h.wantNoError(w.Raw.Close())
 }
 
-// WantPair checks that the last move, which returned moved, ended on a pair.
+// WantPair checks that the last move ended on a pair. The argument moved is that move's result.
 func (w *Iterator) WantPair(moved bool, key, value string) {
 	w.h.t.Helper()
 	onPair := moved && w.Raw.Valid()
@@ -97,7 +97,8 @@ func (w *Iterator) WantPair(moved bool, key, value string) {
 	}
 }
 
-// WantNoPair checks that the last move, which returned moved, ended on no pair, without an error.
+// WantNoPair checks that the last move ended on no pair, without an error. The argument moved is
+// that move's result.
 func (w *Iterator) WantNoPair(moved bool) {
 	w.h.t.Helper()
 	onPair := moved || w.Raw.Valid()
@@ -127,7 +128,7 @@ func (w *Iterator) wantSnapshotClosed() {
 	}
 }
 
-// Describe formats the state of the iterator after a move that returned moved.
+// Describe formats the state of the iterator after a move. The argument is that move's result.
 func (w *Iterator) Describe(moved bool) string {
 	key := explain.Bytes(w.Raw.Key())
 	err := explain.Error(w.Raw.Err())
@@ -138,9 +139,9 @@ func (w *Iterator) Describe(moved bool) string {
 	return fmt.Sprintf("%v, with Valid() %v, on the pair %s = %s, %s", moved, w.Raw.Valid(), key, value, err)
 }
 
-// collect calls start, then calls move until that returns false, and returns copies of the pairs on
-// the way. It stops early if there are far more pairs than expected, because a faulty iterator may
-// never end.
+// collect calls the function start, and then the function move until that returns false. It returns
+// copies of the pairs on the way. It stops early if there are far more pairs than expected, because
+// a faulty iterator may never end.
 func (w *Iterator) collect(start, move func() bool, expected int) []Pair {
 	w.h.t.Helper()
 	const maxSurplus = 20

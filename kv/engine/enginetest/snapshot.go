@@ -87,7 +87,7 @@ func (s *Snapshot) wantClosed() {
 	h.WantError(s.Raw.Close(), engine.ErrClosed)
 }
 
-// WantPairs checks that cf has exactly the pairs want in [lower, upper). An empty bound is no
+// WantPairs checks that cf has exactly the given pairs in [lower, upper). An empty bound is no
 // bound. WantPairs iterates over the range forward and backward.
 func (s *Snapshot) WantPairs(cf engine.CF, lower, upper string, want ...Pair) {
 	s.h.t.Helper()

@@ -6,14 +6,13 @@
 // Write appends each batch to the Disk as one record, and then applies the batch to a tree in
 // memory, which serves all reads. Open builds the tree again from the records.
 //
-//	        Write                                              Open
-//	          │ 1 encode with checksum                           │ check and replay
-//	          ▼                                                  │
-//	Disk   [rec][rec][rec][rec]│[rec][rec][re                    ▼
-//	        ▲ durable           ▲ synced   ▲ torn by Crash    [rec][rec][rec][rec][rec][rec]
-//	          │ 2 apply
-//	          ▼
-//	tree   (cf, key, newest version first) ─► versions; values point into the records
+//	                 ┌───── synced ─────┐┌── not synced ───┐
+//	before a crash   [rec][rec][rec][rec][rec][rec][rec][rec]   Write appends on the right
+//	after Crash      [rec][rec][rec][rec][rec][rec][re          a prefix survives; its last record may be torn
+//	after Open       [rec][rec][rec][rec][rec][rec]             the torn record is dropped
+//
+// Each record has a checksum. The tree has the versions of all keys, and their values point into
+// the records.
 //
 // Invariants:
 //

@@ -95,7 +95,7 @@ func (e *Engine) StartSync() (finish func() error) {
 			return fmt.Errorf("%w: %w", engine.ErrFailed, e.failed)
 		}
 		if d.checkpoints != checkpointsAtStart {
-			covered = 0 // a checkpoint has made the covered records durable
+			covered = 0 // checkpoint has since replaced the covered records by one durable record
 		}
 		e.failed = d.syncUpTo(covered)
 		return e.failed

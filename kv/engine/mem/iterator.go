@@ -83,8 +83,8 @@ func (it *iterator) Prev() bool {
 	return false
 }
 
-// land calls search with the disk's mutex held, and moves to the pair that search finds. If there
-// is no such pair within the bounds, the position becomes off, which is offLow or offHigh.
+// land calls the function search with the disk's mutex held, and moves to the pair that it finds.
+// If there is no such pair within the bounds, it.at becomes the argument off: offLow or offHigh.
 func (it *iterator) land(off position, search func(*versions) *version) bool {
 	if it.at == stopped {
 		return false

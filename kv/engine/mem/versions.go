@@ -42,11 +42,11 @@ func (v *version) size() int64 { return int64(len(v.key) + len(v.value) + opHead
 // versions holds the versions of all keys in a balanced search tree.
 type versions struct {
 	tree    *llrb.LLRB
-	garbage []superseded // versions that collect will remove, in the order of since
+	garbage []superseded // versions that collect will remove, sorted by the field since
 	live    int64        // the total size of the newest versions, without deletions
 }
 
-// superseded is a version that snapshots numbered >= since do not need.
+// superseded is a version that only old snapshots need: their numbers are below the field since.
 type superseded struct {
 	v     *version
 	since uint64
@@ -144,8 +144,8 @@ func (t *versions) atOrAfter(cf engine.CF, key []byte, seq uint64) (found *versi
 	return found
 }
 
-// before returns the last pair before key that a snapshot numbered seq sees, or nil. If end is set,
-// it ignores key and returns the last such pair of cf.
+// before returns the last pair before key that a snapshot numbered seq sees, or nil. If the
+// argument end is true, the method ignores key and returns the last such pair of cf.
 func (t *versions) before(cf engine.CF, key []byte, end bool, seq uint64) *version {
 	pivot := &version{cf: cf, key: key, seq: math.MaxUint64} // sorts before every version of key
 	if end {

@@ -17,8 +17,8 @@ import (
 )
 
 // damagedStore creates a store with the pairs 0 to 59. The first 40 are in tables, and the last 20
-// are in the log. It then calls change on the content of the newest file that matches pattern, and
-// returns the directory and that file.
+// are in the log. It then rewrites the newest file that matches pattern with the function change,
+// and returns the directory and that file.
 func damagedStore(t *testing.T, pattern string, change func(content []byte) []byte) (dir, file string) {
 	t.Helper()
 	dir = t.TempDir()

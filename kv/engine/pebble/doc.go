@@ -1,9 +1,10 @@
 // Package pebble stores engine data in github.com/cockroachdb/pebble, a log-structured merge tree.
 // It is the engine of servers.
 //
-//	Write ─► batch ─► pebble: log ─► memory table ─► tables, compacted in levels    keys: family byte, user key
-//	                    │
-//	                   fs.go ─► file system: an error of the disk ends the process
+//	Write ─► batch ─► pebble: log ─► memory table ─► tables, compacted in levels
+//
+// Each key begins with a byte for its column family (keys.go). Pebble reaches the file system
+// through a wrapper, which ends the process on an error of the disk (fs.go).
 //
 // Concurrent writes share a sync, and writes without one can gather in a buffer (buffer.go). A
 // range delete is one entry, however many keys it covers. Open checks the manifest, because pebble

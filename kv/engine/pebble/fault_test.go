@@ -26,7 +26,8 @@ import (
 	"tinykv/kv/engine/pebble"
 )
 
-// faults injects err into every operation that match selects, while on is set.
+// faults makes operations of a file system fail with err. The function match selects the
+// operations. They fail only while the field on is true.
 type faults struct {
 	on    atomic.Bool
 	err   error

@@ -59,7 +59,7 @@ func checkManifest(fs vfs.FS, dir string) error {
 		return err
 	}
 
-	// Skip the good chunks. Afterwards bad is the offset of the first bad chunk, or the file's end.
+	// Find the offset of the first bad chunk, or the file's end if all chunks are good.
 	bad := 0
 	for {
 		_, end := parseChunk(content, bad)
@@ -81,8 +81,8 @@ func checkManifest(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// parseChunk returns the kind and the end offset of the chunk at offset at. If no valid chunk
-// begins there, end is 0.
+// parseChunk returns the kind and the end offset of the chunk at the given offset. If no valid
+// chunk begins there, the end offset is 0.
 func parseChunk(content []byte, at int) (kind byte, end int) {
 	if left := blockBytes - at%blockBytes; left < chunkHeaderBytes {
 		at += left // the rest of a block that is too short for a header is unused

@@ -73,7 +73,7 @@ const (
 // shape controls when memory tables are flushed and when tables are compacted. Larger numbers write
 // fewer bytes in all, and use more memory and more files.
 type shape struct {
-	memTableBytes uint64 // also the size of a log file
+	memTableBytes uint64 // also the size of a file of pebble's write-ahead log
 	memTables     int    // writers wait while this many are full
 	overlapping   int    // L0 is compacted when this many of its tables may hold the same key
 	l0Tables      int    // L0 is also compacted when it has this many tables; 0 means pebble's default, 500
@@ -85,10 +85,10 @@ func (o *Options) shape() shape {
 	switch {
 	case o.ShortLived:
 		// The memory table is twice as large as the raft log that a region keeps
-		// (replica.Limits.CompactBytes), so most entries are deleted before it is written. Tables
-		// of a raft log hardly overlap, so only the limit on their number bounds the disk space of
-		// deleted entries. With 33 MiB of live entries, the directory stays below 500 MiB, of which
-		// 320 MiB are log files that pebble reuses.
+		// (replica.Limits.CompactBytes), so most entries are deleted before they are flushed.
+		// Flushed entries take disk space until a compaction. Tables of a raft log hardly overlap,
+		// so only the limit on their number (l0Tables) starts one. With 33 MiB of live entries, the
+		// directory stays below 500 MiB, of which 320 MiB are reused files of the write-ahead log.
 		return shape{memTableBytes: 64 << 20, memTables: 3, overlapping: 8, l0Tables: 20}
 	case o.Unlogged:
 		// The memory table is flushed whenever the raft log is compacted, so there are many small

@@ -51,8 +51,8 @@ func (e *Engine) approximateSize(lower, upper []byte) (uint64, error) {
 		return e.walk(lower, upper)
 	}
 
-	// onDisk is the compressed size, which is too small if the pairs compress well. uncompressed is
-	// too small while pebble has no statistics of the tables. So use the larger of the two.
+	// onDisk is the compressed size, which is too small if the pairs compress well. The result of
+	// pairBytes is too small while pebble has no statistics of the tables. So use the larger one.
 	uncompressed, err := e.pairBytes(lower, upper)
 	if err != nil {
 		return 0, err

@@ -12,8 +12,8 @@ import (
 
 // Stop ends the process because the disk under dir reported an error. After a failed write or sync
 // the operating system may drop the data and report success the next time, so no later result of
-// this disk can be trusted. Engines also call Stop if a file is missing. So the message includes
-// advice, which says what to do about damaged files, as in Damaged.
+// this disk can be trusted. Engines also call Stop if a file is missing, which is damage. So the
+// message also has the argument advice, which says what to do about damaged files, as in Damaged.
 func Stop(log *slog.Logger, dir string, err error, advice string) {
 	message := "the disk failed, the process stops: repair the disk or make room on it, then start again; " +
 		"if files are damaged, " + remedy(advice)
