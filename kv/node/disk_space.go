@@ -1,9 +1,11 @@
 // Disk space. A store keeps a reserve free for its raft log and for deletions. Puts, snapshots and
-// imports must not use the reserve. A store whose disk is full ends, and the disks of a cluster
-// usually fill at the same rate, so all stores would end at once.
+// imports must not use the reserve: for them the disk is "full" when only the reserve is left.
+// Without a reserve, a write to the disk would fail, and the store would end. The disks of a
+// cluster usually fill at the same rate, so all stores would end at once.
 //
-// Other programs can still fill the disk, and then the store ends. So the store keeps a spare file,
-// and deletes it to have room for the next start. CockroachDB calls such a file a ballast.
+// Other programs can still use up the reserve, and then the store ends. A start needs free space,
+// too. So the store keeps a spare file, and deletes it to have room for the next start. CockroachDB
+// calls such a file a ballast.
 
 package node
 
@@ -122,9 +124,9 @@ func checkMajorityHasRoom(v *replica.View, fullStores []uint64) error {
 	return nil
 }
 
-// noteFullStores splits the scheduler's response to a heartbeat. The response names another store
-// only if that store is out of space. noteFullStores records these stores in fullStores, and
-// returns the remaining problems, which concern this store.
+// noteFullStores takes the problems with which the scheduler has responded to a heartbeat. A
+// problem names another store only if that store is out of space. noteFullStores records these
+// stores in fullStores, and returns the remaining problems, which concern this store.
 func (n *Node) noteFullStores(response client.Health) (own client.Health) {
 	var full []uint64
 	for _, p := range response {

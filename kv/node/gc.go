@@ -23,10 +23,10 @@ import (
 
 const (
 	// DefaultGCLifeTime is how long old versions are kept, and maxGCInterval bounds the time
-	// between two collections. TiDB has the same defaults.
+	// between two advances of the safe point. TiDB has the same defaults.
 	DefaultGCLifeTime = 10 * time.Minute
 	maxGCInterval     = 10 * time.Minute
-	// gcLimit bounds how long one collection looks for old locks.
+	// gcLimit bounds one advance of the safe point, including its search for old locks.
 	gcLimit = 5 * time.Minute
 	// safePointInterval is the time between two requests for the safe point.
 	safePointInterval = 2 * time.Second

@@ -285,13 +285,14 @@ func (n *Node) hasOtherReplicas(regionID uint64) bool {
 	return v != nil && len(v.Region.Peers)-len(v.Learners) > 1
 }
 
-// maxRetiredReported bounds the retired replicas in one heartbeat, to keep the heartbeat small.
-// Later heartbeats name the rest, once the scheduler has replaced the first replicas.
+// maxRetiredReported bounds the retired replicas in one heartbeat, to keep the heartbeat small. A
+// retired replica has stopped working, and waits for the scheduler to replace it. Later
+// heartbeats name the rest, once the scheduler has replaced the first replicas.
 const maxRetiredReported = 64
 
-// retiredReplicas returns up to maxRetiredReported replicas that have stopped working because their
-// state contradicts their leader. A spare copy from the removal of failed stores is retired, too,
-// but is no problem and is left out.
+// retiredReplicas returns up to maxRetiredReported replicas that have retired because their state
+// contradicts their leader. It leaves out the spare copies of data that the removal of failed
+// stores keeps (package recovery): they count as retired, too, but are no problem.
 func retiredReplicas(views []replica.View) (retired []*replica.View) {
 	for i := range views {
 		why := views[i].Retired

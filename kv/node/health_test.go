@@ -47,7 +47,8 @@ const (
 	enoughMiB     = 500
 )
 
-// noStore is the source or target of Balancer.MoveReplica that only adds or only removes a replica.
+// noStore makes Balancer.MoveReplica do half of a move. With noStore as the source it only adds a
+// replica, and with noStore as the target it only removes one.
 const noStore = 0
 
 func skipIfShort(t *testing.T) {

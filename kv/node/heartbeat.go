@@ -30,8 +30,8 @@ type heartbeats struct {
 	regions map[uint64]regionHeartbeat // by region id
 
 	// stores has the ids of the stores that share a region with this store. When an id is added,
-	// send loads the addresses of all stores. send clears the map every heartbeatInterval, so that
-	// the addresses are loaded again.
+	// the method send loads the addresses of all stores. It also clears the map every
+	// heartbeatInterval, so that the addresses are loaded again.
 	stores map[uint64]bool
 	loaded time.Time // when stores was last cleared
 }
@@ -68,7 +68,8 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 	for ok := true; ok; ok = every(ctx, heartbeatInterval/10) {
 		stats := n.storeStats(s)
 		stats.HighestMillis = search.take()
-		// After a failure the scheduler may know nothing of this store, so a heartbeat is due, too.
+		// A heartbeat is also due if one has failed, for the store or for a region: the scheduler
+		// may have lost its records.
 		due := time.Since(sent) >= heartbeatInterval || failures != m.failures.Load()
 		if !due && !hasNews(&stats, &last) {
 			continue

@@ -58,7 +58,8 @@ func TestThreeVotersThatWereFiveSurviveARestartWithoutOneStore(t *testing.T) {
 
 // A leader is cut off and appends entries that never commit. A new leader commits another write,
 // which later replaces these entries. Then the old leader restarts from a copy of its disk that
-// still has the uncommitted entries. Its replica must retire and be replaced.
+// still has the uncommitted entries. Its replica must retire (stop working, because its log
+// contradicts the leader), and the scheduler must replace it.
 func TestForgetfulFollowerIsNamedAndReplaced(t *testing.T) {
 	skipIfShort(t)
 	log := inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -86,8 +87,8 @@ func TestForgetfulFollowerIsNamedAndReplaced(t *testing.T) {
 // survivor to rebuild the region. Then the chosen store fails, too, and a second recovery must
 // still find the data on the other survivor.
 //
-// The first recovery is interrupted after 0 or 1 stores have got the plan and resumed. With 2 it
-// runs to its end.
+// A recovery stops all survivors, and then resumes each with the plan. The test runs three times:
+// the first recovery is interrupted before it resumes a store, or after one store, or not at all.
 func TestRecoveryDoesNotDeleteTheLastCopy(t *testing.T) {
 	skipIfShort(t)
 	for resumed := range 3 {

@@ -373,7 +373,7 @@ func followFirstRegion(ctx context.Context, s storage, detector *deadlock.Detect
 }
 
 // serve starts the servers for clients, other stores and the status page, and the background work:
-// health checks, garbage collection and the sweep.
+// health checks, garbage collection, and the sweep that removes expired raw pairs.
 func (n *Node) serve(s storage, p ports) {
 	metrics := server.NewMetrics()
 	n.registry.MustRegister(metrics)

@@ -59,8 +59,8 @@ func (e *watchedEngine) Write(b *engine.Batch, d engine.Durability) error {
 	for op := range b.Ops() {
 		switch {
 		case op.Kind == engine.OpDeleteRange:
-			// Measure the range now, before a snapshot fills it again. In a range deletion, Key is
-			// the start and Value is the end.
+			// Measure the range now: the installation of a snapshot deletes a range, and then fills
+			// it again. In a range deletion, Key is the start and Value is the end.
 			r := e.measure(op.CF, region.Range{Start: bytes.Clone(op.Key), End: bytes.Clone(op.Value)})
 			e.note(func(all *deletions) { all.ranges = append(all.ranges, r) })
 		case op.Kind == engine.OpDelete && op.CF != engine.Lock && op.CF != engine.Meta:
@@ -173,8 +173,8 @@ func (s *replicatedStore) measureAgain(ctx context.Context, v *replica.View, com
 	}
 }
 
-// addSparseRegions adds the regions that have lost many single keys to d.ranges. The argument
-// before has the counts from earlier rounds, by region id. The result has the new counts of the
+// addSparseRegions adds the regions that have lost many single keys to d.ranges. The last
+// argument has the counts from earlier rounds, by region id. The result has the new counts of the
 // regions that were not added.
 func (e *watchedEngine) addSparseRegions(
 	d *deletions, views []replica.View, before map[uint64]tombstones,
@@ -188,7 +188,8 @@ func (e *watchedEngine) addSparseRegions(
 		if t.count == 0 || len(r.Peers) == 0 { // a peer without data has no range
 			continue
 		}
-		// An estimate is costly, so t.limit keeps its result until the count reaches the limit.
+		// t.limit depends on the region's size, and an estimate of the size is costly. So compute
+		// t.limit again only when the count has reached the old limit.
 		if t.count >= t.limit {
 			size, _ := estimateSize(e, r.Range) // the compaction reports the same error
 			t.limit = size.keys / deletedShare

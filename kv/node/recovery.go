@@ -86,7 +86,8 @@ func previewReplica(v replica.View) recovery.Replica {
 }
 
 // recoveryRequest returns a handler that decodes a request and passes it to handle. The handler
-// refuses a request that names another store, or has no Stop number.
+// refuses a request that names another store, or has no Stop number. Each run of the command
+// kv remove-failed-stores has its own Stop number.
 func (n *Node) recoveryRequest(handle func(statusapi.RecoveryState) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var req statusapi.RecoveryState

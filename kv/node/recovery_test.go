@@ -340,7 +340,7 @@ func (l *loss) changeAllRegions(ctx context.Context, actors *sync.WaitGroup) {
 		s := m.store()
 		views := s.Views()
 		for _, v := range views {
-			// next is the right neighbour on this store, and at is the first key after the region's
+			// Find the region's right neighbour on this store, and the first key after the region's
 			// start.
 			next := slices.IndexFunc(views, func(o replica.View) bool {
 				return bytes.Equal(o.Region.Range.Start, v.Region.Range.End)
@@ -370,7 +370,7 @@ func (l *loss) recover(failed []*machine) {
 	kv, network := l.connectAdministrator()
 	faults := newNemesis(l.simulation, nil)
 	faultsLeft := oneOf(l.random, 0, 2, 4)
-	// This counts POST requests. Most runs send fewer, and so lose no fourth store.
+	// A fourth store fails at the Nth POST request. Most runs end before that request.
 	untilFourthFails := 1 + l.random.IntN(20)
 	limit, cancel := context.WithTimeout(l.ctx, settleLimit)
 	defer cancel()
@@ -532,9 +532,9 @@ func (l *loss) removedRanges(data engine.Snapshot) (ranges []region.Range) {
 	return ranges
 }
 
-// noteEntry adds the acknowledged puts of an entry to greatest. It skips the puts of an applied
-// entry, because their region may have left the store since. A put that was sent twice doesn't
-// count: this entry may be the request that failed.
+// noteEntry adds the acknowledged puts of an entry to the map greatest. It skips the puts of an
+// applied entry, because their region may have left the store since. A put that was sent twice
+// doesn't count: this entry may be the request that failed.
 func (l *loss) noteEntry(e *raft.Entry, applied uint64, greatest map[string]int) {
 	if e.Type != raft.EntryNormal || len(e.Data) == 0 {
 		return

@@ -76,8 +76,8 @@ func (all windows) busy(minQPS uint64) map[uint64]bool {
 	}
 	busy := map[uint64]bool{}
 	for id, w := range all {
-		// The condition is qps >= busyFactor * (total-qps)/others, with both sides multiplied by
-		// others, which may be 0.
+		// The condition is qps >= busyFactor * (total-qps)/others, where others is the number of
+		// other regions. That number may be 0, so multiply both sides by it.
 		others := uint64(len(all) - 1)
 		standsOut := w.qps*others >= busyFactor*(total-w.qps)
 		if minQPS > 0 && w.qps >= minQPS && standsOut {

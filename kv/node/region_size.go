@@ -21,7 +21,7 @@ import (
 // regionSizes tracks the approximate sizes of the regions that this store leads. A size is the last
 // measurement plus all that was written since. There are two kinds of measurements:
 //
-//   - an estimate of the engine, when the store becomes the leader;
+//   - an estimate by the engine, when the store becomes the leader;
 //   - an exact scan, when the size comes near the limit (splits.go).
 //
 // Writes count as new pairs, even if they replace or delete a pair. The next scan corrects that
@@ -39,8 +39,8 @@ type measuredSize struct {
 	version   uint64       // the version of the region
 	size      regionSize   // at that time
 	written   regionSize   // the region's write counters at that time
-	missed    regionSize   // writes that may be in the region, but not in size
-	estimated bool         // size is an estimate of the engine
+	missed    regionSize   // writes that may be in the region, but that the field size lacks
+	estimated bool         // size is an estimate by the engine
 	revised   bool         // the estimate was made after a sync of the engine
 	scanned   bool         // size comes from a scan that looked for split keys
 	parts     []regionPart // found by that scan; nil: the region need not split

@@ -98,10 +98,10 @@ func (n *Node) newRegistration(kind string, data engine.Engine) (*registration, 
 	return m, nil
 }
 
-// join makes the store a member of the cluster. The result created is true if this store has
-// created the cluster, now or in an earlier run, and the first region has not changed since. The
-// caller must then create the first region on the disk if it is missing: a crash may have prevented
-// that in the earlier run.
+// join makes the store a member of the cluster. It returns true if this store has created the
+// cluster, now or in an earlier run, and the first region has not changed since. The caller must
+// then create the first region on the disk if it is missing: a crash may have prevented that in the
+// earlier run.
 func (m *registration) join(ctx context.Context) (created bool, err error) {
 	members, err := m.awaitScheduler(ctx)
 	if err != nil {
@@ -243,7 +243,7 @@ func (m *registration) register(ctx context.Context) (created bool, err error) {
 }
 
 // timestamp gets a timestamp from the scheduler, and records it in m.last. It gives up after
-// callLimit, because the request that needs the timestamp can go on without it.
+// callLimit, so that no request waits long for a scheduler that is down.
 func (m *registration) timestamp(ctx context.Context) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()

@@ -27,9 +27,9 @@ import (
 	"tinykv/kv/sys/failpoint"
 )
 
-// ReplaceAdvice says what to do about a store that has lost data. It must not start again under its
-// id, empty or with an old copy: it would have forgotten its votes, and entries that it has
-// acknowledged.
+// ReplaceAdvice says what to do about a store that has lost data. Such a store must not start again
+// under its id, empty or with an old copy: it would have forgotten its votes, and entries that it
+// has acknowledged.
 const ReplaceAdvice = "the other replicas have its data: drain this store (kv shell drain ID), and start a " +
 	"new store with an empty --data-dir; see doc/when-something-breaks.md"
 

@@ -47,8 +47,9 @@ type nemesis struct {
 // action is a fault on a machine that lasts for d, or a change.
 type action func(n *nemesis, m *machine, d time.Duration)
 
-// faultKinds has all faults, by name. An action of a fail point has the form [P%][N*]TASK:
-// "50%2*pause" pauses at half of the hits, and at most twice (package failpoint).
+// faultKinds has all faults, by name. Some give a fail point an action. That action is not the type
+// above, but a string of the form [P%][N*]TASK: "50%2*pause" pauses at half of the hits, and at
+// most twice (package failpoint).
 var faultKinds = map[string]action{
 	"kill":    func(_ *nemesis, m *machine, d time.Duration) { m.takeDown(d, (*process).kill) },
 	"restart": func(_ *nemesis, m *machine, d time.Duration) { m.takeDown(d, (*process).terminate) },
@@ -135,7 +136,7 @@ var changeKinds = map[string]action{
 			if n.random.IntN(2) == 0 {
 				r, next = next, r
 			}
-			// The merge has succeeded if next has the keys of r a second later.
+			// The merge has succeeded if the target has the keys of r a second later.
 			n.inBackground("regions merged", func(ctx context.Context) bool {
 				time.Sleep(time.Second)
 				holder, _, _ := n.kv.Scheduler().Region(ctx, r.Region.Range.Start)
@@ -219,8 +220,8 @@ func (n *nemesis) anyIP() string {
 }
 
 // onNthWrite calls f before the Nth of the next writes to a machine's disk, for a random N up to
-// 50. Only writes for which counts returns true are counted, and only for d. The write fails if f
-// returns an error. The count goes on across restarts, so f may hit a store that is starting.
+// 50. The third argument selects the writes, and the counting ends after d. The write fails if f
+// returns an error. The counting goes on across restarts, so f may hit a store that is starting.
 func (n *nemesis) onNthWrite(m *machine, d time.Duration, counts func(errorfs.Op) bool, f func(*process) error) {
 	var left atomic.Int64
 	left.Store(1 + n.random.Int64N(oneOf[int64](n.random, 5, 50)))
@@ -309,8 +310,8 @@ func (n *nemesis) schedule(decide func(s scheduler.State, r, next *cluster.Regio
 	})
 }
 
-// inBackground runs change in a goroutine, for at most five seconds. If change returns true, it
-// logs the text success, which TestWholeNodes counts.
+// inBackground runs change in a goroutine, for at most five seconds. If change returns true,
+// inBackground logs its first argument. TestWholeNodes counts these lines of the log.
 func (n *nemesis) inBackground(success string, change func(context.Context) bool) {
 	n.running.Go(func() {
 		ctx, cancel := context.WithTimeout(n.ctx, 5*time.Second)
