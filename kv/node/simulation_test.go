@@ -90,8 +90,8 @@ type simulation struct {
 	maxFault time.Duration
 }
 
-// run has two phases. First clients work while two nemeses cause faults and change regions. Then
-// the faults end, and the cluster must recover.
+// run has two phases. First clients work while one goroutine causes faults and another changes
+// regions (see the type nemesis). Then the faults end, and the cluster must recover.
 func (s *simulation) run() {
 	random := s.newRandom()
 	s.watcher = newServerInvariants(s.t)
@@ -157,7 +157,7 @@ func (s *simulation) checkMajorityIsEnough(random *rand.Rand) {
 	time.Sleep(time.Until(back))
 }
 
-// isNeeded reports whether some region has no majority without the machine down. It takes the
+// isNeeded reports whether some region has no majority without the given machine. It takes the
 // members of each region from the running replica that has applied the most. It also returns true
 // if the scheduler knows a region whose only replica is on that machine.
 func (s *simulation) isNeeded(down *machine) bool {

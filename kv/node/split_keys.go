@@ -8,7 +8,9 @@
 //	versions              c@20  c@10  d@30
 //	              ↑   ↑   ↑           ↑     ↑                          ↑     regions can begin here
 //
-// No encoded key lies between usertable:1 and usertable:2, so these two stay in one region.
+// An arrow means that an encoded key lies above the previous pair, and not above this one. The
+// ninth byte of an encoded key is at least 0xF7, but all keys between usertable:1 and usertable:2
+// have an "e" there. So these two pairs stay in one region.
 
 package node
 
@@ -46,8 +48,8 @@ type pair struct {
 	size int    // the size of key and value, in bytes
 }
 
-// withStartKeys yields a start key and a size for each pair. The start key is the last key, at or
-// before the pair, at which a region can begin.
+// withStartKeys yields a start key and a size for each pair. The start key is a key, at or before
+// the pair, at which a region can begin. Several pairs may share a start key.
 func withStartKeys(api client.API, pairs iter.Seq[pair]) iter.Seq2[[]byte, int] {
 	return func(yield func([]byte, int) bool) {
 		var start, previous []byte

@@ -15,8 +15,8 @@ import (
 const (
 	splitInterval = time.Second     // between two checks of the sizes of all regions
 	splitLimit    = 5 * time.Minute // for scanning and splitting one region
-	// Every reviseChecks checks, the store calls reviseEstimates. It doesn't do so at every check,
-	// because each call may flush a memory table.
+	// reviseChecks is the number of checks between two calls of reviseEstimates. The store doesn't
+	// call it at every check, because each call may flush a memory table.
 	reviseChecks = 5
 	// A region is scanned again only when it has grown by 1/rescanShare of its limit. Overwrites
 	// count as growth, so in the worst case the scans read rescanShare bytes for each written byte.
@@ -121,7 +121,7 @@ func (s *replicatedStore) splitIfLarge(ctx context.Context, v *replica.View, lim
 	}
 
 	// Record the sizes of the parts. The writes since the scan may all have gone to one part, so
-	// each part counts all of them as missed.
+	// each part gets all of them in its field missed.
 	written := s.sizes.writtenTo(v.Region.ID)
 	sinceScan := written.minus(m.written)
 	for i, r := range regions {

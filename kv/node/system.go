@@ -34,11 +34,11 @@ type system struct {
 // storageWatcher sees the reads and writes that kv/server asks of a replicated store, so that a
 // simulation can check them.
 type storageWatcher interface {
-	// The store calls reads before it takes a snapshot. If that succeeds, the store calls taken
-	// with the snapshot.
+	// The store calls this method before it takes a snapshot. If it gets the snapshot, it passes
+	// the snapshot to the returned function.
 	reads(ctx context.Context, rc *kvrpcpb.Context) (taken func(engine.Snapshot))
-	// The store calls writes before it writes a batch. Afterwards it calls ended with the error of
-	// the write.
+	// The store calls this method before it writes a batch. Afterwards it passes the error of the
+	// write to the returned function.
 	writes(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) (ended func(error))
 }
 

@@ -170,7 +170,7 @@ func (c *virtualCluster) startScheduler() {
 	defer c.mu.Unlock()
 	c.scheduler = s
 	c.schedulerSockets = sockets
-	c.schedulerOptions.Recover = nil // only one start after loseSchedulerRecords recovers
+	c.schedulerOptions.Recover = nil // only the first start after loseSchedulerRecords is a recovery
 }
 
 func (c *virtualCluster) stopScheduler() {
@@ -395,8 +395,8 @@ func (m *machine) setOnDisk(hook func(p *process, op errorfs.Op) error) {
 	m.onDisk = hook
 }
 
-// takeDown ends the machine's process, if there is one, and keeps the machine down for d. end says
-// how the process ends, for example (*process).kill.
+// takeDown ends the machine's process, if there is one, and keeps the machine down for d. The last
+// argument says how the process ends, for example (*process).kill.
 func (m *machine) takeDown(d time.Duration, end func(*process)) {
 	m.mu.Lock()
 	p := m.process
@@ -545,8 +545,8 @@ func (c *virtualCluster) checkConverged() error {
 	return nil
 }
 
-// checkReplicas returns an error unless the region has want replicas that are equal, and that agree
-// with the scheduler's record r.
+// checkReplicas returns an error unless the region has the wanted number of replicas, and they are
+// equal and agree with the scheduler's record r.
 func checkReplicas(r *cluster.RegionInfo, replicas []replicaState, want int) error {
 	if len(r.Region.Peers) != want || len(replicas) != want {
 		return fmt.Errorf("region %d should have %d replicas", r.Region.ID, want)

@@ -297,8 +297,9 @@ func TestSameKeysInOneCallDontDeadlock(t *testing.T) {
 //
 // H holds a, and W holds z, which is on another store. V and W wait for a. H ends, and V gets a, so
 // W now waits for V. Then the test may move the leader of a's region, or the deadlock detector,
-// which is on the leader of the first region. Finally V asks for z, which closes the cycle. W must
-// fail soon, although the lock that it waits for has changed its holder.
+// which is on the leader of the first region. Finally V asks for z, which closes the cycle. W is
+// the one to fail, because it locks its keys in descending order (lockwait.Victim). It must fail
+// soon, although the lock that it waits for has changed its holder.
 func TestDeadlockIsFoundSoonAfterAChange(t *testing.T) {
 	a, z := []byte("a"), []byte("z")
 	changes := map[string]func(*virtualCluster){
@@ -389,9 +390,9 @@ func TestOldestTransactionGetsTwoHotKeys(t *testing.T) {
 	})
 }
 
-// One call of waiter locks a, and then waits for z for three times the life of a lock. Meanwhile
-// rival wants a, and checks whether waiter is alive. The lock on a must not expire: see
-// forbidExpiry.
+// In one call, a transaction (the waiter) locks the key a, and then waits for the key z for three
+// times the life of a lock. Meanwhile a rival wants the key a, and checks whether the waiter is
+// alive. The waiter's lock must not expire: see forbidExpiry.
 func TestFirstKeysStayLockedWhileACallWaitsForTheLast(t *testing.T) {
 	a, z := []byte("a"), []byte("z")
 	inVirtualTime(t, 1, func(c *virtualCluster) {
@@ -441,9 +442,9 @@ func TestLockHasItsFullLifeAfterAWaitOnTwoStores(t *testing.T) {
 	})
 }
 
-// A new leader needs a timestamp from the scheduler before it allows a fast commit. This leader
-// can't reach the scheduler, so commits must use two phases. Only the first commit may wait for the
-// scheduler.
+// A new leader needs a timestamp from the scheduler before it allows a fast commit (async commit or
+// one-phase commit). This leader can't reach the scheduler, so commits must use two phases. Only
+// the first commit may wait for the scheduler.
 func TestStoreWithoutSchedulerCommitsInTwoPhases(t *testing.T) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		kv := c.startRegions("m")

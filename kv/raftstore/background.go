@@ -210,8 +210,8 @@ func (s *RaftStore) removeSnapshot(file string) {
 	}
 }
 
-// removeUnused removes the files of received snapshots, except for the files in used. A crash can
-// leave unused files behind.
+// removeUnused removes the files of received snapshots, except for the files in the list used. A
+// crash can leave unused files behind.
 func removeUnused(snapshots snapshot.Storage, used []string) error {
 	files, err := snapshots.List()
 	if err != nil {

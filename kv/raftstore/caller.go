@@ -11,7 +11,7 @@ import (
 )
 
 // caller waits for the answer to one request. The loop may answer at the same moment at which the
-// caller gives up and leaves. Both try to change state from waiting, and the first one wins.
+// caller gives up and leaves. Both try to change the field state, and the first one wins.
 type caller struct {
 	reads bool          // the request is a read, so a successful answer has a snapshot
 	state atomic.Uint32 // waiting, answered or left
@@ -32,8 +32,8 @@ type answer struct {
 
 func newCaller(reads bool) *caller { return &caller{reads: reads, done: make(chan answer, 1)} }
 
-// answer calls a and sends its result, unless the caller has left. a is a function so that no
-// snapshot is shared with a caller that has left and would never close it.
+// answer sends the result of a() to the caller, unless the caller has left. The argument is a
+// function so that no snapshot is shared with a caller that has left and would never close it.
 func (c *caller) answer(a func() answer) {
 	if c.state.CompareAndSwap(waiting, answered) {
 		c.done <- a()

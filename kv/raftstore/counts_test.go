@@ -28,7 +28,7 @@ type traffic struct {
 	messages, entries, heartbeats int
 }
 
-// countingTransport counts the messages that it sends in traffic.
+// countingTransport counts the messages that it sends. The counts are in its field traffic.
 type countingTransport struct {
 	Transport
 	traffic *traffic
@@ -144,7 +144,7 @@ func TestHeartbeatsOfARegion(t *testing.T) {
 	runCluster(t, options, func(c *cluster) {
 		require.NoError(c, c.leader(1, 2, 3).write("k", "v"))
 		c.assertEqualReplicas()
-		synctest.Wait() // a tick of this very moment must count at both ends, or at neither
+		synctest.Wait() // let a tick of this very moment finish first, here and after the sleep
 		sent.mu.Lock()
 		before := sent.heartbeats
 		sent.mu.Unlock()

@@ -7,9 +7,13 @@
 //	                                                                  ├──► callers: one answer each
 //	              Snapshot ◄── views, with leases ◄───────────────────┴──► background: snapshots, syncs
 //
-// Each turn of the loop takes all queued events, and carries out the effects that
-// kv/raftstore/store returns. During the sync of the raft log the next events arrive. So the slower
-// the disk is, the more events share a sync.
+// Each turn of the loop passes all queued events to the state machine (Handle), gets a list of
+// effects back (Turn), carries them out, and reports that (Done). The effects are the arrows on the
+// right. During the sync of the raft log the next events arrive. So the slower the disk is, the
+// more events share a sync.
+//
+// A view is a copy of a peer's state that the loop publishes for other goroutines. If the view has
+// a lease, Snapshot serves a read without the queue.
 //
 // Inspect and Rebuild work on the disks of a store that doesn't run, after the loss of a majority:
 // see package recovery.

@@ -27,7 +27,7 @@ var FailPoints = []string{
 	afterSyncData, beforeStream, afterStream, beforeInstall, duringInstall, afterInstall, beforeEngineSnapshot,
 }
 
-// between calls do between two fail points, and returns the first error.
+// between runs do() between two fail points, and returns the first error.
 func (s *RaftStore) between(before string, do func() error, after string) error {
 	if err := s.opts.FailPoints.Hit(before); err != nil {
 		return err

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Reads by lease don't go through the loop, so the loop could take a region that only serves such
-// reads for idle. The region must not hibernate, because it would lose its lease.
+// Reads by lease don't go through the loop, so a region that serves only such reads could look idle
+// to the loop. The region must not hibernate, because it would lose its lease.
 func TestRegionInUseKeepsItsLease(t *testing.T) {
 	runCluster(t, func(o *Options) { o.HibernateTicks = 30 }, func(c *cluster) {
 		leader := c.leader(1, 2, 3)

@@ -34,7 +34,7 @@ type loop struct {
 	core    core
 	callers map[uint64]*caller // by request, until the core answers it
 	events  []queued           // the events that were last taken from the queue
-	pending []queued           // the suffix of events that the core has not seen yet
+	pending []queued           // the end of l.events, which the core has not seen yet
 	ended   bool               // the core has returned the effect Stopped
 	copied  time.Duration      // when copyStats last copied the counters
 }

@@ -102,7 +102,7 @@ func (d scriptData) Snapshot() (engine.Snapshot, error) {
 }
 
 // runScript runs the loop until it stops, and returns the store and the error that Options.Failed
-// has got. The function requests, if not nil, runs while the loop does.
+// has got. It calls its last argument, unless that is nil, while the loop runs.
 func runScript(t *testing.T, s *script, requests func(t *testing.T, r *RaftStore)) (r *RaftStore, failure error) {
 	t.Helper()
 	virtualtime.Test(t, func(t *testing.T) {

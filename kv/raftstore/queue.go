@@ -120,8 +120,8 @@ func (q *queue) awaitSpace() <-chan struct{} {
 	return q.space
 }
 
-// take returns all events in the order of arrival, and empties the queue. The argument processed
-// is the result of the previous call, whose memory the queue reuses.
+// take returns all events in the order of arrival, and empties the queue. Its argument is the
+// result of the previous call, whose memory the queue reuses.
 func (q *queue) take(processed []queued) []queued {
 	clear(processed)
 	q.mu.Lock()

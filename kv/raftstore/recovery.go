@@ -5,7 +5,8 @@
 // committed. So Rebuild applies more than Raft would. To do so it raises the commit indexes in the
 // logs, and lets the store's ordinary code apply the entries (replay.go).
 //
-// In this file, a "source" is a replica whose data goes into a new region.
+// In this file, a "source" is a replica whose data goes into a new region. A "spare" keeps another
+// copy of the same keys, and serves no requests.
 
 package raftstore
 
@@ -258,8 +259,9 @@ func (p *storedPeer) progress() uint64 {
 //
 // The index stops before a split or a merge that would take effect, because the plan has already
 // decided the ranges. That loses no data. A later write with the old version would have no effect.
-// And a leader proposes a write with the new version only after the change is committed, so this
-// peer would have got a commit index that covers the change.
+// And the log has no write with the new version. A leader proposes such a write only after the
+// change is committed, so this peer would have got a commit index that covers the change, and would
+// have applied the change already.
 func (p *storedPeer) commitIndex() uint64 {
 	switch {
 	case p.rangeChange == 0:
@@ -298,8 +300,8 @@ func readPeers(disks Options) (peers []storedPeer, err error) {
 	return peers, nil
 }
 
-// readLog reads the peer's applied index and the state of its log, and passes each entry that is
-// not applied to note.
+// readLog reads the peer's applied index and the state of its log, and calls p.note for each
+// entry that is not applied.
 func (p *storedPeer) readLog(log raftlog.Log, data engine.Snapshot) error {
 	applied, _, err := replica.ReadApplied(data, p.Region.ID)
 	if err != nil {

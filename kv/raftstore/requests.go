@@ -133,8 +133,8 @@ func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
 // store.ClusterError, another error of package region, or an error of engine.Batch.Check or ctx.
 //
 // When ctx ends, Write still waits until the outcome is known, or until this peer has lost its
-// leadership. The reason is that the caller releases its latches when Write returns. After an
-// earlier return, another request could read the same keys in the same term, and miss the write.
+// leadership. The reason is that the caller releases its latches when Write returns. If Write
+// returned earlier, another request could read the same keys in the same term, and miss the write.
 func (s *RaftStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error {
 	if err := ctx.Err(); err != nil {
 		return err

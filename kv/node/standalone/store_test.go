@@ -1,5 +1,5 @@
-// Which requests a standalone store refuses. The store under test belongs to cluster 7, and has the
-// peer me of the region held.
+// Which requests a standalone store refuses. The store under test belongs to cluster 7, and has one
+// peer (the variable me) of one region (the variable held).
 
 package standalone
 

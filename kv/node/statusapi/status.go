@@ -44,7 +44,7 @@ type RegionStatus struct {
 
 	Checksum Checksum `json:"checksum,omitzero"`
 
-	// Size and Keys are estimates of the leader; other replicas have none.
+	// Only the leader sets Size and Keys. Both are estimates.
 	Size uint64 `json:"size,omitempty"` // bytes
 	Keys uint64 `json:"keys,omitempty"`
 }
