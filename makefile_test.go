@@ -88,8 +88,11 @@ var labsCommand = regexp.MustCompile(`(go run \./|bin/|\b)labs (test|read|hint|w
 	`outline|solution|catchup|study|overlay|book|start|update)\b`)
 
 func TestHandoutsUseOnlyMake(t *testing.T) {
-	for file, text := range readPages(t) {
-		if strings.HasPrefix(file, "labs/handouts/") || strings.HasPrefix(file, "labs/internal/workspace/template/") {
+	const workspaceReadme = "labs/internal/workspace/template/README.md"
+	pages := readPages(t)
+	pages[workspaceReadme] = readFile(t, workspaceReadme)
+	for file, text := range pages {
+		if strings.HasPrefix(file, "labs/handouts/") || file == workspaceReadme {
 			assert.Empty(t, labsCommand.FindString(text), "%s: use a verb of make", file)
 			assert.Empty(t, regexp.MustCompile(`go (run|build|test) \S+`).FindString(text),
 				"%s: use a verb of make", file)

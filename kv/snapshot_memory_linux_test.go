@@ -36,7 +36,8 @@ func TestSnapshotMemory(t *testing.T) {
 	if *snapshotMiB == 0 {
 		t.Skip("takes a minute: run make stress NAME=snapshot")
 	}
-	c := newCluster(t)
+	// The region must not split, or its snapshot would have only a part of the data.
+	c := newCluster(t, fmt.Sprintf("--region-max-size=%dMiB", 4*(*snapshotMiB)))
 	kv := connect(t, c.SchedulerAddr())
 	random := rand.New(rand.NewPCG(*seed, 5))
 	for i := range *snapshotMiB {
