@@ -1,10 +1,12 @@
 // Hibernation: the peers of an idle region get no ticks, so they send no heartbeats and use no CPU
 // time. Package store decides when a peer hibernates.
 //
-//	leader     no request for HibernateTicks, and every member has the whole log
-//	             ──► Hibernate: a last append, with the incarnation of the leader's store
-//	follower   has the same log, and has applied all of it (CanFollow)
-//	each       a request, or another message ──► Wake
+//	the leader    has had no request for HibernateTicks, and every member has the whole log
+//	                ──► it hibernates, and sends a last append with the incarnation of its store (Hibernate)
+//	a follower    gets that append, has the same log, and has applied all of it (CanFollow)
+//	                ──► it hibernates
+//	any peer      gets a request, or another message
+//	                ──► it wakes up (Wake)
 //
 // The incarnation is a random number that a store chooses each time it starts.
 //

@@ -58,7 +58,7 @@ func (r *Replica) appliedOrInstalling() uint64 {
 // A snapshot is refused, in this order,
 //
 //   - if it is for another peer, or this peer was removed (StalePeer);
-//   - if this peer has retired (Retired);
+//   - if this peer has retired: it has stopped working, as retire.go describes (Retired);
 //   - while another snapshot is being installed (Installing);
 //   - if its epoch is older than the region's epoch here (Epoch.OlderThan; StaleEpoch);
 //   - if its header contradicts itself (checkHeader; BadSnapshot);

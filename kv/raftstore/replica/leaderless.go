@@ -94,11 +94,12 @@ func (r *Replica) RemovedFrom(current region.Region) bool {
 //   - holders are other regions with newer versions, and together they cover the peer's whole
 //     range.
 //
-// A frozen peer counts even if it has a leader. The target may have left several stores before
-// these stores applied the merge. The source's peers on these stores still elect leaders.
+// A frozen peer can be replaced even if it has a leader. The target's peers may have been removed
+// from several stores before they applied the merge. The source's peers then remain on these
+// stores, and still elect leaders.
 //
-// The region may still exist with other keys. Then this peer lags far behind, and destroying it
-// costs one replica, like a lost disk.
+// The result can also be true for a region that still exists, but has only other keys by now. Then
+// this peer lags far behind, and destroying it costs one replica, like a lost disk.
 func (r *Replica) ReplacedBy(holders []region.Region) bool {
 	longFrozen := r.removed == nil && r.silence.frozen > leaderlessElections*r.cfg.Raft.ElectionTicks
 	abandoned := r.Leaderless() || longFrozen
@@ -106,8 +107,9 @@ func (r *Replica) ReplacedBy(holders []region.Region) bool {
 		return false
 	}
 
-	// Walk through the holders until they cover the range without a gap. A spare copy is replaced
-	// only by regions that are at least as new as its recovery (Record.SpareUntil).
+	// Walk through the holders until they cover the range without a gap. A spare copy, which a
+	// recovery has left as a backup (retire.go), is replaced only by regions that are at least as
+	// new as the regions that this recovery has created.
 	next := r.region.Range.Start // the first key that no holder covers yet
 	end := r.region.Range.End
 	for _, h := range holders {

@@ -9,8 +9,8 @@
 //
 // The target's log decides whether the merge takes place. CommitMerge names the epoch that the
 // target had when the merge was prepared. The command has an effect only if the target still has
-// that epoch. On each store, the target waits until the source's peer has applied its log before
-// PrepareMerge, and then takes over its data in one batch. No data is copied or sent.
+// that epoch. On each store, the target waits until the source's peer has applied all entries that
+// precede PrepareMerge, and then takes over its data in one batch. No data is copied or sent.
 //
 // # What can go wrong
 //
@@ -25,11 +25,12 @@
 //   - The store of the target's leader never learns of the merge, because the source's leader has
 //     compacted PrepareMerge, and a snapshot can't carry the merge state. So a frozen region
 //     proposes no compaction.
-//   - The source is rolled back although the target has merged it, or will. A store that got a
-//     snapshot of the target sees a newer epoch, but can't tell whether this merge has changed the
-//     epoch. So each region names the regions most recently merged into it (region.Region.Merged).
-//     If the source is not among them, and the epoch is newer, then CommitMerge can never be
-//     applied.
+//   - The source is rolled back although the target has merged it, or will. The source rolls back
+//     when the target has a newer epoch than PrepareMerge names. But this very merge also raises
+//     the epoch, and a store that got a snapshot of the target can't tell from the epoch what has
+//     raised it. So each region names the regions most recently merged into it
+//     (region.Region.Merged). If the source is not among them, and the epoch is newer, then
+//     CommitMerge can never be applied.
 //   - The store has destroyed the source before the target's peer could apply the merge. The
 //     target's peer then asks for a snapshot.
 //   - Two neighbours merge into each other. PrepareMerge changes the epoch, so neither merge can be
@@ -104,8 +105,8 @@ type mergeProgress struct {
 //
 // If the proposal succeeds, Merge returns nil, and:
 //   - The request with this id waits. It gets its answer when the merge has ended on this store.
-//   - r.split is the position (index and term) of the new entry. Merges use this field too, so that
-//     given code gives readers no lease, as during a split.
+//   - r.split is the position (index and term) of the new entry. Merges use this field too: as
+//     during a split, readers get no lease until the entry is applied.
 func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if err := checkMerge(&r.region, target); err != nil {
 		return err
@@ -315,10 +316,10 @@ func mergedRegion(target, source region.Region) region.Region {
 	return target
 }
 
-// endMerged ends this peer, the source of a merge, whose keys belong to the region into now.
-// prepared is the position of the PrepareMerge. The request for the merge succeeds, and all other
-// pending requests fail. Entries after PrepareMerge never have an effect, so clients can retry
-// pending writes in the target.
+// endMerged ends this peer, the source of a merge, whose keys now belong to the target. The
+// argument into is the merged target, and the argument prepared is the position of the
+// PrepareMerge. The request for the merge succeeds, and all other pending requests fail. Entries
+// after PrepareMerge never have an effect, so clients can retry pending writes in the target.
 func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *Work) {
 	r.merge.ended = true
 	r.merge.requests.add(r.proposals.take(prepared))
@@ -464,8 +465,8 @@ func (r *Replica) applyPostponed(w *Work) error {
 }
 
 // waitsForSource reports whether a CommitMerge can't be applied yet, because the source's peer here
-// has not applied its log before PrepareMerge. A CommitMerge without an effect doesn't wait. If the
-// result is true, r.merge.awaited names the source.
+// has not applied all entries that precede PrepareMerge. A CommitMerge without an effect doesn't
+// wait. If the result is true, r.merge.awaited names the source.
 func (r *Replica) waitsForSource(e *raft.Entry) bool {
 	decoded, err := command.Decode(e.Data)
 	if err != nil {

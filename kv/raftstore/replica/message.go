@@ -39,6 +39,7 @@ func (r *Replica) addRange(messages []Message) {
 	for i := range messages {
 		m := &messages[i]
 		asksForVote := m.Raft.Type == raft.MsgVote || m.Raft.Type == raft.MsgPreVote
+		// A heartbeat's Commit is 0 until the receiver has acknowledged entries to this leader.
 		firstHeartbeat := m.Raft.Type == raft.MsgHeartbeat && m.Raft.Commit == 0
 		if asksForVote || firstHeartbeat {
 			keys := r.region.Range

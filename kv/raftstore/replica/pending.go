@@ -10,7 +10,8 @@ import (
 )
 
 // proposal is a proposed entry whose caller waits for the outcome. This peer proposed it as the
-// leader of term. Index and term identify the entry everywhere (Log Matching, Raft §5.3).
+// leader, and the field term is its term at that time. Index and term identify the entry everywhere
+// (Log Matching, Raft §5.3).
 type proposal struct {
 	id        uint64
 	index     uint64

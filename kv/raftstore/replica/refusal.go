@@ -46,7 +46,7 @@ const (
 	TooMany
 	// Stopped : the store has stopped.
 	Stopped
-	// Retired : the peer has contradicted its leader, and waits to be replaced.
+	// Retired : the peer has stopped working, and waits to be replaced. retire.go says why.
 	Retired
 	// NumReasons is the number of reasons.
 	NumReasons

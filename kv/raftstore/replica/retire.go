@@ -10,7 +10,9 @@
 // may lose a committed write, as in etcd and TiKV. The retirement is not stored on disk, so after a
 // restart the replica votes again until the next heartbeat.
 //
-// The spare copies that a recovery leaves are retired from their start: see package recovery.
+// A spare copy is retired from its start. After a region has lost its majority, package recovery
+// creates a new region from one surviving replica. The other survivors become spare copies: they
+// keep their data as a backup, because the new region has only one replica at first.
 
 package replica
 
@@ -27,7 +29,8 @@ import (
 var ErrSpare = errors.New("it is a spare copy, from the removal of failed stores")
 
 // safeReplicas is how many peers a region must have before its spare copies are deleted. The
-// scheduler adds one replica at a time, so at least two of them have the data.
+// scheduler adds one replica at a time, so only the newest peer may still lack the data, and at
+// least two peers have it.
 const safeReplicas = 3
 
 // IsSpareOf reports whether this peer is a spare copy of some keys of the region o. That requires o

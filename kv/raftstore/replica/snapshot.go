@@ -56,8 +56,9 @@ func (t *OutgoingSnapshots) find(number uint64) *outgoingSnapshot {
 	return nil
 }
 
-// End removes the snapshot with the id number, whose stream has ended. It returns the ids of the
-// snapshot's region and of the receiving peer. ok is false if no snapshot has that id.
+// End removes a snapshot whose stream has ended. The argument number is the snapshot's id. It
+// returns the ids of the snapshot's region and of the receiving peer. ok is false if no snapshot
+// has that id.
 func (t *OutgoingSnapshots) End(number uint64) (regionID, to uint64, ok bool) {
 	for i := range t.live {
 		if held := t.live[i]; held.id == number {
@@ -148,13 +149,13 @@ func readState(s engine.Snapshot, id uint64) (raftlog.Position, Record, error) {
 // that a message would have: cluster, sender, receiver, term, position and configuration, and the
 // region as recorded in the engine snapshot.
 //
-// From then on, the driver is responsible for closing the engine snapshot. The field to of the
-// outgoing snapshot has the id of the receiving peer. The store passes that id to SnapshotSent
-// later.
+// From then on, the driver is responsible for closing the engine snapshot. stream stores the id of
+// the receiving peer in outgoingSnapshot.to. The store passes that id to SnapshotSent later.
 //
-// The parameter to is the zero Peer if the receiver's store is unknown. Then nothing is streamed:
-// stream closes the engine snapshot, removes the outgoing snapshot (OutgoingSnapshots.End), and
-// reports the failure to raft (ReportSnapshot). A message with an unknown id is dropped.
+// The argument named "to" is the receiver. It is the zero Peer if the receiver's store is unknown.
+// Then nothing is streamed: stream closes the engine snapshot, removes the outgoing snapshot
+// (OutgoingSnapshots.End), and reports the failure to raft (ReportSnapshot). A message with an
+// unknown id is dropped.
 func (r *Replica) stream(m *raft.Message, to region.Peer, w *Work) {
 	held := r.cfg.Outgoing.find(binary.BigEndian.Uint64(m.Snapshot.Data))
 	if held == nil {
@@ -181,11 +182,11 @@ func (r *Replica) stream(m *raft.Message, to region.Peer, w *Work) {
 	w.Streams = append(w.Streams, Stream{ID: held.id, Source: held.source, Header: header})
 }
 
-// SnapshotSent reports the end of a stream to the peer with the id to. ok is true if the whole
-// snapshot has arrived. Raft sends nothing else to that peer until it learns the result
-// (ReportSnapshot). The result is raft.SnapshotFinish if ok is true, and otherwise
-// raft.SnapshotFailure. After a failure raft sends another snapshot. The receiver itself reports
-// when the snapshot is installed.
+// SnapshotSent reports the end of a stream. The argument named "to" is the id of the receiving
+// peer. ok is true if the whole snapshot has arrived. Raft sends nothing else to that peer until it
+// learns the result (ReportSnapshot). The result is raft.SnapshotFinish if ok is true, and
+// otherwise raft.SnapshotFailure. After a failure raft sends another snapshot. The receiver itself
+// reports when the snapshot is installed.
 func (r *Replica) SnapshotSent(to uint64, ok bool) {
 	status := raft.SnapshotFinish
 	if !ok {

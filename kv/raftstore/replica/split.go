@@ -1,8 +1,9 @@
 // Region splits. One log entry divides a region at one or more keys, and every replica applies it
 // at the same index:
 //
-//	before                     [ region 1                              )
-//	Split at g: 2, at p: 3     [ region 1   )[ region 2   )[ region 3  )
+//	before the split           [ region 1                              )
+//	after a split at g and p   [ region 1   )[ region 2   )[ region 3  )
+//	                                         g             p
 //
 // No data is copied. Region 1 keeps its Raft group. Each new region gets a group of its own, with a
 // peer on the same stores, and its log starts after InitialPosition. Package store writes these
@@ -172,8 +173,8 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 //  1. c.Epoch differs from a.region.Epoch. The error is an EpochNotMatchError.
 //  2. The split is impossible. Return the error of checkSplit.
 //
-// Otherwise there is work for the old region, and for each new region. Put all writes and deletions
-// of the split into one batch, so that a restart finds the whole split or nothing of it. Ask
+// Otherwise there is work for the old region, and for each new region. Put all the split's writes
+// and deletions into one batch, so that a restart finds the whole split or nothing of it. Ask
 // batchFor for a batch with enough room for all of them.
 //
 // For the old region:
@@ -218,7 +219,8 @@ func (a *applier) applySplit(c *command.Split) error {
 	var records engine.Batch
 	PutRecord(&records, &Record{Peer: a.peer, Region: all[0], ConfState: a.conf})
 	own := slices.Index(a.region.Peers, a.peer)
-	// The new peers of this store have the same index, own. It is -1 if a.peer was removed.
+	// In each new region, this store's peer is Peers[own], as in the old region. own is -1 if
+	// a.peer was removed.
 	for _, created := range all[1:] {
 		if own < 0 || a.replica.cfg.Superseded(created.ID, created.Peers[own].ID) {
 			a.replica.deleteRange(a.w, &records, created.Range)

@@ -90,8 +90,8 @@ func (r *Replica) view() View {
 }
 
 // leaseUntil returns the time until which readers are allowed to use the data store without asking
-// this peer. No other peer can become the leader before this time. The only exception is a transfer
-// of the leadership, and then [Replica.publish] revokes the lease first.
+// this peer. No other peer can become the leader before this time. The only exception is a
+// leadership transfer, and then [Replica.publish] revokes the lease first.
 //
 // In each of these cases there is no lease, and the result is 0:
 //   - Raft has no lease: LeaseTicks returns 0.

@@ -1,4 +1,5 @@
-// The stream format: a header, pairs and an end, in numbered chunks.
+// The stream format: a header, pairs and an end, in numbered chunks. Each row below the box is one
+// kind of chunk, with the values of its fields kind, number and body.
 //
 //	chunk  ┌───────────┬────────┬────────────┬────────────┬───────────────┬────────────┐
 //	       │ version u8│ kind u8│ number  u32│ length  u32│ body          │ crc32c  u32│

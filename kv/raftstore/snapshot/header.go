@@ -3,7 +3,7 @@
 //	version (1 byte)
 //	cluster, region, from (id, store), to (id, store)    uvarints
 //	the region and its configuration                     see package regionbin
-//	index, term; term of the message                     uvarints
+//	Position.Index, Position.Term, Term                  uvarints
 //	CRC-32C (4 bytes)
 //
 // The checksum is little endian and covers everything before it. Each integer has exactly one valid
@@ -23,7 +23,8 @@ import (
 )
 
 // Header describes a snapshot and its destination. It is the first chunk of a stream, and the only
-// part of a snapshot that raft and its log store. Copies share slices: treat them as immutable.
+// part of a snapshot that is kept by raft and in the raft log. Copies share slices: treat them as
+// immutable.
 type Header struct {
 	ClusterID uint64
 	RegionID  uint64

@@ -1,9 +1,10 @@
 // Installer: the batches that replace a region's data by a snapshot.
 //
-//	old data ──► delete the range, pairs ──► pairs ──► pairs, records
-//	             │                                     │
-//	             a crash from here on ...              ... until here: the data store still has the old applied
-//	                                                   position, so the installation starts again
+//	first batch                             further batches     last batch
+//	the deletion of the range, pairs  ──►   pairs          ──►  pairs, records with the applied position
+//
+// After a crash before the last batch, the data store still has the old applied position, so the
+// installation starts again.
 
 package snapshot
 

@@ -1,12 +1,12 @@
 // The store's part of asynchronous apply (Config.AsyncApply). The file of this name in package
 // replica has the rules.
 //
-//	waiting ──► turn: Apply, with a task of each peer ──► running ──► Applied: the next turn of each peer
-//	                                                                           answers its clients
-//
 // A task has committed entries of one peer. A job is a set of tasks that the driver applies in the
 // background. One job runs at a time. Entries that are committed meanwhile share the next job, so
 // batches grow with the load.
+//
+//	peers wait ──► a turn returns the effect Apply: a job with a task of each peer ──► the job runs
+//	           ──► event Applied ──► the next turn of each peer answers its clients
 //
 // Nothing may delete or replace data that the job may still write. So a peer is not destroyed
 // during its task (Replica.Applying), and received snapshots wait for the end of the job
@@ -46,8 +46,8 @@ func (s *Store) takeWaiting() []*peer {
 	return slices.DeleteFunc(waiting, func(p *peer) bool { return s.peer(p.RegionID()) != p })
 }
 
-// startApply starts a job with the tasks of the waiting peers. The argument list has the effects of
-// this turn. startApply returns that list, with one more effect if a job starts.
+// startApply starts a job with the tasks of the waiting peers. The argument named "list" has the
+// effects of this turn. startApply returns that list, with one more effect if a job starts.
 //
 // If a job is already running (s.applying.running is not empty), return list unchanged. The peers
 // keep waiting. Otherwise:
