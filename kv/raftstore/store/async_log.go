@@ -1,11 +1,12 @@
 // Asynchronous log writes (Config.AsyncLogWrites): the loop writes the log without a sync, and
 // another thread syncs it.
 //
-//	turn: WriteLog, not synced ──► next ──► SyncLog ──► covered ──► LogSynced: raft learns it, and the
-//	                                                                           next turn sends the promises
+// A promise is a vote or an acknowledgement, which must not be sent before the log is durable. So
+// the promises of a turn wait:
 //
-// A promise is a vote or an acknowledgement, which must not be sent before the log is durable. next
-// and covered are fields of logSync.
+//	1. effect WriteLog, not synced    the promises wait in logSync.next
+//	2. effect SyncLog starts a sync   they wait in logSync.covered
+//	3. event LogSynced                raft learns that the write is durable, and the next turn sends them
 //
 // One sync runs at a time, and covers only what was written before it started. Raft applies no
 // entry before it is durable here, so the data store is never ahead of the durable log. The log may

@@ -24,7 +24,7 @@ func holdLogSyncs(t *testing.T, id uint64) (c *storetest.Cluster, leader, slow *
 }
 
 // The first put starts a sync, and two more puts are written while that sync runs. They need a
-// second sync. The slow store is first the leader, and then the follower.
+// second sync. The test runs twice: once the leader has the slow syncs, and once the follower.
 func TestLogSyncCoversOnlyEarlierWrites(t *testing.T) {
 	for id := uint64(1); id <= 2; id++ {
 		c, leader, slow := holdLogSyncs(t, id)

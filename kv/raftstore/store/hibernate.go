@@ -3,9 +3,9 @@
 // changes with each restart.
 //
 //	store of the leaders  ── heartbeats (StoreHeartbeatTicks) ──►  store of followers
-//	                                                               silent for ElectionTicks, or restarted: its followers
-//	                                                               wake up, and elect leaders as if they had ticked all
-//	                                                               the time
+//
+// If the store of the leaders is silent for ElectionTicks, or has restarted, the followers wake up.
+// They elect leaders as if they had ticked all the time.
 //
 // A follower assumes that its leader still leads while the leader's store sends heartbeats. That
 // assumption is wrong if the leader has changed, and all messages about the change were lost. A

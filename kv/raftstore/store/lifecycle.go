@@ -75,12 +75,13 @@ func (s *Store) checkAddress(msg *replica.Message) error {
 }
 
 // maxEpochJump bounds how far a message's epoch may be ahead of ours. Each step of an epoch is a
-// log entry, so a correct peer is never that far ahead, and accepting such an epoch could cost a
-// peer its data.
+// log entry, so a correct peer is never that far ahead. Accepting such an epoch could cost a peer
+// its data, because a higher ConfVer can prove that the peer was replaced (isStalePeer).
 const maxEpochJump = 1 << 32
 
-// epochTooFarAhead reports whether a number of remote exceeds the same number of local by more than
-// maxEpochJump. A peer without data has the zero epoch, and accepts any epoch.
+// epochTooFarAhead reports whether remote.ConfVer exceeds local.ConfVer, or remote.Version exceeds
+// local.Version, by more than maxEpochJump. A peer without data has the zero epoch, and accepts any
+// epoch.
 func epochTooFarAhead(remote, local region.Epoch) bool {
 	return local != (region.Epoch{}) &&
 		(remote.ConfVer > local.ConfVer+maxEpochJump || remote.Version > local.Version+maxEpochJump)
@@ -224,7 +225,8 @@ func (s *Store) currentRegion(current *region.Region) {
 // (ReplacedBy), the peer is destroyed in the next turn. There are two exceptions:
 //   - A holder has a peer on this store. That peer gets the keys by applying the merge, or by a
 //     snapshot (offerSnapshot).
-//   - The peer is a spare copy that is still needed (NeededAsSpare).
+//   - The peer is a spare copy, which a recovery has left as a backup of these keys, and is still
+//     needed (NeededAsSpare).
 //
 // The target of the merge need not be a holder. If this store has a peer of the target that has not
 // applied the merge yet, that peer finds its source gone, and asks for a snapshot (resumeMerge).
@@ -242,7 +244,8 @@ func (s *Store) unknownRegion(e *UnknownRegion) {
 }
 
 // removeReplaced destroys the peers that are marked as replaced (unknownRegion) and that hold
-// keys of the region newer. Spare copies of these keys stay until a snapshot of newer is accepted.
+// keys of the given region, if that region has a higher Version. Spare copies of these keys stay
+// until a snapshot of that region is accepted.
 func (s *Store) removeReplaced(newer *region.Region) {
 	for _, p := range s.peers {
 		if !p.replaced || p.IsSpareOf(newer) {

@@ -320,8 +320,8 @@ func TestLogOfDestroyedPeerWaitsForDataSync(t *testing.T) {
 // A crash may restore the install record of a snapshot after its peer was destroyed. The snapshot
 // is installed only if it is for a newer peer.
 func TestSnapshotOfDestroyedPeerIsNotInstalled(t *testing.T) {
-	// If later is 0, the snapshot is for the destroyed peer, and nothing may remain after the
-	// restart. If later is 1, the snapshot is for the next peer id, and the store must have one
+	// With later = 0, the snapshot is for the destroyed peer, and nothing may remain after the
+	// restart. With later = 1, the snapshot is for the next peer id, and the store must have one
 	// peer, one job and one log.
 	for _, later := range []int{0, 1} {
 		c := storetest.New(t, storetest.Options{Spares: 1})

@@ -5,7 +5,7 @@
 //	                   │
 //	                   │ advanceMerge, on every store, after each turn of the source's peer
 //	                   ├──► the target's peer here leads: it proposes CommitMerge
-//	                   └──► the target has passed the epoch without this source:
+//	                   └──► the target has a newer epoch, and has not taken over this source:
 //	                        the source's leader proposes RollbackMerge
 //
 //	target: CommitMerge applied ──► removeMerged: the source's peer ends
@@ -134,9 +134,9 @@ func (s *Store) advanceMerge(p *peer) error {
 	return nil
 }
 
-// resumeMerge continues a merge whose target p waits for the source's peer to apply its log. It
-// queues the source for a turn, and then p. If the source has nothing to do yet, a later tick tries
-// again.
+// resumeMerge continues a merge in which p, the target's peer, waits for the source's peer to apply
+// its log. It queues the source for a turn, and then p. If the source has nothing to do yet, a
+// later tick tries again.
 //
 // If this store no longer has the source's peer, or that peer can't apply its log, p can never
 // apply the merge, and asks for a snapshot.

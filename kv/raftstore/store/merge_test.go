@@ -142,7 +142,9 @@ func TestSnapshotReplacesMerge(t *testing.T) {
 	}
 }
 
-// Store 3 misses a merge, and then a split that gives the source's keys to another region.
+// Store 3 misses a merge, and then a split that gives the source's keys to another region. The
+// scheduler reports that the source is gone. Store 3 must still end with all regions and their
+// data.
 func TestSourceStaysUntilTargetHasAppliedMerge(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{Regions: 3})
 	late := c.Store(3)
@@ -158,7 +160,8 @@ func TestSourceStaysUntilTargetHasAppliedMerge(t *testing.T) {
 	assert.Equal(t, "default: a=1 b=2", late.Pairs())
 }
 
-// The target's peer has to apply the merge even if the source's keys have moved on to other stores.
+// The target's peer has to catch up with the merge even if the source's keys have moved on to other
+// stores.
 func TestSourceStaysAfterItsKeysHaveLeftTheStore(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{Regions: 3})
 	late := c.Store(3)

@@ -88,7 +88,8 @@ func TestWrongMessagesAreRefused(t *testing.T) {
 	}
 }
 
-// A peer without data could apply a log that starts at index 1, but doesn't know its region.
+// A peer without data could apply a log that starts at index 1, but would not learn its region's
+// range and peers from that log. So it must refuse the entries, and wait for a snapshot.
 func TestUninitializedPeerAcceptsNoEntries(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 1, Spares: 1})
 

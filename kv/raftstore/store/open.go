@@ -88,7 +88,7 @@ func (s *Store) openRegions() error {
 }
 
 // openRegion opens one region. Its state follows from the record in the data store and from the
-// log:
+// log. A "live" record is one that is not a tombstone.
 //
 //	record             log                             state
 //	live               some                            normal

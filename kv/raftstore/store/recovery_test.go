@@ -390,7 +390,8 @@ func TestSourcesThatNameEachOtherAreDestroyed(t *testing.T) {
 	assert.Zero(t, s3.Core.Stats().Peers)
 }
 
-// Peers of a source that have missed its merge may be a majority, and elect a leader.
+// Peers of a source that have missed its merge may be a majority, and elect a leader. Such a peer
+// never becomes Leaderless, but the scheduler's report must still end it.
 func TestFrozenSourceEndsAlthoughItHasALeader(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 1})
 	s := c.Elect(1)

@@ -68,8 +68,8 @@ func TestTargetThatLacksItsSourceGetsASnapshotWhileItIsNeededForEachWrite(t *tes
 // rememberedMerges is how many of its last sources a region lists.
 const rememberedMerges = 1024
 
-// forgetMerges makes a store's region look as if it had taken over further regions; merges is their
-// number. Afterwards the region doesn't list the source of the test's own merge.
+// forgetMerges makes a store's region look as if it had taken over further regions. The argument
+// merges is their number. Afterwards the region doesn't list the source of the test's own merge.
 func forgetMerges(t *testing.T, s *storetest.Store, regionID, merges uint64) {
 	s.Crash(storetest.KeepAll)
 	s.Start()
@@ -167,7 +167,9 @@ const (
 	sparePeer   = 900
 )
 
-// plantSpare restarts a store with a spare replica that covers all keys, and has a value of "a".
+// plantSpare restarts a store with a spare copy: a replica that serves nothing, and that a recovery
+// has left as a backup. The copy covers all keys, and has a value for the key "a". (Options.Spares
+// is unrelated: it counts stores that begin without a peer.)
 func plantSpare(t *testing.T, s *storetest.Store) {
 	peer := region.Peer{ID: sparePeer, StoreID: s.ID}
 	start := replica.InitialPosition

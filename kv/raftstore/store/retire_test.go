@@ -74,7 +74,8 @@ func TestForgetfulFollowerDoesNotApplyEntriesThatWereNeverCommitted(t *testing.T
 
 // lostWrite returns a cluster in which only store 2, the leader, and store 3 had the acknowledged
 // write x, and store 3 has lost it. A heartbeat has told store 3 of the loss, and the leader has
-// crashed. The log of store 1 ends with uncommitted entries of an old term; stale is their number.
+// crashed. The log of store 1 ends with uncommitted entries of an old term. The argument stale is
+// their number.
 func lostWrite(t *testing.T, stale int) (c *storetest.Cluster) {
 	c = storetest.New(t, storetest.Options{})
 	s1 := c.Elect(1)

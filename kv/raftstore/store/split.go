@@ -253,7 +253,7 @@ func (s *Store) checkSplitPending(msg *replica.Message) error {
 func (p *peer) maybeStale() bool { return p.replaced || p.Leaderless() || p.Retired() }
 
 // overlappingRegion returns the id of a region whose running peer holds some of the given keys. It
-// ignores the region regionID, and the regions whose ids are in merged.
+// ignores the region regionID, and the regions whose ids are in the argument merged.
 func (s *Store) overlappingRegion(regionID uint64, keys region.Range, merged ...uint64) (other uint64, found bool) {
 	for _, p := range s.peers {
 		if p.RegionID() != regionID && !slices.Contains(merged, p.RegionID()) && p.Overlaps(keys) {

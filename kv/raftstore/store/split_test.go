@@ -65,8 +65,8 @@ func TestSplitCreatesRegionsOnAllStores(t *testing.T) {
 func TestBadSplitsAreRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	leader := c.Elect(1)
-	// The test splits region 2, which has the range ["b", "c") and the peers 21, 22 and 23. one
-	// describes one new region: its id, its first key, and the ids of its peers.
+	// The test splits region 2, which has the range ["b", "c") and the peers 21, 22 and 23. The
+	// helper below describes a new region: its id, its first key, and the ids of its peers.
 	one := func(id uint64, start string, peers ...uint64) command.NewRegion {
 		return command.NewRegion{ID: id, Start: []byte(start), PeerIDs: peers}
 	}
@@ -510,7 +510,8 @@ func TestSnapshotAfterSplitDeletesKeysOutside(t *testing.T) {
 func TestSplitKeepsVoteOfUninitializedPeer(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Spares: 1})
 	leader, s := c.Elect(1), c.Store(4)
-	// vote returns a vote request of term 9 for region 2, from the peer on the store candidate.
+	// vote returns a vote request of term 9 for region 2. The argument candidate is the id of the
+	// sender's store.
 	vote := func(candidate uint64) replica.Message {
 		m := storetest.Message(candidate, s.ID, raft.Message{Type: raft.MsgVote, Term: 9, Index: 9, LogTerm: 8})
 		m.RegionID = 2

@@ -25,10 +25,10 @@ type Reporter interface {
 	ReportUnknownRegion(regionID uint64, holders []region.Region)
 }
 
-// StaleCheck decides about which regions a store asks the scheduler. The zero value is ready to
+// StaleCheck chooses the regions that a store asks the scheduler about. The zero value is ready to
 // use.
 type StaleCheck struct {
-	last uint64 // the id of the region that the rotation chose in the last round
+	last uint64 // the id of the region that the last call of Round chose in rotation
 }
 
 // Round asks the scheduler about every peer that is Leaderless, and about one more peer, which it

@@ -1,5 +1,5 @@
 // The state of a region's peer on this store, similar to TiKV's PeerState. Each region has one
-// state, and the table transitions lists the allowed changes.
+// state, and the variable named transitions lists the allowed changes.
 //
 //	            ┌── message ──► uninitialized ── snapshot ──┐
 //	            │                     │ split               ▼
@@ -12,7 +12,8 @@
 // before the peer sends a promise (a vote or an acknowledgement). The data store has the peer's
 // record, and a crash may undo any suffix of the data store's writes. So after a crash the record
 // may be several states behind the log. The store then applies the lost entries again, which is
-// called replay. Three rules make replay arrive at the same state as before the crash:
+// called replay. If the crash has undone a split, the new region is in the state waiting until
+// replay creates it again. Three rules make replay arrive at the same state as before the crash:
 //
 //	P1  A log entry has the same effect whenever it is applied. What the store has learned from outside the log, such as
 //	    a removal, only decides when a peer is destroyed. A split decides once whether it creates a peer (superseded).
@@ -35,7 +36,8 @@ import (
 type peerState uint8
 
 // The states, with what each has on disk. "As before" means that the data store has no record of
-// the region, or only the tombstone of an earlier peer.
+// the region, or only the tombstone of an earlier peer. A "live" record is one that is not a
+// tombstone.
 //
 //	state          runs  record in the data store             log
 //	absent         no    as before                            none, or only a term and a vote

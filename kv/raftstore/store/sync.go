@@ -5,9 +5,11 @@ package store
 
 // dataSync is the state of data syncs. At most one runs at a time.
 //
-//	waiting ──► turn: SyncData{token} ──► covered, with the applied index of each ──► DataSynced{token}: durable
-//	   ▲                                                                                │
-//	   └──── peers that need another sync, or came while one was running ◄──────────────┘
+//  1. A peer that needs a sync joins the list waiting.
+//  2. The effect SyncData starts a sync. All waiting peers move to the list covered, each with its
+//     applied index. Peers that come later wait for the next sync.
+//  3. The event DataSynced ends the sync. The data of each covered peer is durable up to that
+//     index. A peer that needs another sync begins again with step 1.
 type dataSync struct {
 	token   uint64 // identifies the last sync that has started; each sync has the next higher token
 	wanted  uint64 // syncs must start until token reaches this value: see wantSyncAfter
@@ -32,8 +34,8 @@ func (s *Store) requestDataSync(p *peer) {
 	}
 }
 
-// startDataSync begins a sync of the data store, if one is needed. The argument list has the
-// effects of this turn so far. s.syncing.waiting has the peers that wait for a sync.
+// startDataSync begins a sync of the data store, if one is needed. The argument named "list" has
+// the effects of this turn so far. s.syncing.waiting has the peers that wait for a sync.
 //
 // You may assume that the sync runs after the data writes of this turn.
 //
