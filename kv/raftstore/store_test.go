@@ -145,9 +145,9 @@ func TestRequestsWithAWrongContextAreRefused(t *testing.T) {
 			{func(rc *kvrpcpb.Context) { rc.Peer.Id = 99 }, &region.PeerNotMatchError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.Version++ }, &region.EpochNotMatchError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch = nil }, &region.MissingEpochError{}},
-			// The epoch 0/0 must be refused, because the loop would skip the comparison of epochs.
-			// The request would then not notice a merge, and a fast commit could get a timestamp
-			// below the reads that the merge's source has served.
+			// The epoch 0/0 must be refused, because for the loop it matches every epoch. The
+			// request would then not notice a merge. So an async or one-phase commit could get a
+			// timestamp below the reads that the merged-away region has served.
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.ConfVer, rc.RegionEpoch.Version = 0, 0 },
 				&region.MissingEpochError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.Version = 0 }, &region.EpochNotMatchError{}},
@@ -287,7 +287,7 @@ func TestSafePointReachesAllReplicasByLogAndBySnapshot(t *testing.T) {
 		leader := c.leader(1, 2, 3)
 		behind := c.nodes[c.others(leader.id)[0]]
 		behind.crash()
-		for i := range uint64(100) { // the values fall, so only the first write raises the safe point
+		for i := range uint64(100) { // the safe points fall, so only the first write raises the stored one
 			batch := put("k", "v")
 			batch.RaiseSafePoint(1000 - i)
 			require.NoError(c, leader.store.Write(c.Context(), leader.rc(), batch))

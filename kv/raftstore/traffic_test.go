@@ -26,8 +26,8 @@ func TestTrafficCountsWritesGetsAndScans(t *testing.T) {
 			it.Value()
 		}
 		require.NoError(c, it.Close())
-		// The requests are two writes and two snapshots. The pair a has 2 bytes, and b has 4. Both
-		// are written once; a is read twice, and b once.
+		// The requests are two writes and two snapshots. The pair "a" has 2 bytes, and "b" has 4.
+		// Both are written once; "a" is read twice, and "b" once.
 		assert.Equal(c, Traffic{Requests: before + 4, ReadBytes: 8, ReadKeys: 3, WrittenBytes: 6, WrittenKeys: 2},
 			n.store.Traffic(regionID))
 	})

@@ -84,8 +84,8 @@ func (RollbackMerge) command()   {}
 func (ComputeChecksum) command() {}
 
 // MaxSize bounds an encoded command, in bytes. A command is one log entry, and an entry is one
-// value of the engine that stores the log. So the limit for a replicated batch is lower than for a
-// batch that is written directly to the engine.
+// value of the engine that stores the log. The engine's limit for a value is below its limit for a
+// batch. So a replicated batch must be smaller than a batch that is written directly to the engine.
 const MaxSize = engine.MaxValueSize - 1<<10
 
 // Errors of this package. Their text says what is wrong with the bytes.

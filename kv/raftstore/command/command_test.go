@@ -150,7 +150,7 @@ func TestDecodedBatchSharesTheEntrysMemory(t *testing.T) {
 	}
 }
 
-// within reports whether the non-empty slice part begins in the memory of whole.
+// within reports whether the first slice, which is not empty, begins in the memory of the second.
 func within(part, whole []byte) bool {
 	for i := range whole {
 		if &whole[i] == &part[0] {

@@ -153,7 +153,7 @@ func numberBytes(n uint64) int {
 	return size
 }
 
-// Decode decodes a command. Its keys and values are slices of data, which must not change
+// Decode decodes a command. Its keys and values are slices of the argument, which must not change
 // afterwards. A decoded batch passes engine.Batch.Check. Errors: ErrCorrupt, ErrNewer.
 func Decode(data []byte) (Command, error) {
 	kind, d, err := open(data)

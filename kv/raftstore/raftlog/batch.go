@@ -57,8 +57,9 @@ func (b *Batch) Compact(region uint64, upTo Position) {
 	b.updates = append(b.updates, update{region: region, kind: compact, at: upTo})
 }
 
-// Install replaces the whole log by a snapshot at the position at. No entry remains, and
-// State.Truncated and State.Last become at. State.Install is in, until Installed is called.
+// Install replaces the whole log by a snapshot at the given position. No entry remains, and
+// State.Truncated and State.Last become that position. State.Install holds the last argument until
+// Installed is called.
 func (b *Batch) Install(region uint64, at Position, in Install) {
 	b.updates = append(b.updates, update{region: region, kind: beginInstall, at: at, install: in})
 }
@@ -68,8 +69,8 @@ func (b *Batch) Installed(region uint64) {
 	b.updates = append(b.updates, update{region: region, kind: endInstall})
 }
 
-// Create starts an empty log that begins after the position at. It replaces an existing log of the
-// region.
+// Create starts an empty log that begins after the given position. It replaces an existing log of
+// the region.
 func (b *Batch) Create(region uint64, at Position, h raft.HardState) {
 	b.updates = append(b.updates, update{region: region, kind: create, at: at, hard: h})
 }

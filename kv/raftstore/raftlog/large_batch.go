@@ -1,5 +1,5 @@
 // Batches that are larger than engine.MaxBatchSize are written in parts. A crash may keep any
-// prefix of the parts:
+// prefix of the parts. Here the regions 1, 2 and 3 each get entries and then a hard state:
 //
 //	updates    append 1   hard 1   append 2              hard 2   append 3   hard 3
 //	parts      [..........................] [.....................] [..............]

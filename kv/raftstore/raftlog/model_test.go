@@ -153,7 +153,7 @@ func TestRandomChangesAndCrashes(t *testing.T) {
 	}
 }
 
-// recovered returns the state in possible that the log matches after a crash.
+// recovered compares the log after a crash with the possible states, and returns the first match.
 func recovered(t *testing.T, l raftlog.Log, possible []logModel, when string) logModel {
 	t.Helper()
 	var diffs []string

@@ -27,8 +27,8 @@ func (l *engineLog) Write(b *Batch, d engine.Durability) error {
 	return l.writePart(all[last], d)
 }
 
-// writePart writes updates that fit into one batch of the engine. Memory changes after the engine
-// has accepted the batch.
+// writePart writes updates that fit into one batch of the engine. It changes the state in memory
+// only after the engine has accepted the batch.
 func (l *engineLog) writePart(updates []update, d engine.Durability) error {
 	l.batch.Reset()
 	touched := l.stage(updates)
@@ -108,8 +108,8 @@ func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 }
 
 // stageAppend appends entries to the region's log r, but writes nothing to the engine yet. It only
-// adds operations to the engine batch that l is building. The new entries replace all old entries
-// of the region with an index >= entries[0].Index.
+// adds operations to the engine batch that l is building. The new entries replace all old
+// entries of the region with an index >= entries[0].Index.
 //
 // You may assume that entries is not empty and has consecutive indexes.
 //

@@ -23,8 +23,8 @@ type Replica struct {
 	Conf   raft.ConfState
 	Last   raftlog.Position // the last entry of its log
 	// Changing says that the replica is frozen for a merge, or has a split, a merge or a membership
-	// change that is not applied. A replica that has retired counts as changing, too: its region
-	// can't go on with it.
+	// change that is not applied. A replica that has retired (it has stopped working: see package
+	// replica) counts as changing, too: its region can't go on with it.
 	Changing bool
 }
 
@@ -59,8 +59,8 @@ type NewRegion struct {
 }
 
 // NewPlan returns the plan for the replicas of all surviving stores, of which there is at least
-// one. known are the regions as the scheduler knows them; they may be outdated or missing. The
-// order of the replicas doesn't matter.
+// one. The last argument has the regions as the scheduler knows them; they may be outdated or
+// missing. The order of the replicas doesn't matter.
 func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
 	// Group the replicas by region, and find a version above all known versions.
 	var plan Plan

@@ -26,7 +26,7 @@ type RequestContext struct {
 //   - PeerNotMatchError: the request names another peer;
 //   - EpochNotMatchError, with the current region: the request names another epoch, older or newer;
 //   - BusyError: a snapshot is being installed;
-//   - NotLeaderError, which names no leader: the peer has retired.
+//   - NotLeaderError, which names no leader: the peer has retired (stopped working: retire.go).
 //
 // A zero PeerID or Epoch matches everything. An Epoch is zero only if both of its numbers are. The
 // caller has checked cluster and store.

@@ -6,7 +6,7 @@
 //	                                                                                           ▼
 //	                                                                               applied position, answers
 //
-// Two rules keep the rest of the replica as it is without this optimization:
+// Because of two rules, the rest of the replica works the same with and without this optimization:
 //
 //   - The applied position includes the entries of a task only after the data store has them.
 //     Reads, leases, views and log compaction all depend on that position, so they wait for the

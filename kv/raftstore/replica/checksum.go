@@ -3,7 +3,7 @@
 //
 //	leader         proposes command.ComputeChecksum
 //	each replica   applies it: the batch for the data store ends here
-//	each driver    takes an engine snapshot right after that batch, and computes the checksum in the background
+//	each store     takes an engine snapshot right after that batch, and computes the checksum in the background
 //	package admin  collects the checksums and compares them
 //
 // The region serves requests meanwhile. A replica that gets a snapshot instead of the entry has no

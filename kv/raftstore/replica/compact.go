@@ -21,8 +21,8 @@ import (
 // compaction is the state of a replica's log compaction.
 //
 //	truncated    target                 last
-//	 │ to truncate │           │         │
-//	 └─────────────┴───────────┴─────────┘
+//	 │ to truncate │       to keep       │
+//	 └─────────────┴─────────────────────┘
 //	               └─────── bytes ───────┘
 type compaction struct {
 	truncated raftlog.Position // the entry before the first one in the log

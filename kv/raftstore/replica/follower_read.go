@@ -98,8 +98,9 @@ func (r *Replica) failFollowerReads(w *Work) {
 //   - Raft's commit index is higher than the argument index. A follower can apply each committed
 //     entry before the leader does.
 //
-// While the result is true, given code gives the readers on the leader no lease. With a lease, a
-// client could read a new value on a follower, and then an older value on the leader.
+// While the result is true, the callers of this function give the readers on the leader no lease.
+// With a lease, a client could read a new value on a follower, and then an older value on the
+// leader.
 func (r *Replica) followersMayShow(index uint64) bool {
 	return r.followerReads.asLeader == r.node.Term() && r.node.HardState().Commit > index
 }

@@ -67,7 +67,8 @@ func (r *Replica) AllRespond() bool {
 	return r.followers.ticks >= downElections*r.cfg.Raft.ElectionTicks && len(r.followers.down) == 0
 }
 
-// update computes pending and caughtUp. truncated is the index after which the leader's log begins.
+// update computes f.pending and f.caughtUp. The last argument is the index after which the leader's
+// log begins.
 func (f *followers) update(progress []raft.ProgressStatus, truncated uint64) {
 	var pending, caughtUp []uint64
 	for _, p := range progress {
@@ -102,8 +103,8 @@ func (r *Replica) pendingPeers() []uint64 {
 
 // withholdAcks drops the acknowledgements in messages[from:] if this peer is a learner that
 // installs a snapshot. No quorum needs them, and the leader must not think that the learner is
-// ready: the learner might get the leadership next, and could serve nothing. The leader keeps
-// probing, so it gets an acknowledgement soon after the installation.
+// ready: the learner might be promoted and get the leadership next, and could serve nothing. The
+// leader keeps probing, so it gets an acknowledgement soon after the installation.
 func (r *Replica) withholdAcks(messages []Message, from int) []Message {
 	if !r.installing() || !slices.Contains(r.conf.Learners, r.peer.ID) {
 		return messages

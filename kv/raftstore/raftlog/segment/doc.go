@@ -7,6 +7,8 @@
 //	                               ▼         ▼             ▼         ▼       ▼
 //	segments   [ 11: spare ] [ 12: sealed ] [ 13: sealed ] [ 14: active             ] ◄── Write
 //
+// Each arrow leads to the segment that has the record. Both states are in segment 14.
+//
 // A write appends records to the active segment (format.go): the new entries, and then the state of
 // each changed region. Nothing is deleted in place. The newest state of a region says which indexes
 // its log has, and for each of these indexes the newest record holds the entry. These records are

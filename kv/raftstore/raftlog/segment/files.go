@@ -46,7 +46,7 @@ type files struct {
 	file     vfs.File   // the file of the active segment
 	fileSize int
 	unused   []byte            // the buffer of the last written block, for reuse
-	empty    [headerBytes]byte // memory for confirm
+	empty    [headerBytes]byte // memory for the empty block that confirm writes
 	failure  error             // the error of a failed write or sync; it is final
 
 	blockMu sync.Mutex // guards all below; lock syncMu first

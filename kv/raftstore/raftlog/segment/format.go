@@ -7,11 +7,11 @@
 //	           state     term, vote, commit, truncated index and term, last index and term;
 //	                     with a pending snapshot: length of the file name; file name, header
 //	           removal   nothing
-//	           owned     owner; then as state
+//	           owned     owner; then as state. It replaces a state record if State.Owner is not 0
 //
 // A u32 is little endian, and the other numbers are uvarints. A block contains its own segment
-// number and offset, so the old blocks of a reused file are invalid. Its checksum covers the rest
-// of the block.
+// number and offset. A reused file gets a new segment number, so its old blocks are invalid. The
+// checksum covers the rest of the block.
 
 package segment
 

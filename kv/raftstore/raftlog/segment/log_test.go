@@ -55,8 +55,8 @@ func batchOf(region uint64, entries ...raft.Entry) *raftlog.Batch {
 	return &b
 }
 
-// fill appends n entries to a region, each in a block of its own, and compacts all but the last
-// keep entries.
+// fill appends n entries to a region, each in a block of its own. It compacts the log as it goes:
+// the argument keep is the number of entries that stay.
 func fill(t *testing.T, l *Log, region, n, keep uint64) {
 	t.Helper()
 	s, _, _ := l.State(region)
