@@ -242,9 +242,9 @@ func (s *store) sendOne(to, number uint64) {
 	s.Send([]replica.Message{heartbeat(s.options.StoreID, to, number)})
 }
 
-// connectTo opens the stream from s to other, and leaves the inbox of other empty. It repeats a
-// greeting until one arrives. Then it sends a last heartbeat. Messages arrive in order, so no
-// greeting is on its way when that heartbeat has arrived.
+// connectTo opens the stream from s to the other store, and leaves that store's inbox empty. It
+// repeats a greeting until one arrives. Then it sends a last heartbeat. Messages arrive in order,
+// so no greeting is on its way when that heartbeat has arrived.
 func (s *store) connectTo(t testing.TB, other *store) {
 	t.Helper()
 	const greeting, last = 1 << 40, 1 << 41 // numbers that no test uses

@@ -159,8 +159,8 @@ func toMessages(frame *storepb.Frame, from, to uint64) ([]replica.Message, error
 	return messages, nil
 }
 
-// toMessage converts a message that has passed checkMessage. entries is the memory for its entries,
-// and from and to are the ids of the two stores.
+// toMessage converts a message that has passed checkMessage. The argument entries is the memory for
+// its entries. The arguments "from" and "to" are the ids of the two stores.
 func toMessage(m *storepb.Message, entries []raft.Entry, from, to uint64) replica.Message {
 	for i, e := range m.Entries {
 		entries[i] = raft.Entry{Term: e.Term, Index: e.Index, Type: raft.EntryType(e.Type), Data: e.Data}

@@ -13,7 +13,7 @@ import (
 // protocolVersion is the version of storepb that this release uses.
 const protocolVersion = 2
 
-// hello has the fields of storepb.Hello. from and to are ids of stores.
+// hello has the fields of storepb.Hello. The fields "from" and "to" are ids of stores.
 type hello struct {
 	cluster  uint64
 	from, to uint64

@@ -20,7 +20,7 @@ const (
 	// store's gRPC server.
 	maxMessageBytes = 32 << 20
 	// maxEntries bounds the entries of a message, maxFrameMessages the messages of a frame. Senders
-	// respect both, so a receiver rejects more.
+	// respect both bounds, so a receiver can reject a frame that exceeds one of them.
 	maxEntries       = 1 << 16
 	maxFrameMessages = 1 << 16
 )
@@ -37,8 +37,8 @@ func sizeOf(m *replica.Message) int {
 	return size
 }
 
-// checkSendable returns an error if m can't be sent. from is the id of this store. The error names
-// the invalid field, and means a bug in this process.
+// checkSendable returns an error if m can't be sent. The argument "from" is the id of this store.
+// The error names the invalid field, and means a bug in this process.
 func checkSendable(m *replica.Message, from uint64) error {
 	switch {
 	case m.From.StoreID != from:

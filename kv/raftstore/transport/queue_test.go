@@ -13,8 +13,8 @@ import (
 	"tinykv/raft"
 )
 
-// appendOf returns an append from store 1 to store 2. It has one entry of size bytes after index,
-// or no entry if size is 0.
+// appendOf returns an append from store 1 to store 2. It has one entry, at index+1, whose data has
+// the given size. If size is 0, it has no entry.
 func appendOf(index uint64, size int) replica.Message {
 	m := messageOf(raft.MsgApp)
 	m.Raft.Index = index

@@ -22,8 +22,9 @@ func runRandomTraffic(t *testing.T, seed uint64) {
 	one, two := cluster.startWith(o), cluster.start(2)
 	unblock := func() {}
 
-	// The messages are numbered from 1. given is the number of the last message given to Send, and
-	// last is the number of the last message that has arrived.
+	// The messages are numbered from 1. The variable given has the number of the newest message
+	// that was passed to Send. The variable last has the number of the newest message that has
+	// arrived.
 	var given, last uint64
 
 	// check requires that the messages have arrived in order and only once, and empties the inbox.

@@ -162,7 +162,8 @@ func (s *tee) Next() (snapshot.Chunk, error) {
 }
 
 func TestFailedSnapshotLeavesNothing(t *testing.T) {
-	// damaged returns a Source with only the first ten chunks of good, followed by the error end.
+	// damaged returns a Source with only the first ten chunks of a good Source. After them, Next
+	// returns the given error.
 	damaged := func(t *testing.T, good Source, end error) Source {
 		l := &chunkList{end: end}
 		for range 10 {

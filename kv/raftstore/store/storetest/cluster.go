@@ -45,8 +45,8 @@ type Options struct {
 }
 
 // Rule formats the failures of a graded test: a test of a lab, which checks one rule of a handout.
-// In both methods, did is the history of steps, want is the expected result, and got is the actual
-// result.
+// In both methods, the arguments did, want and got are the history of steps, the expected result,
+// and the actual result.
 type Rule interface {
 	// Broken ends the test: the rule does not hold.
 	Broken(t testing.TB, did, want, got string, notes ...string)
@@ -245,7 +245,8 @@ func (c *Cluster) Steps() int { return len(c.steps) }
 // summary.
 func (c *Cluster) ForgetSteps(n int) { c.steps = c.steps[:n] }
 
-// Fail ends the test. want says what should hold, format and args what holds instead.
+// Fail ends the test. The argument want says what should hold. The formatted text says what holds
+// instead.
 func (c *Cluster) Fail(want, format string, args ...any) {
 	c.T.Helper()
 	got := fmt.Sprintf(format, args...)

@@ -62,8 +62,9 @@ func (d *Disk) keepAtCrash(keep Keep) {
 // Open opens an engine on the disk.
 func (d *Disk) Open() (*simstore.Engine, error) { return simstore.OpenEngine(d.Disk) }
 
-// random is a random source that a test can fix. Raft draws its election timeouts from one: a store
-// whose source is low draws shorter timeouts than stores whose source is highest.
+// random is a random source that a test can fix. Raft draws its election timeouts from such a
+// source. So a store whose source has the mode "low" draws shorter timeouts than a store with the
+// mode "highest".
 type random struct {
 	*rand.PCG
 	mode mode
@@ -85,7 +86,7 @@ func newRandom(seed, stream uint64) *random { return &random{PCG: rand.NewPCG(se
 func (r *random) Uint64() uint64 {
 	switch r.mode {
 	case lowest:
-		return 1 << 32 // rand.IntN draws again if its 32 high bits are 0
+		return 1 << 32 // not 0, because rand.IntN may reject 0, and would then draw again for ever
 	case low:
 		return 1<<62 + 1<<30 // a quarter of the range, in the high and in the low 32 bits
 	case highest:

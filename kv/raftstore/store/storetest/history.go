@@ -13,8 +13,8 @@ import (
 // How many steps of each kind a long history shows.
 const (
 	historySteps   = 30 // in all
-	historyCauses  = 6  // steps that match cause
-	historyChanges = 14 // steps that match change
+	historyCauses  = 6  // steps with which a test begins something; see the pattern cause
+	historyChanges = 14 // steps that change what a check can read; see the pattern change
 )
 
 var (
@@ -31,10 +31,10 @@ var (
 // History returns the steps that matter most, one per line.
 func (c *Cluster) History() string { return history(c.steps, "") }
 
-// history selects from all steps the ones that explain a failed check. check is the text of that
-// failure. The result has the last causes, the last changes of the stores and regions that check
-// names, and the last steps of any kind. A line begins with "…" if steps before it are left out.
-// Heartbeats are omitted unless the check is about them.
+// history selects from all steps the ones that explain a failed check. The argument check is the
+// text of that failure. The result has the last causes, the last changes of the stores and regions
+// that this text names, and the last steps of any kind. A line begins with "…" if steps before it
+// are left out. Heartbeats are omitted unless the check is about them.
 func history(all []string, check string) string {
 	withHeartbeats := strings.Contains(strings.ToLower(check), "heartbeat")
 	steps, times := foldRepeats(all, withHeartbeats)
@@ -95,9 +95,9 @@ func foldRepeats(all []string, withHeartbeats bool) (steps []string, times []int
 // isHeartbeat reports whether a step is a heartbeat, or the response to one.
 func isHeartbeat(step string) bool { return strings.Contains(step, ": Heartbeat") }
 
-// concerns reports whether a step is relevant to a check. name matches the names of stores, or the
-// names of regions. The step is relevant if both texts contain the same name, or if one of the
-// texts contains no such name.
+// concerns reports whether a step is relevant to a check. The given pattern finds the names of
+// stores, or the names of regions. The step is relevant if the step and the check contain the same
+// name, or if one of the two contains no such name.
 func concerns(name *regexp.Regexp, step, check string) bool {
 	inStep := name.FindAllString(step, -1)
 	inCheck := name.FindAllString(check, -1)

@@ -151,8 +151,8 @@ func (s *Store) ChangePeer(kind raft.ConfChangeType, peer region.Peer, regionID 
 	})
 }
 
-// ReplaceVoter requests a joint change of a region: the voter on the store with the id from is
-// replaced by the learner on the store with the id to.
+// ReplaceVoter requests a joint change of a region, in which a learner replaces a voter. The
+// argument "from" is the id of the voter's store, and "to" is the id of the learner's store.
 func (s *Store) ReplaceVoter(from, to uint64, regionID ...uint64) *Request {
 	id := regionOr1(regionID)
 	return s.Request(fmt.Sprintf("move the vote of region %d from store %d to %d", id, from, to),

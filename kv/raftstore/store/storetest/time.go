@@ -95,10 +95,11 @@ func (c *Cluster) Campaign(id uint64) *Store {
 	return c.elect(id, func(s *Store) bool { return s.Leads() })
 }
 
-// elect lets time pass until elected is true for the store with this id. At first only that store
-// gets ticks, for two election timeouts, so that it campaigns first. That fails if the other stores
-// still follow an old leader. Then all stores get ticks, and the chosen store wins because it draws
-// the shortest election timeout. The recorded steps of the election are replaced by a summary.
+// elect lets time pass until the function elected returns true for the store with this id. At first
+// only that store gets ticks, for two election timeouts, so that it campaigns first. That fails if
+// the other stores still follow an old leader. Then all stores get ticks, and the chosen store wins
+// because it draws the shortest election timeout. The recorded steps of the election are replaced
+// by a summary.
 func (c *Cluster) elect(id uint64, elected func(s *Store) bool) *Store {
 	c.T.Helper()
 	s := c.Store(id)
@@ -122,9 +123,9 @@ func (s *Store) logElection() {
 		s.ID, s.View().Term, FormatPosition(s.Applied()))
 }
 
-// ElectBehind elects the store next without the knowledge of the leader old. The old leader is
-// isolated and gets no ticks, so it still believes that it leads. The new leader has applied an
-// entry of its term in all its regions.
+// ElectBehind elects a new leader (the argument next) without the knowledge of the old leader (the
+// argument old). The old leader is isolated and gets no ticks, so it still believes that it leads.
+// The new leader has applied an entry of its term in all its regions.
 func (c *Cluster) ElectBehind(old, next *Store) *Store {
 	c.T.Helper()
 	c.electBehind(old, next, (*Store).leadsAll)
