@@ -20,7 +20,7 @@
 //  2. A batch is visible after its record is on the disk, and if it is Synced, after the record is
 //     durable.
 //  3. Each batch gets the next sequence number. A snapshot at sequence number n sees each key's
-//     newest version numbered <= n. A version is removed when no open snapshot sees it.
+//     newest version numbered <= n. A replaced version stays while an older snapshot is open.
 //  4. A damaged record among the synced ones is ErrCorrupt. A damaged record after the synced ones
 //     is a torn write, and is dropped.
 //  5. The only randomness is the source that NewDisk gets, and there is no clock.

@@ -64,7 +64,7 @@ func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Itera
 	return &iterator{s: s, cf: cf, lower: bytes.Clone(opts.Lower), upper: bytes.Clone(opts.Upper)}, nil
 }
 
-// Close implements engine.Snapshot. It removes the versions that only this snapshot sees.
+// Close implements engine.Snapshot. It removes the versions that were kept only for this snapshot.
 func (s *snapshot) Close() error {
 	s.e.disk.mu.Lock()
 	defer s.e.disk.mu.Unlock()

@@ -65,20 +65,28 @@ func TestLargeBatchIsDivided(t *testing.T) {
 	assertPrefix(t, openOn(t, disk, raftlog.Options{}), complete)
 }
 
-// TestCrashBetweenParts uses a disk that is full after the first part of a batch.
+// TestCrashBetweenParts uses a disk that is full after the first part of a batch. The seed decides
+// whether that part survives the crash.
 func TestCrashBetweenParts(t *testing.T) {
-	disk := newDisk(1)
-	l := openOn(t, disk, raftlog.Options{})
-	disk.SetOptions(mem.Options{Capacity: 20 << 20})
-	var b raftlog.Batch
-	largeBatch(&b)
-	require.ErrorIs(t, l.Write(&b, engine.Synced), mem.ErrDiskFull)
-	disk.SetOptions(mem.Options{})
-	for range 3 {
+	partSurvived := false
+	for seed := range uint64(3) {
+		disk := newDisk(seed)
+		l := openOn(t, disk, raftlog.Options{})
+		disk.SetOptions(mem.Options{Capacity: 20 << 20})
+		var b raftlog.Batch
+		largeBatch(&b)
+		require.ErrorIs(t, l.Write(&b, engine.Synced), mem.ErrDiskFull)
+		disk.SetOptions(mem.Options{})
 		disk.Crash()
+
+		l = openOn(t, disk, raftlog.Options{})
 		const complete = false
-		assertPrefix(t, openOn(t, disk, raftlog.Options{}), complete)
+		assertPrefix(t, l, complete)
+		if len(readAll(t, l, 1)) > 0 {
+			partSurvived = true
+		}
 	}
+	assert.True(t, partSurvived, "with some seed, the first part survives")
 }
 
 // assertPrefix checks that each log is a prefix of largeBatch and contains its committed entries.

@@ -123,7 +123,7 @@ type View struct {
 	Leaderless bool
 	// Retired says why the peer has stopped working and must be replaced, or is nil.
 	Retired error
-	// Removed : the peer was removed from the region. This is its last view.
+	// Removed says that the peer was removed from the region, and will be destroyed.
 	Removed bool
 }
 

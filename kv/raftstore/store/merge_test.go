@@ -145,7 +145,7 @@ func TestSnapshotReplacesMerge(t *testing.T) {
 // Store 3 misses a merge, and then a split that gives the source's keys to another region. The
 // scheduler reports that the source is gone. Store 3 must still end with all regions and their
 // data.
-func TestSourceStaysUntilTargetHasAppliedMerge(t *testing.T) {
+func TestLateStoreCatchesUpAfterTheSourceIsReportedGone(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{Regions: 3})
 	late := c.Store(3)
 	c.Isolate(late)
@@ -162,7 +162,7 @@ func TestSourceStaysUntilTargetHasAppliedMerge(t *testing.T) {
 
 // The target's peer has to catch up with the merge even if the source's keys have moved on to other
 // stores.
-func TestSourceStaysAfterItsKeysHaveLeftTheStore(t *testing.T) {
+func TestTargetCatchesUpAfterTheKeysOfTheSourceHaveMovedOn(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{Regions: 3})
 	late := c.Store(3)
 	c.Isolate(late)

@@ -5,6 +5,7 @@ package store_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -257,16 +258,20 @@ func TestSnapshotWaitsUntilSplitIsDurable(t *testing.T) {
 // The split is not durable, so the refusal of the snapshot requests a sync of the data, but a store
 // that stops starts no more work.
 func TestStoppingStoreStartsNoSync(t *testing.T) {
-	c := storetest.New(t, storetest.Options{})
-	s := c.Elect(1)
-	c.MustSucceed(s.Split(1, "g"))
-	s.Core.Handle(s.Clock(), store.SnapshotReceived{
-		Header: snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 1},
-	})
-	s.Core.Handle(s.Clock(), store.Stop{})
-	for _, e := range s.Core.Turn(s.Clock()) {
-		assert.False(t, simstore.Is[store.SyncData](e))
+	startsSync := func(stop bool) bool {
+		c := storetest.New(t, storetest.Options{})
+		s := c.Elect(1)
+		c.MustSucceed(s.Split(1, "g"))
+		s.Core.Handle(s.Clock(), store.SnapshotReceived{
+			Header: snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 1, Region: s.View(1).Region},
+		})
+		if stop {
+			s.Core.Handle(s.Clock(), store.Stop{})
+		}
+		return slices.ContainsFunc(s.Core.Turn(s.Clock()), simstore.Is[store.SyncData])
 	}
+	require.True(t, startsSync(false), "a store that runs starts the sync")
+	assert.False(t, startsSync(true), "a store that stops starts no sync")
 }
 
 // Writes that were proposed before the split was applied fail on every replica, whatever their key.

@@ -107,7 +107,8 @@ func (x *transfer) count(to *Transfers, err error) {
 // SendSnapshot sends all chunks of source to a store, on its own connection, and returns nil when
 // the snapshot is durable there. It waits for a free slot (Options.SnapshotSends), for a backoff if
 // the store refused the last snapshot, and for the shared rate limit. After an error the store
-// keeps nothing. The caller closes source.
+// keeps no part of the snapshot, but it may have all of it if only its response was lost. The
+// caller closes source.
 // Errors: ErrCut, ErrClosed, ErrSnapshotStalled, RefusedError, and errors from ctx, from source and
 // from the network.
 func (t *Transport) SendSnapshot(ctx context.Context, to uint64, source Source) error {
