@@ -227,8 +227,8 @@ func (r Regions) find(ctx context.Context, regionID uint64) (scheduler.RegionInf
 	return info, err
 }
 
-// retry repeats try while try returns ErrRetry. When ctx ends, retry reports why the last attempt
-// before the end failed, because a later attempt would only say that ctx has ended.
+// retry repeats try while try returns ErrRetry. When ctx ends, retry reports the last error that
+// try returned while ctx was still active. A later error would only say that ctx has ended.
 func retry(ctx context.Context, try func() error) (last error) {
 	for {
 		err := try()

@@ -1,6 +1,7 @@
 // Backup. It divides the keys into ranges: one for each region that exists when the backup begins.
-// It saves the pairs of each range and kind as a sequence of files. The name of a file has the
-// kind, the number of the range, and the position in the sequence:
+// Pairs are of several kinds: transactional, or raw in one of the column families. Backup saves the
+// pairs of each range and kind as a sequence of files. The name of a file has the kind, the
+// range's number, and the position in the sequence:
 //
 //	txn-000007-000.pairs  txn-000007-001.pairs  raw-default-000007-000.pairs ...
 //
@@ -34,9 +35,10 @@ import (
 const (
 	defaultFileBytes = 32 << 20
 	lockName         = "LOCK"
-	// holdTime is how long one hold keeps garbage collection from deleting the versions that a
-	// backup reads. A running backup renews its hold once in each renewInterval. An interrupted
-	// backup can therefore be continued for about holdTime.
+	// A backup asks the scheduler to keep garbage collection from deleting the versions that the
+	// backup reads. This request is the hold, and it expires after holdTime. A running backup
+	// renews its hold once in each renewInterval. An interrupted backup can therefore be continued
+	// for about holdTime.
 	holdTime      = time.Hour
 	renewInterval = time.Minute
 )
@@ -233,7 +235,7 @@ func (j Job) saveRange(
 		next := File{Name: name(len(files)), Kind: kind}
 		f, err := next.read(j.Dir, func(backupfile.Pair) error { return ctx.Err() })
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, backupfile.ErrDamaged) {
-			// Remove the following file, which may not begin where the new file will end.
+			// Remove the following file too: it might not begin where the new file will end.
 			_ = os.Remove(filepath.Join(j.Dir, name(len(files)+1)))
 			err = j.retry(ctx, func() (err error) {
 				f, more, err = j.saveFile(ctx, next, m.TS, rest)

@@ -116,8 +116,8 @@ func adviseRetry(err error) string {
 }
 
 // parallel calls do for each i from 0 to n-1, several calls at once, and stops at the first error.
-// It prints lines of progress that begin with what. For those lines, do must add the number of
-// bytes that it has handled to its argument bytes.
+// It prints lines of progress, labelled with the argument what. The lines show the counter bytes,
+// to which the function do must add the amount of data that it has handled.
 func (j Job) parallel(
 	ctx context.Context, what string, n int, do func(ctx context.Context, i int, bytes *atomic.Uint64) error,
 ) error {

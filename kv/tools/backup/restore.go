@@ -1,11 +1,14 @@
 // Restore loads a backup into a cluster, in these steps:
 //
-//	check the cluster, all files and the room ──► timestamps ──► mark ──► split, scatter
-//	                                          ──► each file: write, read back ──► remove the mark
+//  1. Check the cluster, all files, and the free space of the stores.
+//  2. Advance the cluster's timestamps beyond the backup's.
+//  3. Write the mark: a pair at markKey, which says that the restore is unfinished.
+//  4. Split and scatter the regions.
+//  5. Write each file to the cluster, and read it back.
+//  6. Remove the mark.
 //
-// The step "timestamps" advances the cluster's timestamps beyond the backup's. The mark is a pair
-// at markKey, which says that the restore is unfinished. After an interruption, Restore first
-// compares each file with the cluster, and writes only the files that differ.
+// After an interruption, Restore first compares each file with the cluster, and writes only the
+// files that differ.
 
 package backup
 
@@ -169,7 +172,8 @@ func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) e
 	if err := j.parallel(ctx, "restored files", len(m.Files), restore); err != nil {
 		return err
 	}
-	// End the announcement first: once the mark is gone, no later run could end it.
+	// End the announcement before removing the mark. Without the mark, a later run would refuse the
+	// cluster as not empty, and so could not end the announcement.
 	if err := j.announce(ctx, 0); err != nil {
 		return err
 	}

@@ -257,14 +257,14 @@ func runScan(reverse bool) func(context.Context, *Shell, input) (result, error) 
 	}
 }
 
-// nextPage returns the command that continues a scan after the key last.
+// nextPage returns the command that continues a scan. The argument last is the last key shown.
 func nextPage(opts client.ScanOptions, last []byte) string {
 	name := "scan"
 	start := last
 	if opts.Reverse {
-		name = "rscan" // its START is exclusive, so it doesn't show last again
+		name = "rscan" // its START is exclusive, so it doesn't show that key again
 	} else {
-		start = append(bytes.Clone(last), 0) // the least key above last
+		start = append(bytes.Clone(last), 0) // the least key above that key
 	}
 	line := name + " " + Quote(start)
 	if len(opts.End) > 0 {

@@ -67,7 +67,8 @@ func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 		case ctx.Err() != nil:
 			return nil
 		case errors.Is(err, readline.ErrInterrupt):
-			// Ctrl-C discards what was typed. If nothing was typed, it ends the session.
+			// Ctrl-C discards what was typed. If nothing was typed, it ends the session. With a
+			// Language such as SQL, the earlier lines of an unfinished statement count as typed.
 			hadEarlierLines := s.opts.Language != nil && s.opts.Language.Discard()
 			if hadEarlierLines || typed > 0 {
 				continue

@@ -151,7 +151,8 @@ func boundary(api scheduler.API, key []byte) []byte {
 	return memcomparable.Encode(key)
 }
 
-// DecodeBoundary converts a region boundary to the key that a user types: it undoes boundary.
+// DecodeBoundary converts a region boundary to the key that a user types. It is the inverse of the
+// function boundary.
 func DecodeBoundary(api scheduler.API, boundary []byte) []byte {
 	if api == scheduler.TxnAPI {
 		if key, _, err := memcomparable.Decode(boundary); err == nil {
@@ -223,8 +224,8 @@ func runRegion(ctx context.Context, s *Shell, in input) (result, error) {
 }
 
 // regionTable returns a table with one row for each region of infos. The column LEADER says "none"
-// if the scheduler reports that the region has no leader or no majority, and "?" if the scheduler
-// only doesn't know the leader.
+// if the scheduler reports that the region has no leader or no majority, and "?" if it reports no
+// such problem but doesn't know the leader.
 func (s *Shell) regionTable(
 	ctx context.Context, api scheduler.API, infos []scheduler.RegionInfo,
 ) (t tableResult, err error) {

@@ -28,7 +28,7 @@ type memoryCluster struct {
 	health scheduler.Health
 	pairs  map[string]string
 	ttls   map[string]time.Duration
-	failed error    // if set, every call fails with it
+	failed error    // if set, most methods fail with it
 	cfs    []string // the column family of each call of Options.KV
 	api    scheduler.API
 

@@ -2,8 +2,8 @@
 //
 //	word     = { plain | escape | quoted }      separated by blanks
 //	plain    = any byte except blanks, quotes and backslash
-//	escape   = \xNN | \n | \r | \t | \0 | \\ | \" | \' | \# | \- | \ and a blank
-//	quoted   = '"' { any byte except " and \ | escape } '"'  and the same with '
+//	escape   = \xNN | \n | \r | \t | \0 | \\ | \" | \' | \# | \- | \ followed by a space
+//	quoted   = '"' { escape | any byte except " and backslash } '"'      likewise with single quotes
 //	comment  = # at the beginning of a word, to the end of the line
 
 package shell

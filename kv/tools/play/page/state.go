@@ -63,7 +63,7 @@ type Region struct {
 	Counter string `json:"counter"`
 	Leader  uint64 `json:"leader"` // the store that leads; 0: none does
 	Peers   []Peer `json:"peers"`  // by store
-	Size    uint64 `json:"size"`   // bytes, an estimate of the leader
+	Size    uint64 `json:"size"`   // bytes, as the leader estimates them
 
 	keys region.Range // Start and End as bytes
 }
@@ -75,8 +75,8 @@ type Peer struct {
 	Raft    Raft   `json:"raft,omitzero"` // zero: the store has not reported this replica, or is standalone
 }
 
-// Raft is the state of a replica in its Raft group. Each index names the last entry of its
-// kind.
+// Raft is the state of a replica in its Raft group. Compacted is the index of the last entry that
+// was compacted, and likewise for Applied, Committed and Appended.
 type Raft struct {
 	Role       string `json:"role"` // the role of statusapi.RegionStatus
 	Term       uint64 `json:"term"`
@@ -167,8 +167,8 @@ func (s State) markDrained(stores []scheduler.StoreInfo) {
 	}
 }
 
-// remember copies the Raft state from before to each replica whose store doesn't answer. So the
-// page shows how such a replica falls behind.
+// remember gives each replica whose store doesn't answer the Raft state that it had in the previous
+// State. Its log then stands still on the page, which shows how the replica falls behind.
 func (s State) remember(before State) {
 	known := map[replicaID]Raft{}
 	for _, r := range before.Regions {
@@ -260,8 +260,9 @@ func readableByte(low, high int) (b byte, found bool) {
 	return 0, false
 }
 
-// reasons describes why the scheduler started each operator that is newer than after. It also
-// returns the start time of the last such operator, which the next call takes as after.
+// reasons describes why the scheduler started each operator. It skips the operators that started no
+// later than the argument after. It also returns the value of that argument for the next call: the
+// start time of the last operator that was described.
 func reasons(operators []server.StartedOperator, after time.Time) ([]string, time.Time) {
 	var lines eventLines
 	last := after
