@@ -16,8 +16,8 @@
 //	rw  A read the version before B's
 //	rt  A was committed before B began (real time)
 //
-// Snapshot isolation excludes a cycle unless the cycle has two rw dependencies in a row (Cerone and
-// Gotsman, Analysing Snapshot Isolation, 2016). Such a cycle is a write skew, which is allowed.
+// Snapshot isolation allows a cycle with two rw dependencies in a row, which is a write skew. It
+// excludes every other cycle (Cerone and Gotsman, Analysing Snapshot Isolation, 2016).
 // Real time counts because a transaction gets its start timestamp after it has begun, so its
 // snapshot must include every transaction that was committed before then.
 //

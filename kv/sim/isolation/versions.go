@@ -265,8 +265,10 @@ func (c *checker) nextInList(key string, k *keyVersions, writes []int) func(vers
 
 // nextInRegister returns a function that maps a version of a register to its possible successors.
 // If a transaction has read the version and then written the register, that write is the successor.
-// Otherwise the successors are the writes of the first transactions that began after the version
-// was committed. nextInRegister sorts writes in place, by the start of their transactions.
+// Otherwise only real time gives an order. Of the writers that began after the version was
+// committed, one is a successor unless another of them had ended before it began.
+//
+// nextInRegister sorts the argument writes in place, by the start of each value's transaction.
 func (c *checker) nextInRegister(k *keyVersions, writes []int, readers map[int][]read) func(version int) []int {
 	written := map[int]int{} // values by transaction
 	for _, value := range writes {

@@ -19,7 +19,8 @@ import (
 	"tinykv/raft"
 )
 
-// execute applies s.Entry to s. A command that was proposed at another epoch has no effect.
+// execute applies s.Entry to s. A split, and the preparation or commit of a merge, have no effect
+// if they were proposed at another epoch. For a write, only the version of the epoch must match.
 func (m *Model) execute(h *History, s *State) (err error) {
 	if s.Entry.Type == raft.EntryConfChange {
 		return m.changeMembers(h, s)
@@ -262,8 +263,10 @@ func prepareMerge(s *State, c *command.PrepareMerge) {
 }
 
 // commitMerge merges the source region, a neighbour, into s. The source must be prepared for
-// exactly this merge. A store keeps only the most recent ids in Region.Merged. The model keeps
-// every id, because no test has enough merges to reach the store's limit.
+// exactly this merge.
+//
+// Region.Merged lists the ids of the regions that were merged into a region. A store keeps only the
+// most recent ids. The model keeps all, because no test has enough merges to reach that limit.
 func (m *Model) commitMerge(s *State, c *command.CommitMerge) error {
 	source := m.byID[c.Source]
 	if source == nil || source.IsMerged() {

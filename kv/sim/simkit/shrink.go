@@ -16,8 +16,8 @@ type Shrinker[D any] struct {
 	Stop func() bool
 }
 
-// phases is the number of parts into which the coarse pass of Shrink divides a group at most.
-// Shrink makes the coarse pass over all groups before it tries smaller parts of any group.
+// phases limits the first, coarse pass of Shrink, which removes only parts of at least 1/phases of
+// a group. Shrink makes that pass over all groups before it tries smaller parts of any group.
 const phases = 16
 
 // Shrink takes a list that fails, and returns a part of the list that fails too. It first removes

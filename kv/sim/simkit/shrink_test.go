@@ -38,8 +38,8 @@ func TestShrinkKeepsDecisionsOutsideTheGroups(t *testing.T) {
 }
 
 func TestStoppedShrinkReturnsAFailingList(t *testing.T) {
-	// The six replays try to remove everything, each half, and the last three quarters. Only the
-	// two middle quarters can go, so 50 numbers remain.
+	// The six replays try to remove the whole list, each half, and then the fourth, the third and
+	// the second quarter. Only the third and the second quarter can go, so 50 numbers remain.
 	list := shrinkNumbers(anyNumber, 6)
 	assert.Subset(t, list, []int{17, 80})
 	assert.Len(t, list, 50)

@@ -16,8 +16,8 @@ import (
 type Simulator[O any] struct {
 	// Unit is the unit of the times in the event log, such as "ticks".
 	Unit string
-	// Run runs a seed. It must fill the outcome's EventLog, Steps, Causes and Story only if withLog
-	// is true.
+	// Run runs a seed. If withLog is false, it may leave the outcome's EventLog, Steps, Causes and
+	// Story empty.
 	Run func(seed uint64, options O, withLog bool) Outcome
 	// Replay replays a trace, with the event log. It returns an error if a decision is invalid.
 	Replay func(trace Trace, options O) (Outcome, error)
@@ -70,9 +70,9 @@ type Shrunk struct {
 
 const (
 	defaultSeeds = 40
-	// To reach all of MustCover, a test runs at most coverageTries * Scenario.Seeds seeds. Another
-	// correct implementation has another timing, so the same seed gives it a different run. It must
-	// not fail only because a rare event happens a few seeds later.
+	// To reach all of MustCover, a test runs at most coverageTries * Scenario.Seeds seeds. The code
+	// under test may be a learner's. Its timing differs from ours, so a seed gives it another run.
+	// Correct code must not fail only because it reaches a rare point a few seeds later.
 	coverageTries = 5
 	// shrinkTime limits the shrinking of a trace. The result is the shortest failing run that was
 	// found in that time.

@@ -37,8 +37,8 @@ type sentence struct {
 	text string
 }
 
-// story returns the causes and the milestones of a run in the order of time. If they need more than
-// room lines, it keeps only the most important, and returns at most storyLines lines.
+// story returns the causes and the milestones of a run in the order of time, one in each line. If
+// their number exceeds the argument room, it keeps only the most important, in storyLines lines.
 func (s subject) story(causes, eventLog []string, room int) (lines []string) {
 	sentences := allSentences(causes, eventLog)
 	if len(sentences) > room {
@@ -158,7 +158,7 @@ func (s subject) lastEvents(eventLog []string, n int) (events []string) {
 
 // heartbeats has the content of the last heartbeat that was sent or received on each link. The
 // event "gets 1->2 Heartbeat t1 round 3 commit 4" has the link "gets 1->2". Its content is the term
-// and the commit index, without the round, because a new round alone is no news.
+// and the commit index. The round only numbers the heartbeats, so a new round alone is no news.
 type heartbeats map[string]string
 
 // repeats records an event, and reports whether it is a heartbeat without news, or the response to

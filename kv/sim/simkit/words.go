@@ -19,8 +19,8 @@ type Words struct {
 // More reports whether a word is left.
 func (w *Words) More() bool { return len(w.rest) > 0 }
 
-// Reject records an error: the decision has the word got where the parser expects want. An empty
-// got means that the decision has ended.
+// Reject records an error. The argument want describes what the parser expects. The argument got is
+// the word that it has found instead, or "" at the end of the decision.
 func (w *Words) Reject(want, got string) {
 	switch {
 	case w.err != nil: // keep the first error

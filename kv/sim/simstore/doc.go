@@ -11,11 +11,12 @@
 //	the driver calls             the store does                  the Environment gets
 //
 //	Deliver                      adds an event to the inbox
-//	Turn                         handles the inbox: Effects
+//	Turn                         lets the core handle the
+//	                             inbox, and fills Effects
 //	Step, once for each effect   writes a disk, or               WroteLog, WroteData
 //	                             passes something on, or         Publish, Send, Answer, ...
 //	                             prepares background work        StartJob, StartStream
-//	EndTurn                      tells the core: Done
+//	EndTurn                      calls the core's Done
 //
 //	Job.Step, until it is done   writes one batch, or syncs      WroteLog, WroteData
 //	Job.Report                   tells the core the result       Receive

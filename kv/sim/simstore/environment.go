@@ -19,7 +19,7 @@ type Environment interface {
 	// Store.Deliver.
 	Receive(e store.Event)
 
-	// Publish gets the views that readers find from now on.
+	// Publish gets new views of replicas: the state against which reads are checked from now on.
 	Publish(views []replica.View)
 	// Send hands a message to the network.
 	Send(m *replica.Message)

@@ -38,8 +38,8 @@ func (j *Job) Step() (done bool) {
 // disk, but the core doesn't know that yet.
 func (j *Job) Report() { j.report() }
 
-// newJob returns a job whose Report delivers the event success, or reports a disk failure if the
-// job has failed. The caller sets the job's step function.
+// newJob returns a job whose Report delivers the event in the argument success. If the job has
+// failed, Report reports a disk failure instead. The caller sets the job's step function.
 func (s *Store) newJob(e store.Effect, success store.Event) *Job {
 	j := &Job{Effect: e}
 	j.report = func() {

@@ -22,8 +22,8 @@ type Cluster struct {
 	FormatTS func(ts uint64) string
 	// Cover counts that a run has reached a coverage point.
 	Cover func(point string)
-	// AdjustPrewrite may change a part of a prewrite before it is sent. repeated says that the keys
-	// were in an earlier round.
+	// AdjustPrewrite may change a part of a prewrite before it is sent. The argument repeated is
+	// true if the keys were in an earlier round.
 	AdjustPrewrite func(part *txn.PrewriteRequest, repeated bool)
 
 	allKeys [][]byte

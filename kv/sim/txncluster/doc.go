@@ -1,6 +1,6 @@
 // Package txncluster implements percolator.Cluster for all simulations of transactions. It turns
-// each call of a transaction into commands for single regions, repeats the commands that fail, and
-// joins their results. A simulation supplies only the [Network].
+// each call of a transaction into commands for single regions, repeats the commands that get no
+// result, and joins the results. A simulation supplies only the [Network].
 //
 //	package percolator ──► Cluster ──► Network.Round ──► Command.Execute ──► package txn
 //	                       commands,   regions, delays,  at the store that

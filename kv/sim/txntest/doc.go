@@ -1,10 +1,15 @@
 // Package txntest runs the real transaction client against the real commands, in one thread and
 // from one seed, and checks snapshot isolation. It has no Raft, so a seed takes milliseconds.
 //
-//	clients: percolator      network                   leaders of regions                one engine for all
-//	transactions ──────────► requests are lost, late, ──► txn.Timestamps ──► package txn ──► batch
-//	the collector ◄───────── repeated, or fail;                                               │
-//	crashes, pauses          responses are lost                                   history ◄───┘
+//	clients            run transactions with package percolator; they may crash or pause
+//	   ▼
+//	network            loses, delays and repeats requests; loses responses
+//	   ▼
+//	a region's leader  runs the command with txn.Timestamps and package txn, or fails
+//	   ▼
+//	engine             takes the command's batch; all stores share it
+//	   ▼
+//	history            records each commit in the batch
 //
 // Package txncluster turns the calls of a client into requests, and network.go carries them.
 //
@@ -13,9 +18,10 @@
 // mostly chooses a safe point next to the start or the commit of some transaction, and it tells
 // only some of the stores about the safe point.
 //
-// Clients also send what only TiKV's client sends: inserts, keys that are only checked, unlocked
-// keys in pessimistic transactions, locks without Force, and fast commits without a new timestamp.
-// Requests that meet locks wait in the stores (package lockwait).
+// Clients also send what only TiKV's client sends: inserts, keys that are not written but only
+// checked for having no value, unlocked keys in pessimistic transactions, lock requests without
+// Force, and fast commits (async or in one phase) without a new timestamp. Requests that meet locks
+// wait in the stores (package lockwait).
 //
 // Each seed turns on only some of these faults and features, at rates of its own (swarm.go). A bug
 // may need a certain combination of them, and another fault or feature often prevents the bug from
@@ -41,6 +47,7 @@
 // # What it leaves out
 //
 // Commands run one at a time, so there are no latches. Only deadlocks within a store are found. All
-// stores share their data: package sim has the replicas. A key that is only checked always travels
-// with the primary, because no store can make the other case safe (doc/bugs-we-had.md).
+// stores share their data: package sim has the replicas. A key that is only checked is always in
+// the same request as the primary. In a request of its own the check would be unsafe with async
+// commit, whatever the store does (doc/bugs-we-had.md).
 package txntest

@@ -197,8 +197,8 @@ func (h *history) check() {
 	versions := map[string][]version{} // by key
 	for _, t := range h.transactions {
 		h.checkOutcome(t)
-		// A transaction that has committed has passed its check, which counts as a read that found
-		// no value.
+		// If the transaction has committed, a store has found that the key t.checks has no value.
+		// That counts as a read.
 		if t.checks != nil && len(h.committed[t.startTS]) > 0 {
 			h.reads = append(h.reads, observation{key: string(t.checks), ts: t.startTS})
 		}

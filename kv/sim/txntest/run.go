@@ -33,8 +33,9 @@ const (
 
 	// maxHiddenMillis is how far the timestamp of a fast commit may be ahead of the scheduler. A
 	// read at a future timestamp (see readAhead) raises the commit timestamp, and new transactions
-	// don't see the commit until the scheduler has caught up. The limit allows 10 ms for each
-	// attempt of the prewrite.
+	// don't see the commit until the scheduler has caught up. A store accepts a commit timestamp
+	// up to 10 ms ahead without asking the scheduler. The limit allows that much for each of the
+	// maxAttempts attempts of a prewrite.
 	maxHiddenMillis = 50
 
 	// finishSteps is how many events the last client may take to end all locks.
