@@ -93,10 +93,11 @@ func committed(lock mvcc.Lock) mvcc.Write {
 
 // extendCommit completes the record *write, which will replace lock at commitTS.
 //
-// The key may already have a record at commitTS. In a fast commit the stores choose the commit
-// timestamp, so it may equal a timestamp of another transaction. If that record is a rollback,
-// *write replaces it and gets the flag OverlappedRollback. If the record is a commit, it must stay,
-// and extendCommit fails.
+// In an async commit (fast_commit.go) the stores compute the commit timestamp, so it is not unique:
+// another transaction may have started or committed at the same timestamp. The key may therefore
+// already have that transaction's record at commitTS. If the record is a rollback, *write replaces
+// it and gets the flag OverlappedRollback. If the record is a commit, it must stay, and
+// extendCommit fails.
 //
 // Errors: ErrBadTimestamp if another transaction has committed the key at commitTS; any error of
 // the reader.

@@ -13,7 +13,8 @@
 //
 //	client                     store 1: key a, the primary        store 2: key b
 //	start = 10
-//	Prewrite ────────────────► lock a ───────────────────────────► lock b             first phase: all keys, in parallel
+//	Prewrite a ──────────────► lock a                                                 first phase: all keys, in parallel
+//	Prewrite b ──────────────────────────────────────────────────► lock b
 //	commit = 15
 //	Commit a ────────────────► lock a becomes version a@15                             this is the instant of the commit
 //	Commit b ────────────────────────────────────────────────────► b@15               second phase, in the background

@@ -165,7 +165,7 @@ func (e *TooOldError) Error() string {
 }
 
 // PrimaryMismatchError means that the caller has named a key as the primary, but the key is locked
-// as a secondary. Ask the primary of Lock.
+// as a secondary. Ask Lock.Primary instead.
 type PrimaryMismatchError struct {
 	Key  []byte
 	Lock mvcc.Lock

@@ -19,9 +19,9 @@ type FastCommit struct {
 	OnePC       bool     // the request contains the whole transaction
 
 	// MaxReadTS is at least the timestamp of every read that this store has served, and the start
-	// timestamp of every transaction that it has rolled back. If a read arrives after the
-	// prewrite's snapshot and is below the resulting timestamp, it must wait until the batch is
-	// written. Timestamps.Prewrite sets it.
+	// timestamp of every transaction that it has rolled back. Timestamps.Prewrite sets it. A read
+	// that arrives later is not counted, and may be at or above the resulting commit timestamp. So
+	// a later read of the request's keys must wait until the batch is written.
 	MaxReadTS uint64
 
 	// MaxCommitTS is the highest timestamp that the client accepts for a fast commit. If the store
@@ -34,8 +34,9 @@ type FastCommit struct {
 //   - The client has asked for no fast commit.
 //   - The commit timestamp would be above MaxCommitTS.
 //   - A part of the transaction was prewritten for two phases.
-//   - The request locks some keys and only checks others. A check leaves no record, so a repeated
-//     check may fail although the first request has committed the transaction.
+//   - The request locks some keys and only checks others (OpCheckNotExists). A check leaves no
+//     record. If the request is repeated, the check runs again, and may fail although the first
+//     request has committed the transaction.
 //
 // A key that was prewritten before keeps its timestamp, because other clients may have seen it.
 func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
@@ -67,7 +68,8 @@ func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 		}
 	}
 
-	// The request's own bounds apply only if it adds a lock.
+	// The bounds and checks of the request apply only if it adds a lock. Without a new lock, other
+	// clients could not learn of a higher timestamp, or of a fallback to two phases.
 	if added {
 		ts = max(ts, req.MinCommitTS, req.ForUpdateTS+1, req.MaxReadTS+1)
 		tooHigh := req.MaxCommitTS > 0 && ts > req.MaxCommitTS

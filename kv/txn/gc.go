@@ -54,9 +54,9 @@ func FindGarbage(snap engine.Snapshot, start []byte, safePoint uint64) (keys [][
 }
 
 // CollectGarbage returns the batch that removes the records that no reader at or above safePoint
-// sees. Of a key's records at or below safePoint, only the newest put or delete matters. It stays
-// if it is a put, and all other such records are removed. There is one exception: a put directly
-// below an imported put stays, for FindDuplicates.
+// sees. It removes all of a key's records at or below safePoint, except the put that a read at
+// safePoint sees, if there is one. If Import has written a put that stays, the put directly below
+// it stays too, for FindDuplicates.
 //
 // Every lock of a transaction that began at or below safePoint must have been resolved before: see
 // ScanLocks.

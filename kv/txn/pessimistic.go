@@ -38,8 +38,8 @@ type LockRequest struct {
 	ReturnValues bool // return the values of the keys
 	OnlyIfExists bool // don't lock keys without a value
 
-	// Force locks keys that have a version above ForUpdateTS, too. Such a key is locked and read at
-	// the commit timestamp of that version. The version remains a conflict if NotExists or
+	// With Force, a version above ForUpdateTS is no conflict: the key is locked and read at the
+	// commit timestamp of that version. The version remains a conflict if NotExists or
 	// OnlyIfExists forbids the lock.
 	Force bool
 }

@@ -24,8 +24,8 @@ type target struct {
 	// review sets these:
 	existing *mvcc.Lock // the transaction has prewritten the key before: its lock and its value stay as they are
 	replaced *mvcc.Lock // the pessimistic lock that the new one replaces, or nil
-	// above is a timestamp that the commit timestamp must exceed. The key may have records up to
-	// this timestamp that are no conflict.
+	// The commit timestamp must exceed target.above. In a pessimistic transaction, the key may
+	// have records that are newer than StartTS and yet no conflict, up to this timestamp.
 	above      uint64
 	lastChange mvcc.LastChange // for the new lock; set only for OpLock
 	assertion  error           // the result of checkAssertion
@@ -130,7 +130,8 @@ func (req *PrewriteRequest) pessimisticVerdict(m Mutation, refusal error) error 
 
 // checkUnlocked checks a key that a pessimistic transaction writes with CheckNothing. Such a key
 // has no lock, because the transaction's lock on another key protects it. The result is the
-// timestamp of the key's newest record. It is 0 if there is no record, and for all other keys.
+// timestamp of the key's newest record, or 0 if there is none. In an optimistic transaction, or
+// with another Check, checkUnlocked does nothing and returns 0.
 //
 // A commit above ForUpdateTS shows that the protection has failed. As in TiKV, only a repeated
 // request looks for such a commit. The error is then PessimisticLockNotFoundError.

@@ -61,10 +61,10 @@ func (l *keyList) add(key []byte) {
 
 func (l *keyList) full() bool { return len(l.keys) >= maxFoundKeys || l.bytes >= maxFoundBytes }
 
-// FindLocks returns a limited number of keys from start on that are locked by the transactions in
-// ended. The keys of that map are start timestamps: see Resolve. next is the start for the next
-// call, or nil at the end of the range. An empty start is the first key. Errors come from the
-// snapshot.
+// FindLocks returns a limited number of keys that are locked by transactions that have ended. The
+// map "ended" lists these transactions by start timestamp: see Resolve. The search begins at the
+// argument start, or at the first key if that is empty. The result next is the start for the next
+// call, or nil at the end of the range. Errors come from the snapshot.
 func FindLocks(snap engine.Snapshot, start []byte, ended map[uint64]uint64) (keys [][]byte, next []byte, err error) {
 	var found keyList
 	err = mvcc.WalkLocks(snap, mvcc.NewBound(start), nil, func(key mvcc.Key, lock *mvcc.Lock) (bool, error) {

@@ -98,12 +98,13 @@ func removeLock(batch *engine.Batch, key mvcc.Key, lock *mvcc.Lock) {
 }
 
 // recordRollback adds the rollback record of a transaction to the batch. lockedByOther says that
-// another transaction has a lock on the key. That transaction may still commit below startTS, so
-// the record's LastChange stays unknown. Errors come from the reader.
+// another transaction has a lock on the key. That transaction may still commit below startTS.
+// The record's LastChange, which points to the last put or delete below it, would then be wrong, so
+// it stays unknown. Errors come from the reader.
 //
-// The rollback record belongs at startTS. Another transaction's fast commit may have written a
-// version at exactly that timestamp. Then that version stays, and gets the flag OverlappedRollback,
-// which stands for the rollback.
+// The rollback record belongs at startTS. Another transaction may have committed at exactly that
+// timestamp, if a store has chosen it (fast_commit.go). Then that version stays, and gets the flag
+// OverlappedRollback, which stands for the rollback.
 func recordRollback(reader *mvcc.Reader, batch *engine.Batch, key mvcc.Key, startTS uint64, lockedByOther bool) error {
 	other, found, err := reader.At(key, startTS)
 	if err != nil {

@@ -58,8 +58,8 @@ type Status struct {
 //   - It raises MinCommitTS of the lock above CallerStartTS, so that the caller doesn't have to
 //     wait for the commit. This is for locks that have a MinCommitTS: their clients can handle a
 //     raised value.
-//   - It never does either to an async commit. Its secondaries decide the outcome: see
-//     CheckSecondaryLocks.
+//   - It does neither to an async commit, unless req.ForceSyncCommit is set. The secondaries of
+//     such a transaction decide its outcome: see CheckSecondaryLocks.
 //
 // Errors: TxnNotFoundError, PrimaryMismatchError; ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp;
 // errors from the snapshot.

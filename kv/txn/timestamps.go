@@ -199,8 +199,8 @@ type Allocator struct {
 	TryAllocate func() (uint64, error) // may fail early; for callers that can do without the timestamp
 }
 
-// Prewrite sets req.MaxReadTS and calls prewrite, which is the function Prewrite except in tests.
-// The snapshot was taken in leadership l.
+// Prewrite sets req.MaxReadTS and calls its argument prewrite. Except in tests, that argument is
+// this package's function Prewrite. The snapshot was taken in leadership l.
 //
 // A fast commit falls back to two phases in two cases. Either the store needs a timestamp from the
 // scheduler and gets none, or the commit would land in the future. The second case shows only in

@@ -113,7 +113,8 @@ func (s *simulation) restartStore() {
 
 // readAhead reads a key at a timestamp that the scheduler has not allocated yet.
 func (s *simulation) readAhead() {
-	limitsMillis := []uint64{10, slowMillis} // stores notice only a read that is far ahead
+	// A store notices a read only if it is more than 10 ms ahead. The two limits cover both cases.
+	limitsMillis := []uint64{10, slowMillis}
 	maxAheadMillis := limitsMillis[s.random.IntN(len(limitsMillis))]
 	r := s.regions[s.random.IntN(len(s.regions))]
 	ts := s.lastTS + s.random.Uint64N(maxAheadMillis*millisecond)

@@ -83,7 +83,7 @@ func (c *client) adjustPrewrite(part *txn.PrewriteRequest, repeated bool) {
 	}
 	twoPhases := !part.AsyncCommit && !part.OnePC
 	if twoPhases && c.chance(20) {
-		part.MinCommitTS = 0 // readers can't push the commit, and have to wait
+		part.MinCommitTS = 0 // readers can't raise the commit timestamp above their own, and have to wait
 	}
 }
 

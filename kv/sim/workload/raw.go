@@ -52,9 +52,11 @@ func (c *Client) Call(ctx context.Context) error {
 	return c.count("raw calls", err)
 }
 
-// record adds the operations of a call that began at the time called and has just returned err. It
-// returns err. A write with an unknown outcome may take effect at any later time, so it is recorded
-// as never returning. Other failed operations have no effect, and are not recorded.
+// record adds the operations of a call that has just returned err, and returns err. The argument
+// called is the time at which the call began.
+//
+// A write with an unknown outcome may take effect at any later time, so it is recorded as never
+// returning. Other failed operations have no effect, and are not recorded.
 func (c *Client) record(called int64, err error, ops ...operation) error {
 	returned := c.next()
 	c.mu.Lock()

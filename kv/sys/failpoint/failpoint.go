@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// ErrInjected is the error of a point whose task is fail.
+// ErrInjected is the error of a point whose task is "fail".
 var ErrInjected = errors.New("injected failure")
 
 // State describes a fail point.
@@ -48,8 +48,8 @@ type action struct {
 	replaced chan struct{} // is closed when the point gets another action
 }
 
-// NewSet returns fail points that are all off. The task crash calls crash, after it has logged the
-// name of its point.
+// NewSet returns fail points that are all off. A point with the task "crash" logs its name, and
+// then calls the function in the argument crash.
 func NewSet(names []string, log *slog.Logger, crash func()) *Set {
 	return &Set{names: names, log: log, crash: crash, actions: map[string]*action{}}
 }

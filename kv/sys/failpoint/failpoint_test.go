@@ -15,7 +15,7 @@ import (
 )
 
 // newSet returns a Set with the points "a" and "b". Point "a" has the given action, and point "b"
-// is off. The task crash only increments *crashes.
+// is off. The task "crash" only increments *crashes.
 func newSet(t *testing.T, action string) (s *Set, crashes *int) {
 	t.Helper()
 	crashes = new(int)

@@ -84,7 +84,7 @@ var parentThread = sync.OnceValue(func() chan<- func() {
 })
 
 // Start starts a program with arguments, and doesn't wait until it serves. The program's standard
-// error is appended to the file with the path log.
+// error is appended to a file, whose path is the argument log.
 func Start(p Program, log string, args ...string) (*Process, error) {
 	cmd, err := p.command(context.Background(), args)
 	if err != nil {

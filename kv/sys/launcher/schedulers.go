@@ -75,7 +75,7 @@ func (c *Cluster) peerAddrs() (addrs []string) {
 }
 
 // StartSchedulers starts the schedulers that don't run, and waits until they serve. It starts them
-// at once, because a scheduler serves only when a majority runs.
+// in parallel, because a scheduler serves only when a majority runs.
 func (c *Cluster) StartSchedulers(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

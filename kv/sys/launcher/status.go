@@ -198,8 +198,8 @@ func checkReplicas(states []StoreState) error {
 	return errors.New(problem)
 }
 
-// Poll repeats try until it succeeds. When ctx ends, Poll returns the last error that try has
-// returned before the end of ctx, because a later error would only say that ctx has ended.
+// Poll calls the function try until it succeeds. When ctx ends, Poll returns the last error from
+// before the end of ctx, because a later error would only say that ctx has ended.
 func Poll(ctx context.Context, try func() error) (last error) {
 	for {
 		err := try()

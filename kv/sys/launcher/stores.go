@@ -45,8 +45,8 @@ func (s *store) release() {
 }
 
 // AddStores starts n new stores, one after the other. So the first three stores of a cluster have
-// the ids 1, 2 and 3. Later stores have greater ids, because replicas take their ids from the same
-// sequence.
+// the ids 1, 2 and 3. A fourth store need not get the id 4, because new replicas have taken ids
+// from the same sequence by then.
 func (c *Cluster) AddStores(ctx context.Context, n int) error {
 	for range n {
 		if _, err := c.AddStore(ctx); err != nil {

@@ -13,8 +13,8 @@ import (
 )
 
 // warningTime is how long before its expiry a certificate causes a warning. A short-lived
-// certificate causes the warning only in the last fifth of its life, because it is usually renewed
-// after two thirds.
+// certificate causes the warning only in the last fifth of its life. It is usually renewed after
+// two thirds, so the warning comes only if that renewal is overdue.
 const warningTime = 30 * 24 * time.Hour
 
 // certificates is what the files have contained at one time.
@@ -93,8 +93,8 @@ func (t *TLS) reload() (*certificates, error) {
 }
 
 // Check reads the files, and reports a problem: a certificate has expired or expires soon, or new
-// files can't be used. what describes the problem, and remedy says what to do. Both are empty if
-// all is well. critical means that new connections fail.
+// files can't be used. The first result describes the problem, and the second says what to do. Both
+// are empty if all is well. The result critical is true if new connections fail.
 func (t *TLS) Check() (what, remedy string, critical bool) {
 	if t == nil {
 		return "", "", false

@@ -128,8 +128,9 @@ func (t *TLS) Listener(lis net.Listener) net.Listener {
 	}
 	return tls.NewListener(lis, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		c := t.Config()
-		// With this order only gRPC clients get HTTP/2, because they offer nothing else. A port
-		// that serves gRPC and HTTP tells them apart by the protocol.
+		// The server picks the first of these protocols that the client offers. So only gRPC
+		// clients get HTTP/2, because they offer nothing else. A port that serves both gRPC and
+		// HTTP tells their clients apart by this protocol.
 		c.NextProtos = []string{"http/1.1", "h2"}
 		return c, nil
 	}})

@@ -104,7 +104,7 @@ func TestGenerateOverwritesNothing(t *testing.T) {
 	assert.ErrorContains(t, err, "name a new directory")
 }
 
-// replace overwrites the files in to with the files in from.
+// replace copies the three files of the argument "from" over the files of the argument "to".
 func replace(t *testing.T, to, from Files) {
 	t.Helper()
 	for target, source := range map[string]string{

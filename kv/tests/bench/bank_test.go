@@ -30,8 +30,8 @@ func (k bank) String() string { return fmt.Sprint(k.accounts, " accounts") }
 // account returns the key of an account. The first letter is one of three, and decides the region.
 func account(n int) []byte { return fmt.Appendf(nil, "%c%d", 'a'+n%3, n) }
 
-// A transfer moves 1 between two accounts for client c, and repeats that until it commits. It calls
-// attempt whenever it begins.
+// A transfer moves the amount 1 between two accounts for client c. It retries until it commits, and
+// calls the function attempt at the start of each try.
 type transfer func(ctx context.Context, c int, from, to []byte, attempt func()) error
 
 // BenchmarkBank measures transfers with three replicas, and compares them with etcd's optimistic

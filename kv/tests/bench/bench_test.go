@@ -61,8 +61,8 @@ func BenchmarkGet(b *testing.B) {
 	everyLayer(b, func(s store, c, n int) error { return s.get(key(n*31 + c)) })
 }
 
-// everyLayer measures do on each engine and at each layer. do performs the n-th operation, for
-// client c.
+// everyLayer measures an operation on each engine and at each layer. The function "do" performs the
+// n-th operation, for client c.
 func everyLayer(b *testing.B, do func(s store, c, n int) error) {
 	for _, name := range open.Names {
 		b.Run(name, func(b *testing.B) {
@@ -74,7 +74,7 @@ func everyLayer(b *testing.B, do func(s store, c, n int) error) {
 	}
 }
 
-// everyCount measures do on one store with each number of clients.
+// everyCount measures the function "do" on one store, with each number of clients.
 func everyCount(b *testing.B, s store, do func(s store, c, n int) error) {
 	for _, clients := range clientCounts {
 		b.Run(fmt.Sprint(clients), func(b *testing.B) {

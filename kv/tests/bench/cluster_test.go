@@ -135,10 +135,14 @@ var (
 // BenchmarkCluster measures puts and linearizable gets with three replicas. Every round runs all
 // systems, one at a time, so that an idle system doesn't disturb the one being measured:
 //
-//	etcd    a three-member etcd: put; get, which asks a quorum; stale, a serializable get from one member
-//	unary   our stores, leases on, one call each: put; get; log, a get that first commits a log entry
-//	frames  the same stores, many requests in a frame: put; get
-//	index   our stores, leases off, one call each: get, which asks a quorum as etcd's does
+//	system   what it is                                                 operations
+//	etcd     three members of etcd; a get asks a quorum                 put, get, stale
+//	unary    our stores with leases; one gRPC call for each request     put, get, log
+//	frames   the same stores; many requests in one message of a stream  put, get
+//	index    like unary, but without leases; a get asks a quorum        get
+//
+// The operation "stale" is a serializable get from one member. The operation "log" is a get that
+// first commits a log entry.
 //
 // At the end it prints the medians of all rounds as the table that doc/measurements.md has.
 func BenchmarkCluster(b *testing.B) {

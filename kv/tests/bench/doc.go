@@ -13,9 +13,9 @@
 //	cd kv/tests/bench && go test -bench 'Put/pebble/.*/100' -benchtime 5s
 //
 // BenchmarkCluster compares three replicas with three members of etcd (go.etcd.io/etcd/server/v3,
-// one process each). Each round measures puts and linearizable gets on one system after the other.
-// Both sync every disk before they acknowledge a put. The benchmark ends with a table of the
-// medians.
+// one process each). It measures puts and linearizable gets on one system after the other. Both
+// sync every disk before they acknowledge a put. The flag -rounds says how often all of that is
+// measured, and the benchmark ends with a table of the medians.
 //
 //	cd kv/tests/bench && go test -bench Cluster -rounds 5
 //	cd kv/tests/bench && go test -bench 'Cluster/./(etcd|lease)/.*/put/100' -rounds 5
@@ -37,10 +37,10 @@
 //
 //	ops/s           operations per second, of all clients together
 //	p50-µs, p99-µs  median and 99th percentile of the latency
-//	servers-cpu-µs  processor time of all servers of a system per operation, including the scheduler
+//	servers-cpu-µs  processor time of all three stores, or members of etcd, per operation
 //	server-cpu-µs   processor time of the server per operation
-//	client-cpu-µs   processor time of this process per operation: the load generator, the client, and for Engine the
-//	                engine
+//	client-cpu-µs   processor time of this process per operation: the load generator and the client; for Engine
+//	                also the engine, and with three stores also their scheduler
 //	syncs           pebble's syncs per operation: below 1 means that several puts shared one
 //
 // Times differ from machine to machine, and clients and server share its processors here. Compare

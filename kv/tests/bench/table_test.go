@@ -1,4 +1,5 @@
-// The table in which benchmarks collect the results of all rounds, and print their medians.
+// The table in which benchmarks collect the results of all rounds, and print their medians. A
+// round is one repetition of all measurements of a benchmark: see the flag -rounds.
 
 package bench
 

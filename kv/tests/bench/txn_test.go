@@ -154,8 +154,8 @@ func write(b *testing.B, ctx context.Context, c *client.Client, keys [][]byte, v
 	}
 }
 
-// measureTransactions measures one workload on one system, and adds the result to the table. all
-// has the keys that the workload chooses from.
+// measureTransactions measures one workload on one system, and adds the result to the table. The
+// argument all has the keys that the workload chooses from.
 func (t *table) measureTransactions(
 	b *testing.B, round int, name string, w workload, clients int, all [][]byte, s *system,
 ) {

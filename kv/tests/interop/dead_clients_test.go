@@ -88,7 +88,7 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 		die(t, dying, txn, death.async, keys[0], prewritten, death.committed)
 	})
 
-	// Another client touches the keys, beginning with the key first.
+	// Another client touches the keys, beginning with keys[first].
 	forAll(func(i, first int, writes bool) {
 		death := deaths[i]
 		keys := keys(i, first, writes)

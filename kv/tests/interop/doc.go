@@ -2,13 +2,15 @@
 // code of the exercises serves the same protocol, so these tests also show what a learner's own
 // store can do.
 //
-//	rawkv of client-go ─┐                       ┌──────────── kv serve ────────────┐      or: a scheduler, and three
-//	go-ycsb ────────────┼── gRPC, TiKV's own ──▶│ scheduler (pdpb.PD)              │          times kv serve --scheduler
+//	rawkv of client-go ─┐                       ┌──────────── kv serve ────────────┐
+//	go-ycsb ────────────┼── gRPC, TiKV's own ──▶│ scheduler (pdpb.PD)              │
 //	PD's own client ────┘   messages            │ store (tikvpb.Tikv) ── an engine │
 //	                                            └──────────────────────────────────┘
-//	guard: our .proto files ── compared, number by number ── the descriptors of TiKV's
 //
-// It is a module of its own, so that users of the servers don't download a client's dependencies.
+// Instead of this single process, many tests start a scheduler and three stores. Package guard
+// compares our .proto files with TiKV's, number by number.
+//
+// This is a module of its own, so that users of the servers don't download a client's dependencies.
 // One process can't link two sets of protobuf messages with the same names. So this module links
 // only TiKV's messages, and starts our servers as separate processes (package launcher).
 //

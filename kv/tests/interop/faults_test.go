@@ -95,7 +95,7 @@ func killed(t *testing.T, c *launcher.Cluster, l *load, ids []uint64) {
 	check(t, c.Restart(t.Context(), ids...))
 }
 
-// restarted ends stores with end and starts them again.
+// restarted calls the function end for each of the stores, and then starts them again.
 func restarted(t *testing.T, c *launcher.Cluster, ids []uint64, end func(id uint64) error) {
 	t.Helper()
 	for _, id := range ids {
@@ -149,8 +149,8 @@ func superseded(t *testing.T, c *launcher.Cluster, l *load) {
 	l.check(secret)
 }
 
-// transfer transfers leadership to another store and waits for it. It asks again, because another
-// transfer or an election can get in the way.
+// transfer transfers leadership to another store and waits until that store leads. It repeats the
+// request, because another transfer or an election can get in the way.
 func transfer(t *testing.T, c *launcher.Cluster) {
 	t.Helper()
 	to := othersOf(c, leaderOf(t, c))[0]
@@ -189,9 +189,9 @@ func othersOf(c *launcher.Cluster, id uint64) (ids []uint64) {
 }
 
 // Several goroutines increment a counter by compare-and-swap, while leadership moves after every 50
-// swaps. A swap is valid only for the value that its leader has read, so it must read again after a
-// change of the leader. In the end, the counter must include every acknowledged swap, and at most
-// the undetermined swaps in addition.
+// swaps. A store first reads the old value, and then writes the new one. If the leader changes in
+// between, the old value may be stale, and the write must not take effect. In the end, the counter
+// must include every acknowledged swap, and at most the undetermined swaps in addition.
 func TestCompareAndSwapIsAtomicDuringTransfers(t *testing.T) {
 	t.Parallel() // it mostly waits
 	const goroutines, moves = 8, 10

@@ -68,9 +68,9 @@ func TestGarbageCollection(t *testing.T) {
 	assert.ErrorContains(t, err, "GC life time is shorter than transaction duration")
 }
 
-// die runs a part of txn's commit, like a client that then crashes. It prewrites the keys in
-// prewritten, for an async commit if async is set. If committed is set, it also commits the
-// primary. The locks expire after 50 ms.
+// die runs a part of txn's commit, like a client that then crashes. The argument prewritten lists
+// the keys that it prewrites, and the argument async makes that the prewrite of an async commit. If
+// the argument committed is true, die also commits the primary. The locks expire after 50 ms.
 func die(
 	t *testing.T,
 	store *tikv.KVStore,

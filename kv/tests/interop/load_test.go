@@ -130,9 +130,9 @@ func (l *load) read(random *rand.Rand) {
 	}
 }
 
-// check reads a key. The value must not be older than the last acknowledged write of the same
-// writer. It may be older than acknowledged writes of other writers: the client repeats a write
-// that got no response, and the second copy can overwrite another writer's newer value.
+// check reads a key. The value names its writer, and must not be older than that writer's last
+// acknowledged write. It may be older than acknowledged writes of other writers: the client repeats
+// a write that got no response, and the second copy can overwrite another writer's newer value.
 func (l *load) check(c *counter) {
 	var least [writersPerKey]int64 // each writer's last acknowledged number before the read
 	for writer := range c.writers {

@@ -552,8 +552,8 @@ func check(t *testing.T, err error) {
 	require.NoError(t, err)
 }
 
-// eventually polls done until it reports true, and fails the test after limit. It is for changes
-// that the servers make in their own time, because a test can't set their clocks.
+// eventually polls the function done until it reports true, or fails the test at the time limit. It
+// is for changes that the servers make in their own time, because a test can't set their clocks.
 func eventually(t *testing.T, limit time.Duration, what string, done func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(limit)

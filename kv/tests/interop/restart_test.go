@@ -38,8 +38,9 @@ func TestClientSurvivesRestart(t *testing.T) {
 	}
 }
 
-// restart ends a standalone store with end while a client writes, and restarts the store. The same
-// client must then find all acknowledged writes and a key's time to live. The cluster keeps its id.
+// restart calls the function end to end a standalone store while a client writes, and restarts the
+// store. The same client must then find all acknowledged writes and a key's time to live. The
+// cluster keeps its id.
 func restart(t *testing.T, engine string, end func(*launcher.Cluster)) {
 	server := start(t, engine)
 	client := connect(t, server.SchedulerAddr())

@@ -47,8 +47,8 @@ func TestTransactionOptions(t *testing.T) {
 	}
 }
 
-// The leader proposes the commit and steps down without learning its outcome. The client must not
-// report a failure.
+// The leader proposes the commit while its followers are paused, so it steps down without learning
+// the outcome. The commit may still take effect, so the client must not report a failure.
 func testCommitWithoutQuorum(t *testing.T, cluster *launcher.Cluster, store *tikv.KVStore) {
 	followers := othersOf(cluster, leaderOf(t, cluster))
 	var paused atomic.Bool
@@ -85,7 +85,8 @@ func beginPessimistic(t *testing.T, store *tikv.KVStore, wait int64) (*transacti
 }
 
 // A transaction meets another transaction's lock. It must fail at once if it asks for no wait, and
-// with a timeout if it waits for 100 ms. client-go calls fair locking "aggressive locking".
+// with a timeout if it waits for 100 ms. The same holds with fair locking (see testFairLocking),
+// which client-go calls "aggressive locking".
 func testLockWaitTimes(t *testing.T, store *tikv.KVStore) {
 	holder, lock := beginPessimistic(t, store, kv.LockNoWait)
 	check(t, holder.LockKeys(t.Context(), lock, []byte("wait")))
@@ -161,8 +162,8 @@ func testAssertion(t *testing.T, store *tikv.KVStore) {
 	assert.ErrorAs(t, txn.Commit(t.Context()), new(*tikverr.ErrAssertionFailed))
 }
 
-// keysBackwards returns the keys that begin with name and a slash, without that prefix and in
-// reverse order.
+// keysBackwards returns the keys that have the prefix name+"/", without that prefix and in reverse
+// order.
 func keysBackwards(t *testing.T, snapshot *txnsnapshot.KVSnapshot, name string) (keys []string) {
 	snapshot.SetKeyOnly(true)
 	it, err := snapshot.IterReverse([]byte(name+"0"), []byte(name+"/")) // "0" follows "/"

@@ -86,7 +86,8 @@ func (p *Prompt) RunLine(ctx context.Context, line string) (command string, err 
 	return "", err
 }
 
-// runCommand runs a command without its backslash. It returns an unknown command for the shell.
+// runCommand runs a command, which is given without its backslash. If the prompt doesn't know the
+// command, runCommand returns it for the shell to run.
 func (p *Prompt) runCommand(ctx context.Context, command string) (string, error) {
 	name, rest, _ := strings.Cut(command, " ")
 	switch name {
@@ -98,8 +99,8 @@ func (p *Prompt) runCommand(ctx context.Context, command string) (string, error)
 		p.current = n
 		return "", nil
 	case "start":
-		// Add a semicolon in case it is missing. The line break ends a comment, which would hide
-		// it.
+		// Add a semicolon in case it is missing. Put it on a new line, so that it can't end up
+		// inside a line comment.
 		statements, unfinished := split(rest + "\n;")
 		if len(statements) != 1 || unfinished != "" {
 			return "", errors.New(`give one statement, on this line: \start DO SLEEP(5)`)

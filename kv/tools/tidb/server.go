@@ -35,9 +35,10 @@ type Server struct {
 	addr, status *launcher.Address // for clients of MySQL, and for TiDB's status server
 }
 
-// Bootstrap lets TiDB create its own tables on a new cluster, and run the statements of setup.
+// Bootstrap lets TiDB create its own tables on a new cluster. TiDB also runs the SQL statements in
+// the argument setup.
 //
-// By default each of those sixty tables would get a region. That takes longer, and hides the
+// By default each of TiDB's sixty tables would get a region. That takes longer, and hides the
 // regions of the user's tables among them. So Bootstrap starts a server with the setting
 // split-table turned off. TiDB reads that setting only at its start, so Bootstrap stops this server
 // again, and the caller starts another one.

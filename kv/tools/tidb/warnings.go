@@ -90,7 +90,7 @@ func dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	return conn, nil
 }
 
-// watchedConn is a connection that passes all bytes that it reads to last.
+// watchedConn is a connection that passes all bytes that it reads to a lastPacket.
 type watchedConn struct {
 	net.Conn
 	last *lastPacket

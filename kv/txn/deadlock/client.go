@@ -23,7 +23,7 @@ const (
 )
 
 // addressLife is how long the client uses the detector's address before it looks it up again. An
-// error is not enough to trigger the lookup, because a store that hangs sends no error.
+// error triggers a lookup too, but that alone would not do: a store that hangs sends no error.
 const addressLife = time.Second
 
 // Client reports waits to the detector. Its methods may be called from any goroutine.

@@ -103,7 +103,7 @@ func (d *Detector) add(wait lockwait.Wait) report {
 		if !found {
 			return added
 		}
-		// Add has not added the wait. If another wait is the victim, try again.
+		// The queue has not accepted the new wait. If the victim is another wait, try again.
 		victim := d.breakCycle(deadlock.Cycle)
 		if victim == wait.ID {
 			return added

@@ -6,11 +6,12 @@
 //	                                        └──► DeadlockError                                         ├─ Table.Written
 //	a read or prewrite meets a lock ► Table.Watch ──────────────► all of them try again ◄──────────────┘
 //
+// Table.Written tells the table that a lock is released, which wakes the waiting requests.
+//
 // A deadlock is a cycle of transactions each of which waits for a lock of the next one:
 //
 //	transaction 10 ── waits for key b, locked by ──► transaction 20
-//	       ▲                                              │
-//	       └───────── locked by, waits for key a ─────────┘
+//	transaction 20 ── waits for key a, locked by ──► transaction 10
 //
 // # Invariants
 //

@@ -108,8 +108,8 @@ func Victim(cycle []Wait) (at int) {
 	return at
 }
 
-// Free returns how many keys at the beginning of keys the request need not wait for. It takes the
-// arguments of Enqueue, but changes nothing.
+// Free returns the index of the first key that the request must wait for, or len(keys) if there is
+// none. It takes the arguments of Enqueue, but changes nothing.
 func (t *Table) Free(r *Request, keys []txn.LockKey, result error) int {
 	at, _ := t.firstBlocked(r, keys, result)
 	return at

@@ -19,8 +19,9 @@
 //     the stored keys sort as the users' keys do.
 //  2. A key has at most one lock. A transaction has at most one write record for a key.
 //  3. A long value exists as long as a lock or a put refers to it.
-//  4. A lock or rollback record may point to the last put or delete below it (LastChange). That
-//     pointer stays correct: no put or delete is later written between the two records.
+//  4. A write record that changes no value (KindLock, KindRollback) may point to the last put or
+//     delete below it (LastChange). That pointer stays correct: no transaction later writes a put
+//     or delete between the two records.
 //  5. The number of steps of a read doesn't depend on how many newer versions, or records of failed
 //     transactions, the key has.
 //  6. Results belong to the caller. A damaged record is engine.ErrCorrupt.

@@ -11,7 +11,8 @@ import (
 )
 
 // HighestTimestamp returns the highest timestamp of all locks, all write records and the safe
-// point, or 0. It ignores timestamps above limit. It reads every record, so it may take minutes.
+// point, or 0. In the records, it ignores timestamps above limit. It reads every record, so it may
+// take minutes.
 // Errors: the error of ctx; engine.ErrCorrupt; any error of the snapshot.
 func HighestTimestamp(ctx context.Context, snap engine.Snapshot, limit uint64) (uint64, error) {
 	highest, err := engine.SafePoint(snap)

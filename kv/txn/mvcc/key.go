@@ -64,10 +64,10 @@ func (k Key) appendAt(b []byte, ts uint64) []byte {
 }
 
 // splitVersion is the reverse of Key.At: for the stored key k.At(ts), it returns k and ts.
-//   - ts comes from the last 8 bytes of stored. These bytes have the timestamp with all bits
-//     inverted.
-//   - k is the part of stored before the timestamp. k shares its bytes with stored, and is not a
-//     copy. splitVersion doesn't decode k, and doesn't check its encoding.
+//   - ts comes from the last 8 bytes of the argument stored. These bytes have the timestamp with
+//     all bits inverted.
+//   - k is the part of the argument before the timestamp. k shares its bytes with the argument, and
+//     is not a copy. splitVersion doesn't decode k, and doesn't check its encoding.
 //
 // The error is engine.ErrCorrupt if len(stored) <= 8.
 func splitVersion(stored []byte) (k Key, ts uint64, err error) {
@@ -79,8 +79,8 @@ func splitVersion(stored []byte) (k Key, ts uint64, err error) {
 }
 
 // KeyOf returns the key to which a stored key of cf belongs. For a version or a value, that is the
-// stored key without its timestamp. The result shares its bytes with stored. KeyOf returns false
-// for a column family that transactions don't use.
+// stored key without its timestamp. The result shares its bytes with the argument. KeyOf returns
+// false for a column family that transactions don't use.
 //
 // A region may begin only at a key that KeyOf returns, so that a key's lock and all its versions
 // stay in one region.
@@ -95,8 +95,8 @@ func KeyOf(cf engine.CF, stored []byte) (Key, bool) {
 	return nil, false
 }
 
-// hasVersion reports whether stored is k.At(ts) for some timestamp. stored may be nil, or belong to
-// another key.
+// hasVersion reports whether its argument is k.At(ts) for some timestamp. The argument may be nil,
+// or belong to another key.
 func (k Key) hasVersion(stored []byte) bool {
 	return len(stored) == len(k)+timestampSize && bytes.HasPrefix(stored, k)
 }

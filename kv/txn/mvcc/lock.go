@@ -1,10 +1,12 @@
 // Lock: the record of a transaction in flight.
 //
-//	kind │ primary │ start timestamp │ TTL │ fields: v short value, f for-update timestamp, t size,
-//	                                                 c minimal commit timestamp, a secondaries of an async commit,
-//	                                                 l last change
+//	kind │ primary │ start timestamp │ TTL │ fields
 //
-// The first four parts are always there. Each field is optional, and begins with its letter.
+// The first four parts are always there. Each field is optional, and begins with its letter:
+//
+//	'v' short value             'c' minimal commit timestamp
+//	'f' for-update timestamp    'a' secondaries of an async commit
+//	't' size                    'l' last change
 //
 // The format is TiKV's (components/txn_types/src/lock.rs), without the fields of features that we
 // don't have.

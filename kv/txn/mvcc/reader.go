@@ -99,9 +99,9 @@ func (r *Reader) Change(key Key, ts uint64) (version Version, found bool, err er
 	}
 }
 
-// before returns the timestamp at which a read continues after v, a lock or rollback record. That
-// is the highest timestamp that an older put or delete can have. more is false if there can be
-// none.
+// before returns the timestamp at which a read continues after v, a write record of KindLock or
+// KindRollback. That is the highest timestamp that an older put or delete can have. The result more
+// is false if there can be none.
 //
 // The result is always below v.CommitTS, so that every read ends. A LastChange at or above
 // v.CommitTS counts as unknown.
@@ -131,9 +131,10 @@ func (r *Reader) LongValue(key Key, startTS uint64) ([]byte, error) {
 	return value, err
 }
 
-// LastChange returns the LastChange for a new lock or rollback record at ts. Its CommitTS is the
-// commit timestamp of the newest put or delete at or below ts, or 0 if there is none. Records is an
-// estimate of at least 1. The result holds only if the key gets no version below ts afterwards.
+// LastChange returns the LastChange for a new record of KindLock or KindRollback at ts. Its
+// CommitTS is the commit timestamp of the newest put or delete at or below ts, or 0 if there is
+// none. Its field Records is an estimate, and at least 1. The result holds only if the key gets no
+// version below ts afterwards.
 // Errors: any error from the snapshot, engine.ErrCorrupt.
 func (r *Reader) LastChange(key Key, ts uint64) (LastChange, error) {
 	newest, found, err := r.Newest(key, ts)

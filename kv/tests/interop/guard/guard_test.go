@@ -96,7 +96,7 @@ func TestGuardReportsEachKindOfMistake(t *testing.T) {
 	for _, test := range []struct {
 		name     string
 		file     string
-		old, new string // the mistake replaces the text old in the file by new
+		old, new string // a text in the file, and the mistake that replaces it
 		want     string // the difference that Compare must report
 	}{
 		{
