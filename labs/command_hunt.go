@@ -42,7 +42,7 @@ const huntLines = 14
 type hunt struct {
 	Stage   string `json:"stage"`
 	Test    string `json:"test"`    // the test that fails
-	Mistake string `json:"mistake"` // a hash of the mutant's name, which would give the answer away
+	Mistake string `json:"mistake"` // the mutant's name, hashed so that it doesn't give the answer away
 
 	scratch *workspace.Tree
 	stage   course.Stage
@@ -95,7 +95,7 @@ none. The exit status is 1 while a test fails after your repair.`,
 	return command
 }
 
-// findHunt returns the current hunt, or nil if there is none. The tree here can be the scratch copy
+// findHunt returns the current hunt, or nil if there is none. The argument can be the scratch copy
 // itself, or the tree that contains the scratch copy.
 func findHunt(here *workspace.Tree) (*hunt, error) {
 	for _, root := range []string{here.Root, filepath.Join(here.Root, workspace.ScratchDir)} {
@@ -183,7 +183,8 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 
 // huntOrder returns the tests of a stage in the order in which a hunt runs them. The tests that
 // reveal least about a mistake come first: the seeded runs of whole clusters, and then the seeded
-// tests of generated cases. The other tests follow if all is set, or if there is no seeded test.
+// tests of generated cases. The other tests follow if the argument all is true, or if there is no
+// seeded test.
 func huntOrder(s course.Stage, all bool) []course.Test {
 	var runs, generated, rest []course.Test
 	for _, t := range s.Tests {
@@ -296,7 +297,7 @@ func (h *hunt) printAnswer(out io.Writer) error {
 	fmt.Fprintf(out, "The mistake: %s.\nIts consequence: %s.\n", mistakes[i].Bug, mistakes[i].Consequence)
 	for _, edit := range mistakes[i].Edits {
 		fmt.Fprintf(out, "\nThe repair in %s:\n", edit.File)
-		// The repair undoes the mutant's edit, so New goes and Old returns.
+		// The repair undoes the mutant's edit: it removes edit.New, and restores edit.Old.
 		printLines(out, "-", edit.New)
 		printLines(out, "+", edit.Old)
 	}

@@ -21,8 +21,8 @@ import (
 	"tinykv/labs/internal/report"
 )
 
-// typed runs a command with words as its arguments and answers as its standard input. It returns
-// what the command has printed.
+// typed runs a command, and returns what it has printed. The slice words has the command's
+// arguments, and the string answers is its standard input.
 func typed(t *testing.T, command *cobra.Command, answers string, words ...string) (string, error) {
 	t.Helper()
 	var out bytes.Buffer

@@ -31,7 +31,7 @@ const traceDir = ".labs/traces"
 
 // runFlags are the flags of the commands that run graded tests.
 type runFlags struct {
-	run        string // selects tests: see only
+	run        string // selects tests: see runFlags.only
 	jobs       int
 	verbose    bool
 	race       bool
@@ -209,9 +209,10 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 // ownCode returns a [grade.Options.Fallback] if the learner has implemented all stages, except
 // perhaps for optimizations. Otherwise it returns nil.
 //
-// A learner's code may declare different types than the reference, so that the two don't compile
-// together. The fallback then tests all stages with the learner's code. Its overlays keep only the
-// hidden tests and the optimizations that the learner has not implemented.
+// Normally each stage is tested with an overlay: files that replace or add to the learner's, mostly
+// from the reference. But a learner's code may declare different types than the reference, so that
+// the two don't compile together. The fallback then tests all stages with the learner's code. Its
+// overlays keep only the hidden tests and the optimizations that the learner has not implemented.
 func ownCode(root string, overlays map[string]overlay.Files) (func(stage string) overlay.Files, error) {
 	var own []string // the files of the stages that the learner has implemented
 	for _, s := range course.Stages() {

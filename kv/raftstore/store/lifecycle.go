@@ -76,7 +76,7 @@ func (s *Store) checkAddress(msg *replica.Message) error {
 
 // maxEpochJump bounds how far a message's epoch may be ahead of ours. Each step of an epoch is a
 // log entry, so a correct peer is never that far ahead. Accepting such an epoch could cost a peer
-// its data, because a higher ConfVer can prove that the peer was replaced (isStalePeer).
+// its data, because a higher ConfVer can prove that the peer was replaced.
 const maxEpochJump = 1 << 32
 
 // epochTooFarAhead reports whether remote.ConfVer exceeds local.ConfVer, or remote.Version exceeds

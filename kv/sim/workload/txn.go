@@ -100,8 +100,8 @@ func (c *Client) run(ctx context.Context, ops func(*transaction) error) error {
 	return err
 }
 
-// Transact reads and writes up to four keys in a transaction with a random commit mode. The argument
-// delay is how long the first attempt waits before it commits.
+// Transact reads and writes up to four keys in a transaction with a random commit mode. The
+// argument delay is how long the first attempt waits before it commits.
 func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
 	err := c.run(ctx, func(t *transaction) error {
 		t.Mode = client.CommitMode(c.Random.IntN(3)) // OnePhase, AsyncCommit or TwoPhase

@@ -62,8 +62,8 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 	})
 	full := c.tableBytes()
 	execute(t, db, "DROP TABLE dropped",
-		// TiDB keeps a dropped table for at least ten minutes. So let it have been dropped long
-		// ago, and let the next collection be soon.
+		// TiDB keeps a dropped table for at least ten minutes. So pretend that the table was
+		// dropped long ago, and make the next collection start soon.
 		"UPDATE mysql.gc_delete_range SET ts = 1",
 		"DELETE FROM mysql.tidb WHERE variable_name = 'tikv_gc_leader_lease'",
 		"REPLACE INTO mysql.tidb VALUES ('tikv_gc_run_interval', '10s', '')")

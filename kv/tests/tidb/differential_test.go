@@ -239,9 +239,10 @@ func differences(answers pair[answer]) string {
 var pushedStep = regexp.MustCompile(
 	`^"[^"]*?(Selection|Projection|HashAgg|StreamAgg|TopN|Limit)[^"]*" "[^"]*" "cop\[tikv\]"`)
 
-// pushedWork matches a line of EXPLAIN with work that the reference must not push down. No setting
-// keeps a plain LIMIT out of the store, or a bare column as in WHERE c. So the pattern omits Limit,
-// and demands a "(" or ":" in the fifth column, which has the executor's expressions.
+// pushedWork matches a line of EXPLAIN with work that the reference must not push down. TiDB pushes
+// two things down whatever its settings: a plain LIMIT, and a condition that is only a column, as
+// in WHERE c. To let these pass, the pattern omits Limit, and demands a "(" or ":" in the line's
+// fifth field, which has the executor's expressions.
 var pushedWork = regexp.MustCompile(
 	`^"[^"]*?(Projection|Agg|TopN|Selection)[^"]*" "[^"]*" "cop\[tikv\]" "[^"]*" "[^"]*[(:]`)
 

@@ -28,8 +28,8 @@ const itemsTable = `CREATE TABLE lineitem (
 	l_shipdate DATE, l_comment VARCHAR(44),
 	KEY (l_partkey))`
 
-// writeItems writes a CSV file with random rows of itemsTable, and returns its path. The ids begin
-// at first. The file has the name that Lightning expects: DATABASE.TABLE.csv.
+// writeItems writes a CSV file with random rows of itemsTable, and returns its path. The ids count
+// up from the argument first. The file has the name that Lightning expects: DATABASE.TABLE.csv.
 func writeItems(t testing.TB, database string, first, rows int) string {
 	file, err := os.Create(filepath.Join(t.TempDir(), database+".lineitem.csv"))
 	require.NoError(t, err)
@@ -64,8 +64,8 @@ func startTool(t testing.TB, name string, args ...string) <-chan error {
 	return done
 }
 
-// startLightning imports a file in the physical mode, and compares checksums. settings go into the
-// section tikv-importer.
+// startLightning imports a file in the physical mode, and compares checksums. The argument
+// settings is added to the section [tikv-importer] of Lightning's configuration.
 func (c *cluster) startLightning(t testing.TB, file, settings string) <-chan error {
 	host, port, _ := net.SplitHostPort(c.servers[0])
 	status := queryOne[int](t, open(t, c.servers[0], "test"),

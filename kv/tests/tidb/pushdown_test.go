@@ -39,7 +39,8 @@ var itemQueries = []struct {
 // loadItems imports the table, in several regions, and returns its database.
 func loadItems(t testing.TB, addr string, rows int) *sql.DB {
 	conn := connect(t, open(t, addr, ""))
-	execute(t, conn, "SET GLOBAL tidb_enable_auto_analyze = OFF") // its scans and samples would count as the queries'
+	// The reads of an automatic ANALYZE would be measured together with the queries.
+	execute(t, conn, "SET GLOBAL tidb_enable_auto_analyze = OFF")
 	execute(t, conn, "DROP DATABASE IF EXISTS tpch", "CREATE DATABASE tpch", "USE tpch", itemsTable,
 		"ALTER TABLE lineitem DROP INDEX l_partkey",
 		fmt.Sprintf("SPLIT TABLE lineitem BETWEEN (0) AND (%d) REGIONS 4", rows))

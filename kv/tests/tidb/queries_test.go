@@ -53,7 +53,8 @@ var (
 	}
 
 	// columns are in every table. Floats that are summed are multiples of a power of two, so that
-	// their sums don't depend on the order. The column wild has other floats, and is never summed.
+	// their sums don't depend on the order. The column "wild" has other floats, and is never
+	// summed.
 	columns = []column{
 		{"i8", "TINYINT", number, strings.Fields("-128 -1 0 1 2 3 127")},
 		{"u16", "SMALLINT UNSIGNED", number, strings.Fields("0 1 2 200 255 256 65535")},
@@ -174,7 +175,7 @@ func (table sqlTable) setup(r *rand.Rand) []string {
 			value := func() string { return pick(r, c.values...) }
 			row = append(row, pick(r, value(), value(), value(), pick(r, value(), "NULL"))) // one in eight is NULL
 		}
-		rows = append(rows, "("+strings.Join(row, ", ")+", DEFAULT)") // DEFAULT is for the column twice
+		rows = append(rows, "("+strings.Join(row, ", ")+", DEFAULT)") // DEFAULT is for the generated column "twice"
 	}
 
 	var later []string
@@ -224,7 +225,8 @@ type generator struct {
 }
 
 // mergeHint matches the hint /*+ USE_INDEX_MERGE(table) */. The hint asks for a plan that TiDB
-// finds only if the store evaluates comparisons, so the reference can't follow it.
+// finds only if the store evaluates comparisons, so a TiDB that pushes nothing down can't follow
+// it.
 var mergeHint = regexp.MustCompile(`/\*\+ USE_INDEX_MERGE.*?\*/`)
 
 // forReference returns the query for a TiDB that pushes nothing down.
@@ -275,8 +277,8 @@ func generate(seed uint64, n int) query {
 	return q
 }
 
-// statement draws a statement, without its settings. table is the name of its table, and from is
-// that name with an optional index hint.
+// statement draws a statement, without its settings. The argument "table" is the name of its table.
+// The argument "from" is that name with an optional index hint.
 func (g *generator) statement(from, table string) query {
 	switch kind := g.IntN(22); {
 	case kind < 6: // a filter
@@ -383,9 +385,9 @@ func (g *generator) sortable() string {
 	}
 }
 
-// canonical wraps the SQL expression value, which has the type of column c. The result is the same
-// for all values that are equal in the column's collation, such as 'a' and 'A'. SQL doesn't say
-// which of these values a group shows.
+// canonical wraps an SQL expression of column c's type, so that it gives one result for all values
+// that are equal in the column's collation, such as 'a' and 'A'. SQL doesn't say which of these
+// values a group shows, so two correct servers could otherwise answer differently.
 func canonical(c column, value string) string {
 	if c.family == text {
 		return "WEIGHT_STRING(" + value + ")"
@@ -393,7 +395,7 @@ func canonical(c column, value string) string {
 	return value
 }
 
-// aggregate returns a call of an aggregate function. The columns wild and vec are never summed.
+// aggregate returns a call of an aggregate function. The columns "wild" and "vec" are never summed.
 func (g *generator) aggregate() string {
 	c := g.column()
 	switch f := pick(g.Rand, "COUNT", "SUM", "AVG", "MIN", "MAX", "BIT_XOR"); {
@@ -457,7 +459,8 @@ func (g *generator) condition(depth int) string {
 	case n == 8 || (n == 9 && c.family == text):
 		name := g.column(text).name
 		pattern := pick(g.Rand, patterns...)
-		// When TiDB copies a LIKE on this column's collation, the copy takes _ for one byte.
+		// In v9's collation, TiDB sometimes lets _ match a byte instead of a character: that
+		// happens when it has copied the LIKE expression. So avoid _ for this column.
 		if name == "v9" {
 			pattern = strings.ReplaceAll(pattern, "_", "%")
 		}

@@ -28,7 +28,7 @@ var updateWeights = flag.Bool("update", false, "write the files of weights inste
 const unweighable = 0x2cea1
 
 // weigh returns the weights of a collation, indexed by code point. The weight is nil for a code
-// point that is no character. db must have the table numbers, with the rows 0 to 1023.
+// point that is no character. db must have the table "numbers", with the rows 0 to 1023.
 func weigh(t *testing.T, db *sql.DB, collation string) [][]byte {
 	charset, _, _ := strings.Cut(collation, "_")
 	weightOf := func(text string) string {
@@ -46,7 +46,7 @@ func weigh(t *testing.T, db *sql.DB, collation string) [][]byte {
 				text = append(text, r)
 			}
 		}
-		// One query weighs the whole batch: row n of the table numbers picks the n-th character.
+		// One query weighs the whole batch: row n of the table "numbers" picks the n-th character.
 		// Cutting bytes is faster than cutting characters, so each character is padded with "a" to
 		// 5 bytes. That is the 4 bytes of the longest character, and at least one "a".
 		var padded []byte

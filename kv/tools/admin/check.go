@@ -67,8 +67,8 @@ func (r Regions) startCheck(ctx context.Context, regionID uint64) error {
 }
 
 // compare returns the checksum if all replicas have the same checksum at the same index, and that
-// index is greater than after. replicas[i] is the replica on stores[i]. The error is ErrRetry if a
-// replica has no checksum at such an index yet.
+// index is greater than the argument "after". replicas[i] is the replica on stores[i]. The error is
+// ErrRetry if a replica has no checksum at such an index yet.
 func compare(stores []uint64, replicas []statusapi.RegionStatus, after uint64) (statusapi.Checksum, error) {
 	first := replicas[0].Checksum
 	equal := true

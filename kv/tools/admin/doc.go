@@ -1,12 +1,12 @@
-// Package admin is the client of an administrator: it requests operators from the scheduler, as
+// Package admin is the client of an administrator: it asks the scheduler to change regions, as
 // pd-ctl does, and reads the status of stores.
 //
 //	shell, page ──► Regions ──► POST /pd/api/v1/operators ──► scheduler ──► orders ──► leader of the region
 //	                   └──────► GET /status, POST /check ───► stores
 //
 // An operator is a change of a region, such as the move of a replica. The scheduler plans every
-// operator (scheduler/balance). The type Regions only asks for an operator, and waits until the
-// scheduler sees the result.
+// operator (scheduler/balance), and sends each of its steps to the region's leader as an order. The
+// type Regions only asks for an operator, and waits until the scheduler sees the result.
 //
 // Recovery removes failed stores after the loss of a majority (recovery.go). It is the only change
 // that bypasses the operators.

@@ -35,8 +35,8 @@ func (f FailPoints) List(ctx context.Context, storeID uint64) (states []failpoin
 	return states, err
 }
 
-// call sends a request to the status address of a store, and passes the body of the response to
-// read.
+// call sends a request to the status address of a store, and passes the body of the response to the
+// function read.
 func (f FailPoints) call(
 	ctx context.Context, storeID uint64, method, path string, body io.Reader, read func(io.Reader) error,
 ) error {

@@ -35,7 +35,7 @@ func Command(ctx context.Context, tls *security.TLS, addr, path string, args url
 func ignoreBody(io.Reader) error { return nil }
 
 // call sends a request to target, which is HOST:PORT and a path. It passes the body of a successful
-// response to read.
+// response to the function read.
 func call(
 	ctx context.Context, tls *security.TLS, method, target string, body io.Reader, read func(io.Reader) error,
 ) error {
@@ -61,8 +61,8 @@ func callVia(
 		return read(resp.Body)
 	}
 
-	// The body explains the error. A store sends plain text. A scheduler sends a JSON string, which
-	// then replaces text.
+	// The body explains the error. A store sends plain text. A scheduler sends a JSON string: then
+	// Unmarshal succeeds, and overwrites the variable text.
 	line, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
 	text := strings.TrimSpace(string(line))
 	_ = json.Unmarshal(line, &text)

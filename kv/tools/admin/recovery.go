@@ -8,8 +8,8 @@
 //  5. Send the plan to each store, which rebuilds its regions and resumes.
 //  6. Wait until all regions have leaders.
 //
-// Each run makes a new plan from what the stores have now, because some stores may have carried out
-// the plan of an earlier run.
+// A run is one call of RemoveFailedStores. Each run makes a new plan from what the stores have now,
+// because some stores may have carried out the plan of an earlier, interrupted run.
 
 package admin
 
@@ -76,7 +76,7 @@ func (r Recovery) RemoveFailedStores(ctx context.Context, failed []uint64) error
 	return nil
 }
 
-// run carries out the steps from 2 on. confirmed is the plan that the user has confirmed.
+// run carries out the steps 2 to 6. The argument confirmed is the preview that the user has seen.
 func (r Recovery) run(ctx context.Context, failed []uint64, confirmed recovery.Plan) error {
 	for _, id := range failed {
 		fmt.Fprintf(r.Out, "removing store %d, once it has been silent for 20 s\n", id)
@@ -125,6 +125,7 @@ func (r Recovery) run(ctx context.Context, failed []uint64, confirmed recovery.P
 }
 
 // allocateIDs gets a new id from the scheduler for each rebuilt region and each spare of the plan.
+// A spare is a further copy of a rebuilt region's keys, which another store keeps.
 func (r Recovery) allocateIDs(ctx context.Context, plan *recovery.Plan) (err error) {
 	for i := range plan.Rebuild {
 		if plan.Rebuild[i].ID, err = r.Scheduler.AllocID(ctx); err != nil {
@@ -139,9 +140,11 @@ func (r Recovery) allocateIDs(ctx context.Context, plan *recovery.Plan) (err err
 	return nil
 }
 
-// stopAll stops all stores that are not tombstones, and returns their states. stop is the id of
-// this run. stopAll lists the stores again after it has stopped each store. A new store may have
-// joined since the survey, and as long as any store runs, replicas may move to the new store.
+// stopAll stops all stores that are not tombstones, and returns their states. The argument stop is
+// the id of this run.
+//
+// stopAll lists the stores again after it has stopped each store. A new store may have joined since
+// the preview, and until all stores have stopped, replicas may move to the new store.
 func (r Recovery) stopAll(ctx context.Context, stop uint64) (map[uint64]statusapi.RecoveryState, error) {
 	states := map[uint64]statusapi.RecoveryState{}
 	for {
@@ -165,8 +168,9 @@ func (r Recovery) stopAll(ctx context.Context, stop uint64) (map[uint64]statusap
 	}
 }
 
-// survey returns the states of the surviving stores: all stores that are neither in failed nor
-// tombstones. It is an error if a surviving store doesn't answer, or if a failed store answers.
+// survey returns the states of the surviving stores: all stores except tombstones and the stores
+// in the argument failed. It is an error if a surviving store doesn't answer, or if a failed store
+// answers.
 func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]statusapi.RecoveryState, error) {
 	stores, err := r.Scheduler.AllStores(ctx)
 	if err != nil {
@@ -315,8 +319,8 @@ func (r Recovery) show(plan recovery.Plan) {
 }
 
 // drive posts req to /recovery/stop or /recovery/resume of a store, as path says. It repeats that
-// until the store reports a RecoveryState whose Stop is want, and returns that state. want is the
-// id of the run for "stop", and 0 for "resume". The store may restart meanwhile.
+// until the store reports a state with state.Stop == want, and returns that state. The caller sets
+// want to the id of the run for "stop", and to 0 for "resume". The store may restart meanwhile.
 func (r Recovery) drive(
 	ctx context.Context, id uint64, path string, req statusapi.RecoveryState, want uint64,
 ) (state statusapi.RecoveryState, err error) {
@@ -355,7 +359,7 @@ func (r Recovery) awaitLeaders(ctx context.Context, failed []uint64) error {
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrRetry, err)
 		}
-		// Walk through the regions in the order of their keys. All keys before next have a leader.
+		// Walk through the regions in the order of their keys. All keys < next have a leader.
 		var next []byte
 		for _, info := range regions {
 			leader := info.Leader.StoreID
@@ -375,7 +379,7 @@ func (r Recovery) awaitLeaders(ctx context.Context, failed []uint64) error {
 	})
 }
 
-// retryStep repeats try as retry does, for at most recoveryStepLimit.
+// retryStep is the function retry with the time limit recoveryStepLimit.
 func retryStep(ctx context.Context, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryStepLimit)
 	defer cancel()

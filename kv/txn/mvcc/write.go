@@ -30,7 +30,7 @@ type Write struct {
 	// stands for both.
 	OverlappedRollback bool
 
-	LastChange LastChange // set in the record of a lock or a rollback
+	LastChange LastChange // only if Kind is KindLock or KindRollback
 }
 
 // Version is a write record with the timestamp at which it is stored.

@@ -472,7 +472,8 @@ func SecondariesText(status txn.SecondaryStatus) string {
 }
 
 // lockedText returns the result of the command lock. For each key it has the value, "exists" if the
-// value was not requested, or "none". "conflict TS" comes first if Force has passed a version.
+// value was not requested, or "none". "conflict TS" comes first if --force has locked the key in
+// spite of a newer version, at TS.
 func lockedText(locked []txn.LockedKey) string {
 	texts := []string{}
 	for _, l := range locked {

@@ -216,7 +216,7 @@ func (m *model) sort() {
 	m.loaded = slices.Sorted(maps.Keys(m.rows))
 }
 
-// loadedFrom returns the number of loaded rows from key start on.
+// loadedFrom returns the number of loaded rows whose key is >= start.
 func (m *model) loadedFrom(start string) int {
 	i, _ := slices.BinarySearch(m.loaded, start)
 	return len(m.loaded) - i

@@ -32,7 +32,7 @@ import (
 
 // settings are the values of the flags.
 type settings struct {
-	scheduler  string // address of a running placement driver; empty starts a server
+	scheduler  string // address of a running scheduler; empty starts a server
 	engine     string // the engine of a single store
 	api        string // raw, txn, or raw,txn
 	stores     int    // the number of stores to start; 1: a single store without replicas

@@ -61,7 +61,7 @@ func (t *table) empty(ctx context.Context) error {
 	return err
 }
 
-// scan returns at most scanRows rows, from the key start on.
+// scan returns the first scanRows rows whose key is >= start, or fewer if the table ends.
 func (t *table) scan(ctx context.Context, start []byte) (keys, values [][]byte, err error) {
 	if t.raw != nil {
 		return t.raw.Scan(ctx, start, []byte(tableEnd), scanRows)

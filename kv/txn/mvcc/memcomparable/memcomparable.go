@@ -91,7 +91,7 @@ func Decode(encoded []byte) (key, rest []byte, err error) {
 	return nil, nil, fmt.Errorf("%w: it has no last group", ErrInvalid)
 }
 
-// Ceil returns the smallest encoding of a key that is >= b. b can be any bytes. The regions of a
+// Ceil returns the smallest valid encoding that is >= b. b can be any bytes. The regions of a
 // transactional cluster begin at encodings, so Ceil rounds b up to a valid region boundary. The
 // encoding of the empty key is never the result: as a boundary it would mean "no bound".
 //
