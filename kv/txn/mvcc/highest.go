@@ -29,7 +29,8 @@ func HighestTimestamp(ctx context.Context, snap engine.Snapshot, limit uint64) (
 		if err != nil {
 			return err
 		}
-		note(max(lock.StartTS, lock.ForUpdateTS))
+		note(lock.StartTS)
+		note(lock.ForUpdateTS)
 		note(lock.MinCommitTS)
 		return nil
 	})
