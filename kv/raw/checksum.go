@@ -18,7 +18,7 @@ type Checksum struct {
 
 var ecma = crc64.MakeTable(crc64.ECMA)
 
-// ChecksumOf returns the checksum of all pairs in the ranges that have not expired. Expiry times
+// ChecksumOf returns the checksum of all pairs in the ranges, except expired pairs. Expiry times
 // are not part of the checksum. The ranges must not overlap: a pair that counts twice cancels
 // itself in XOR.
 // Errors: ErrInvertedRange, ErrKeyTooLarge for any of the ranges; errors from the snapshot.

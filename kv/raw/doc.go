@@ -38,6 +38,7 @@
 // writers away from the keys.
 //
 // Raw commands and transactions don't see each other's data. But transactions encode their keys,
-// and their clients decode the boundaries of regions. So a cluster whose regions begin at raw keys
-// can't serve transactional clients.
+// and their clients decode the boundaries of regions. A raw key is not encoded, so these clients
+// fail to decode it. A cluster whose regions begin at raw keys therefore can't serve transactional
+// clients.
 package raw

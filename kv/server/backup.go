@@ -83,8 +83,8 @@ func (b backupService) Backup(req *brpb.BackupRequest, stream grpc.ServerStreami
 }
 
 // fail ends a backup with a permanent error. BR retries a backup without end, unless a store
-// reports more than brErrorLimit errors in one round. So fail sends the error that many times. BR
-// doesn't show the text of the error, so fail also logs it.
+// reports more than brErrorLimit errors in one round. So fail sends the error brErrorLimit+1 times.
+// BR doesn't show the text of the error, so fail also logs it.
 func (b backupService) fail(stream grpc.ServerStreamingServer[brpb.BackupResponse], e *brpb.Error) error {
 	b.server.log.Warn("a backup of BR has failed", "err", e.GetMsg())
 	for range brErrorLimit + 1 {
@@ -120,7 +120,8 @@ func checkBackup(req *brpb.BackupRequest) error {
 	return nil
 }
 
-// save writes the pairs at ts of a range of encoded keys into a file in dir.
+// save reads a range at the timestamp ts, and writes its pairs into a file in dir. The argument
+// keys is that range, with encoded bounds (mvcc.NewBound).
 func (b backupService) save(
 	ctx context.Context, rc *kvrpcpb.Context, keys region.Range, ts uint64, dir string,
 ) *brpb.BackupResponse {

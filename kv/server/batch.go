@@ -150,8 +150,9 @@ func (b *batchSession) start(frame *batchFrame) error {
 	}
 	ctx := b.stream.Context()
 
-	// start is itself a user of the current limit, so that the timer runs until all requests that
-	// share it have started.
+	// Consecutive requests with the same time limit share one timer, which stops when its last user
+	// releases it. This function counts as a user too, so that the timer runs until all these
+	// requests have started.
 	var limit *sharedLimit
 	defer func() { limit.release() }()
 	for i, req := range frame.GetRequests() {

@@ -51,8 +51,9 @@ func (s *Server) Coprocessor(ctx context.Context, req *coprocessorpb.Request) (*
 	return resp, err
 }
 
-// checkReadTS calls txn.Read.CheckRange for the keys that the task has read. If the result is only
-// one page, these keys are a part of the task's ranges.
+// checkReadTS checks that a later read would see the same values, if task.Read.CheckTS is set
+// (txn.Read.CheckRange). It checks the keys that the task has read. If the result is only one page,
+// these keys are a part of the task's ranges.
 func checkReadTS(snap engine.Snapshot, task coprocessor.Request, result coprocessor.Result) error {
 	done := region.Range{End: result.Rest} // all keys if Rest is nil
 	if result.Descending {

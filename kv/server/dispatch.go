@@ -80,9 +80,9 @@ var (
 	responseFields = (&batchResponse{}).ProtoReflect().Descriptor().Fields()
 )
 
-// frameCommand is a request of a frame. field is the field of the oneof commands that the request
-// has set, for example RawGet. message is the value of that field, for example a RawGetRequest.
-// field and message are nil for an unknown command.
+// frameCommand is a request of a frame. The request has set one case of its oneof, for example
+// RawGet. frameCommand.field describes that case, and frameCommand.message is its value, for
+// example a RawGetRequest. Both are nil for an unknown command.
 type frameCommand struct {
 	request *batchRequest
 	field   protoreflect.FieldDescriptor

@@ -8,7 +8,7 @@
 //	read ─────────────► Storage.Snapshot ─► raw.Get, Scan …
 //	write ────────────► raw.Put … ─► latches ─► Storage.Write
 //	readModifyWrite ──► latches ─► Snapshot ─► raw.CompareAndSwap ─► Write
-//	query ────────────► fast commits ─► Snapshot ─► txn.Scan …
+//	query ────────────► wait for async and one-phase commits ─► Snapshot ─► txn.Scan …
 //	execute ──────────► latches ─► Snapshot ─► txn.Prewrite … ─► Write
 //
 // A handler is a method with the name of its call in tikvpb.Tikv. Begin reading with raw_read.go,
@@ -22,8 +22,8 @@
 //     that it is undetermined.
 //  2. A request reads one snapshot and writes one batch.
 //  3. No other request writes the keys of a compare-and-swap or of a transaction's command between
-//     its read and its write: latches exclude requests to this process, and the term of the
-//     snapshot excludes requests to other leaders.
+//     its read and its write. Latches exclude requests to this process. Requests to other leaders
+//     are excluded because the write fails if the Raft term has changed since the snapshot.
 //  4. Each request of a BatchCommands frame gets one response, unless the stream ends. The response
 //     has the request's id, and the type that belongs to the request.
 //  5. All errors are translated in errors.go.

@@ -4,8 +4,8 @@
 //	errors from package region   region_error of that kind          updates its cache or waits, then retries
 //	engine.ErrClosed             a region_error                     the same
 //	engine.ErrTooLarge           region_error raft_entry_too_large  reports it: write less at once
-//	region.UndeterminedError     error, a text with a mark          reports it: the write may have happened
-//	the same, in a transaction   also region_error stale_command    repeats the command
+//	region.UndeterminedError     error, "undetermined: " and text   reports it: the write may have happened
+//	  in a transaction's command also region_error stale_command    repeats the command
 //	errors from package txn      error, a key error                 resolves locks, or begins the transaction again
 //	all others                   error, a text                      reports an invalid request, or a failed disk
 //	a gRPC status, or ctx ended  no response but a gRPC status      has left already, or reports it
@@ -177,9 +177,9 @@ func setRegionError(resp protoreflect.Message, e *errorpb.Error) bool {
 	return true
 }
 
-// setText puts an error into the response's field of this name. A string field gets text. A field
-// for one key error, or for a list of key errors, gets key. setText reports false if the response
-// has no such field.
+// setText puts an error into the response's field of this name. A string field gets the argument
+// text. A field for one key error, or for a list of key errors, gets the argument key. setText
+// reports false if the response has no such field.
 func setText(resp protoreflect.Message, name protoreflect.Name, text string, key *kvrpcpb.KeyError) bool {
 	field := resp.Descriptor().Fields().ByName(name)
 	if field == nil {

@@ -1,9 +1,11 @@
 // Follower reads (replica_read). For a raw read, the storage's snapshot is enough.
 //
 // The read of a transaction needs one more step. The leader chooses the timestamp of a fast commit
-// above all reads that the leader knows (package fastcommit), and it doesn't know the reads of
-// followers. So the follower first sends the leader a scan with limit 0 at the read's timestamp.
-// After that scan, each fast commit is either written already, or gets a higher timestamp.
+// (an async or one-phase commit) above all reads that the leader knows (package fastcommit), and it
+// doesn't know the reads of followers. So the follower first sends the leader a scan with limit 0
+// at the read's timestamp. Like any read, the scan makes the leader record that timestamp and wait
+// for the fast commits in progress. So each fast commit is then either written already, or gets a
+// higher timestamp.
 //
 // TiKV avoids this round trip: its request for the read index carries the timestamp.
 

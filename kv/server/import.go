@@ -42,7 +42,7 @@ import (
 )
 
 const (
-	// importBytes and importKeys bound one write of an import, and one message with duplicates.
+	// importBytes and importKeys bound one write of an import, and one response of DuplicateDetect.
 	importBytes, importKeys = 1 << 20, 8192
 	// stagedLifeTime is how long staged pairs wait for MultiIngest. Then they are dropped, because
 	// their client may have died.
@@ -85,8 +85,9 @@ func (im *importer) stage(st *staged) {
 	})
 }
 
-// Write stages the pairs of a stream, if this store leads their region. Otherwise it drops them,
-// and returns no metas.
+// Write stages the pairs of a stream, if this store leads their region. The stream begins with a
+// meta, which has the region and the uuid of the pairs, and Write returns that meta. If this store
+// doesn't lead the region, Write drops the pairs and returns no meta.
 func (im *importer) Write(
 	stream grpc.ClientStreamingServer[importpb.WriteRequest, importpb.WriteResponse],
 ) (err error) {

@@ -209,7 +209,7 @@ func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 				require.Equal(t, string(want[key]), string(got.Value), "seed %d, get of %s at %d", seed, key, ts+5)
 			}
 		}
-		if seed%2 == 0 { // a long import outlasts the life time of old versions
+		if seed%2 == 0 { // garbage collection may run during a long import, and must keep the duplicates
 			res, err := b.kv.KvGC(b.ctx(), &kvrpcpb.GCRequest{Context: b.rc, SafePoint: 100})
 			require.NoError(t, err)
 			require.Nil(t, res.Error)

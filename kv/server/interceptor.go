@@ -24,9 +24,9 @@ import (
 // handler runs one request, and returns its response.
 type handler func(ctx context.Context) (any, error)
 
-// serve runs a request within the limits of the process. A large response comes with a reservation,
-// which the caller releases when the response is sent. Errors: errTooManyRequests,
-// errDeadlineExceeded, raw.ErrResultTooLarge, errors from the handler.
+// serve runs a request within the limits of the process. A large response comes with a reservation
+// of memory (memory_limit.go), which the caller releases when the response is sent. Errors:
+// errTooManyRequests, errDeadlineExceeded, raw.ErrResultTooLarge, errors from the handler.
 func (s *Server) serve(
 	ctx context.Context, method string, req any, h handler,
 ) (resp proto.Message, held *reservation, err error) {

@@ -29,7 +29,8 @@ const (
 	// client checks the status of the lock's transaction at the primary key.
 	briefWait = 300 * time.Millisecond
 	// A commit of largeCommit or more keys in a region takes long. A read doesn't wait for it if
-	// the read can pass its locks by asking the primary (txn.MinCommitTSPushed).
+	// the client can read past the locks instead. To do so, the client asks the primary key to
+	// raise the commit timestamp above the read's timestamp (txn.MinCommitTSPushed).
 	largeCommit = 256
 	// holderWait is how long a request for a pessimistic lock waits for the same transaction, as in
 	// TiKV. The client then checks whether that transaction is alive, and sends the request again.
@@ -114,13 +115,14 @@ func (s *Server) regionChanged(rc *kvrpcpb.Context) <-chan struct{} {
 }
 
 // waitBriefly waits until the lock that a read or a prewrite has met is released, and reports
-// whether the request should run again (doc/optimizations/brief-lock-waits.md). The kind is "read"
-// or "prewrite". A request may wait several times, but only until briefWait after the time since.
+// whether the request should run again (doc/optimizations/brief-lock-waits.md). The argument kind
+// is "read" or "prewrite". A request may wait several times, but all its waits end at
+// since.Add(briefWait).
 func (s *Server) waitBriefly(
 	ctx context.Context, rc *kvrpcpb.Context, kind string, since time.Time, locked *txn.KeyIsLockedError,
 ) (again bool) {
 	lock := locked.Lock
-	passable := !lock.AsyncCommit && lock.MinCommitTS > 0 // a read can pass it by asking the primary
+	passable := !lock.AsyncCommit && lock.MinCommitTS > 0 // the client can read past it: see largeCommit
 	if kind == "read" && passable && lock.TxnSize >= largeCommit {
 		return false
 	}
@@ -204,8 +206,8 @@ func (s *Server) lockKeys(
 		if len(req.Keys) == 0 {
 			return locked, nil
 		}
-		// The time to live counts from the start of the transaction. Without the time of the wait,
-		// a lock might expire before it is granted. The maximum guards against an overflow.
+		// The time to live counts from the start of the transaction. So add the time of the wait,
+		// or a lock might expire before it is granted. The maximum guards against an overflow.
 		waitedMillis := uint64(time.Since(begun).Milliseconds())
 		req.TTL = max(ttl, ttl+waitedMillis)
 	}
@@ -231,7 +233,7 @@ func (s *Server) lockOrEnqueue(
 		s.lockWaits.with(func(t *lockwait.Table) { free = t.Free(&w.Request, req.Keys, err) })
 		partlyFree := 0 < free && free < len(req.Keys)
 		if req.Force && partlyFree {
-			// Lock the free keys now. It is possible that all keys are never free at the same time.
+			// Lock the free keys now. There may never be a moment at which all keys are free.
 			req.Keys = req.Keys[:free]
 			locked, batch, err = txn.LockKeys(snap, req)
 		}

@@ -32,12 +32,13 @@ import (
 const (
 	// smallBytes is the size up to which a response needs no slot.
 	smallBytes = 64 << 10
-	// responseSlots bounds the large responses of the process: 256 MiB if all have the largest
-	// size. Only a query of TiDB that accepts no pages can have more: see
-	// coprocessor.MaxResponseBytes.
+	// responseSlots bounds the large responses of the process: 256 MiB of keys and values if each
+	// has the largest size, 32 MiB. Only the response to a query of TiDB that accepts no pages can
+	// be larger: see coprocessor.MaxResponseBytes.
 	responseSlots = 8
-	// connectionSlots is the share of one connection, so that a client that doesn't receive its
-	// responses leaves slots to others.
+	// connectionSlots bounds the large responses of one connection, so that a client that doesn't
+	// receive its responses leaves slots to others. A large response takes one slot of its
+	// connection and one of the process.
 	connectionSlots = 2
 	// maxProbes bounds the probes that run at once. A probe is a call to the engine by a read
 	// without a slot. Each probe may load a large value, because the size of a value is known only

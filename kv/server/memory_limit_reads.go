@@ -47,9 +47,9 @@ type limitedSnapshot struct {
 	reservation *reservation // may be nil
 }
 
-// probe runs fits, which loads one pair for a read that has no slot. fits returns false if the pair
-// makes the response too large, and must drop the pair in that case. Then probe waits for a slot
-// and returns true: the caller must load the pair once more.
+// probe calls the function fits, which loads one pair for a read that has no slot. That function
+// returns false if the pair makes the response too large, and must drop the pair in that case. Then
+// probe waits for a slot and returns true: the caller must load the pair once more.
 func (s *limitedSnapshot) probe(fits func() bool) (again bool, err error) {
 	probes := s.reservation.memory.probes
 	if err := probes.Acquire(s.ctx, 1); err != nil {

@@ -16,8 +16,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// withTTLs returns the handler for a unary request. A RawScan with the header gets rawScanWithTTLs,
-// and any other request gets next.
+// withTTLs returns the handler for a unary request. For a RawScan with the header, that is
+// rawScanWithTTLs. For any other request, it is the argument next.
 func (s *Server) withTTLs(ctx context.Context, req any, next grpc.UnaryHandler) grpc.UnaryHandler {
 	scan, ok := req.(*kvrpcpb.RawScanRequest)
 	if !ok || len(metadata.ValueFromIncomingContext(ctx, "tinykv-scan-ttl")) == 0 {

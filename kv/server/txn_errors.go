@@ -90,8 +90,9 @@ func addTxnError(resp protoreflect.Message, err error, req any) {
 	case *kvrpcpb.PrewriteResponse, *kvrpcpb.CommitResponse, *kvrpcpb.BatchRollbackResponse, *kvrpcpb.CleanupResponse,
 		*kvrpcpb.CheckTxnStatusResponse, *kvrpcpb.CheckSecondaryLocksResponse, *kvrpcpb.ResolveLockResponse,
 		*kvrpcpb.TxnHeartBeatResponse, *kvrpcpb.PessimisticLockResponse, *kvrpcpb.PessimisticRollbackResponse:
-		// After a key error alone, the client would report a failure for a transaction that may
-		// commit. A region error makes it repeat the command, and so learn the outcome.
+		// The write may have happened. If the response had only a key error, the client would
+		// report a failure for a transaction that may commit. A region error makes the client
+		// repeat the command, and so learn the outcome.
 		if errors.As(err, new(*region.UndeterminedError)) {
 			setRegionError(resp, &errorpb.Error{Message: err.Error(), StaleCommand: &errorpb.StaleCommand{}})
 		}

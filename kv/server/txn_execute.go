@@ -22,7 +22,8 @@ import (
 type command func(engine.Snapshot) (*engine.Batch, error)
 
 // execute runs a command and writes its batch, as one step: no other command writes the keys in
-// between. Errors: txn.TooOldError, and any error of admit, of f, of ctx or of the storage.
+// between. The argument access describes the command, and has its timestamps. Errors:
+// txn.TooOldError, and any error of admit, of f, of ctx or of the storage.
 func (s *Server) execute(ctx context.Context, rc *kvrpcpb.Context, access txn.Access, keys [][]byte, f command) error {
 	// 1. Record the command's timestamps, so that later fast commits get higher ones.
 	if err := s.admit(ctx, access); err != nil {
@@ -126,7 +127,8 @@ type finder func(snap engine.Snapshot, start []byte) (keys [][]byte, next []byte
 // the work. The caller must write the batch and call the function again with the same keys.
 type keysCommand func(snap engine.Snapshot, keys [][]byte) (batch *engine.Batch, more bool, err error)
 
-// executeOnRegion runs a command on all keys of a region that find returns, a few at a time.
+// executeOnRegion runs a command on all keys of a region that the function find returns, a few at a
+// time.
 func (s *Server) executeOnRegion(
 	ctx context.Context, rc *kvrpcpb.Context, access txn.Access, find finder, f keysCommand,
 ) error {

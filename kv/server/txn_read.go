@@ -91,7 +91,8 @@ func (s *Server) KvScanLock(ctx context.Context, req *kvrpcpb.ScanLockRequest) (
 	return resp, err
 }
 
-// GetStoreSafeTS says that this store serves no stale reads: clients then read from the leader.
+// GetStoreSafeTS returns the safe timestamp 0, because this store's followers serve no stale reads.
+// Clients then read from the leader.
 func (s *Server) GetStoreSafeTS(context.Context, *kvrpcpb.StoreSafeTSRequest) (*kvrpcpb.StoreSafeTSResponse, error) {
 	return &kvrpcpb.StoreSafeTSResponse{}, nil
 }

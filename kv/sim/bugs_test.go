@@ -1,10 +1,11 @@
 // The injected bugs: at least one for each invariant. TestInjectedBugsAreDetected checks that the
 // simulator finds each of them.
 //
-// A bug is a faultyStore (faulty_test.go), which wraps a correct store. Its hook event replaces an
-// event before the store gets it, and its hook turn changes the effects that the store returns.
-// f.every(n) is true in every n-th turn, and the choice of n is arbitrary. Most bugs that need a
-// region or a key use region 1 and "key01", which every run has at its start.
+// A bug is a faultyStore (faulty_test.go), which wraps a correct store. Its fields are hooks:
+// faultyStore.event replaces an event before the store gets it, and faultyStore.turn changes the
+// effects that the store returns. f.every(n) is true in every n-th turn, and the choice of n is
+// arbitrary. Most bugs that need a region or a key use region 1 and "key01", which every run has at
+// its start.
 
 package sim
 
@@ -611,8 +612,9 @@ var storeBugs = []injectedBug{
 		invariants: []string{"linearizable"},
 		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {
-				// Delete the key for the length of a turn that begins with answers. The hook done
-				// puts it back. Not during a swap, which could break swap-atomic instead.
+				// Delete the key for the length of a turn that begins with answers.
+				// faultyStore.done puts it back. Don't delete it during a swap, because that could
+				// break swap-atomic instead.
 				swaps := slices.ContainsFunc(f.p.latched, func(a *attempt) bool { return a.call.kind == callSwap })
 				if _, answers := effects[0].(store.Answer); answers && !swaps {
 					f.deleted = f.p.remove(engine.Raw, "key01")

@@ -53,7 +53,8 @@ func (p *process) loadData() {
 // exceptions:
 //   - The snapshot was for a peer that is destroyed. The store never installs it.
 //   - The store has no record of the region, and another region has the snapshot's keys. That other
-//     region is the source of a merge, and the store must first destroy it again.
+//     region is the source of a merge, and a crash has undone its destruction. The store must
+//     first destroy it again.
 func (r *replicaState) resumeInstall() {
 	if !r.accepted() {
 		return
@@ -198,7 +199,7 @@ func (r *replicaState) compareWithModel() {
 		r.fail("apply-order", "applied %d, which no store has applied before", r.applied)
 	}
 	if !slices.Contains(want.Peers, region.Peer{ID: r.peer, StoreID: r.p.id}) {
-		return // a removed peer takes part in no merge
+		return // a removed peer takes part in no merge, so it may differ from the model
 	}
 	r.require(r.history().CheckRecord(r.applied, &r.record))
 	r.require(want.CheckPairs(r.p.pairs))

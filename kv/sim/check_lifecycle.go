@@ -39,8 +39,9 @@ func (r *replicaState) lastRemoved() uint64 {
 }
 
 // checkNotRemoved checks that an active peer still has its log. Without the log, the peer has
-// forgotten its votes and the entries that it has acknowledged. does describes the peer's action
-// for the failure message. A later peer on a store has a higher id.
+// forgotten its votes and the entries that it has acknowledged. A later peer on a store has a
+// higher id, so every id up to the last removed one counts as removed. The argument does describes
+// the peer's action, for the failure message.
 func (r *replicaState) checkNotRemoved(peerID uint64, does string) {
 	if peerID <= r.lastRemoved() {
 		r.fail("removed-peer", "peer %d %s, but the log of peer %d was removed", peerID, does, r.lastRemoved())

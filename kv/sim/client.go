@@ -67,17 +67,17 @@ func (c *Cluster) locate(cl *client, name []byte) (routing.Location, bool) {
 	return cl.cache.Find(name)
 }
 
-// via returns the location at, changed so that a request goes to the given store. The store needn't
-// have the leader, or any peer of the region: clients now and then try a wrong store, to test its
-// answer.
+// via returns a copy of a location, changed so that a request goes to the given store. The store
+// needn't have the leader, or any peer of the region: clients now and then try a wrong store, to
+// test its answer.
 func via(at routing.Location, storeID uint64) routing.Location {
 	at.Peer, _ = at.Region.PeerOn(storeID)
 	at.Peer.StoreID = storeID
 	return at
 }
 
-// call reads or writes some keys of one region atomically. It is repeated until it has a result or
-// reaches its deadline.
+// A call reads or writes some keys of one region atomically. It is repeated until it has a result
+// or reaches its deadline.
 type call struct {
 	id      uint64
 	client  *client

@@ -80,7 +80,7 @@ func (c *Cluster) run() Result {
 	})
 }
 
-// catch calls run, and returns a broken invariant or a panic as Result.Err.
+// catch calls its argument, and returns a broken invariant or a panic as Result.Err.
 func (c *Cluster) catch(run func()) Result {
 	res := c.result(simkit.Catch(run))
 	// Stop the coroutines of the clients only after taking the result. So the result's event log
@@ -203,9 +203,9 @@ func (c *Cluster) runFaultPhase() {
 	c.startClients()
 	if c.faults {
 		c.at(tick, event{kind: evNemesis})
-		// The offset keeps patrols apart from the other periodic events, which are at whole ticks.
-		// A replay has no patrols, only their decisions, and could order events of the same time
-		// differently.
+		// In a patrol, the balancer looks at the regions (move.go). A replay has no patrols, only
+		// their decisions, and could order events of the same time differently. So the offset keeps
+		// patrols apart from the other periodic events, which are at whole ticks.
 		c.at(tick+tick/3, event{kind: evPatrol})
 	}
 	c.at(tick*time.Duration(c.opts.Ticks), event{kind: evLiveness})

@@ -1,6 +1,7 @@
 // Commands of transactions, such as a prewrite or a commit. The first part of the file is the
-// client's side: a transactor implements txncluster.Network. It sends commands in rounds, one to
-// each region, and waits for all answers of a round. The second part is the server's side.
+// client's side: a transactor, which is a client that runs transactions, implements
+// txncluster.Network. It sends commands in rounds, one to each region, and waits for all answers of
+// a round. The second part is the server's side.
 
 package sim
 

@@ -2,7 +2,8 @@
 // trace is the list of a run's decisions, and a replay takes its decisions from a trace.
 //
 // All other randomness, such as latencies and what a crash loses, is derived from the seed and from
-// the place where it is needed (Cluster.draw). So it stays the same if decisions are removed.
+// the place where it is needed (Cluster.draw). So the same place gets the same number even if
+// decisions are removed.
 
 package sim
 

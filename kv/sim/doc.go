@@ -62,8 +62,8 @@
 //	range                 a store has no data outside the ranges of its peers
 //	swap-atomic           no write comes between the read and the write of a swap
 //	atomic-batch          a batch is visible completely or not at all
-//	fresh                 a lease, and every read, covers all writes that were acknowledged or read on a follower; no
-//	                      lease outlives a split or merge
+//	fresh                 a lease, and every read, covers all acknowledged writes, and all writes that a follower read
+//	                      has seen; no lease outlives a split or merge
 //	isolation             transactions see snapshots and lose no updates: see package isolation
 //	safe-point            a store has the safe point of every collection in its data, also after a snapshot, split,
 //	                      merge or restart
@@ -93,14 +93,14 @@
 //	stop                  a store only stops when it is asked to, or when a disk fails
 //	restart               a store with intact disks starts
 //	flood                 no request repeats without end (rafttest.Flood)
-//	liveness              after the faults each region serves within a time limit, while all stores stay down that its
-//	                      majority can spare
+//	liveness              after the faults each region serves within a time limit, even if some stores stay down, as
+//	                      long as a majority of its voters runs
 //	converge              then all replicas reach the same state, all requests are answered, and destroyed peers leave
 //	                      no log
 //
-// A peer counts towards a quorum only if the configuration names it. It still counts after it was
-// destroyed, with what it had made durable, because a slow leader may act on that much later. This
-// is safe only together with removed-peer.
+// For election-quorum and durable-quorum, a peer counts only if the configuration names it. It
+// still counts after it was destroyed, with what it had made durable, because a slow leader may act
+// on that much later. This is safe only because a destroyed peer never acts again (removed-peer).
 //
 // # Faults
 //

@@ -89,7 +89,7 @@ func (p *process) Answer(ans *replica.Answer, data engine.Snapshot) {
 		return
 	}
 
-	// The store has allowed a read. Read the keys from the snapshot data.
+	// The store has allowed a read. Read the keys from the engine snapshot of this answer.
 	a.term = ans.Term
 	if a.term == 0 { // only the answer of a leader has a term
 		p.c.cover("follower read")

@@ -32,7 +32,7 @@ const (
 	evNemesis                          // the nemesis acts
 	evLiveness                         // the faults end
 	evDecision                         // the next decision of a replayed trace
-	evReplayed                         // does nothing; it only advances time, as to the end of a replay
+	evReplayed                         // does nothing; it only advances time, for example to the end of a replay
 )
 
 // event happens to a process, a call or a client. An event of an earlier incarnation of a process

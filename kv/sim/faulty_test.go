@@ -34,7 +34,7 @@ type faultyStore struct {
 	// State that the hooks use.
 	extra   []store.Effect // are inserted before the effects of the next turn
 	failed  bool           // a disk has failed
-	deleted []byte         // a value that done restores
+	deleted []byte         // a value that is restored at the end of the turn
 	merged  uint64         // the region of the last MergeRegion
 
 	client *faultyClient // if not nil, the bug is in the clients, and the stores are correct
@@ -63,7 +63,7 @@ func (f *faultyStore) Turn(now time.Duration) []store.Effect {
 	f.turns++
 	if f.turn != nil && len(effects) > 0 {
 		effects = f.turn(f, effects)
-		if len(effects) == 0 { // the driver ends only a turn that has effects
+		if len(effects) == 0 { // the simulator calls Done only after a turn with effects, so call it here
 			f.core.Done(f.now(now))
 		}
 	}

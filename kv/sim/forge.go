@@ -12,9 +12,9 @@ import (
 	"tinykv/raft"
 )
 
-// forgeMessage delivers a copy of the last message that the store has received, with the part what
-// made wrong. The copy must have no effect. If what begins with "snapshot-", forgeMessage forges a
-// snapshot instead.
+// forgeMessage delivers a copy of the last message that the store has received, with one part made
+// wrong. The copy must have no effect. The argument what names that part. If the name begins with
+// "snapshot-", forgeMessage forges a snapshot instead.
 //
 // The numbers in this file are arbitrary. They stand for ids that don't exist, and for terms and
 // indexes far ahead of the real ones.

@@ -228,7 +228,8 @@ func (m *meter) transact(t *transactor) {
 	}
 }
 
-// charge returns how long an effect blocks the loop, and counts its frames.
+// charge returns how long an effect blocks the loop, and counts the frames that it sends. A frame
+// carries one or more Raft messages to another store.
 func (m *meter) charge(e store.Effect) (d time.Duration) {
 	switch e := e.(type) {
 	case store.WriteLog:

@@ -82,9 +82,10 @@ func (c *Cluster) sendOrder(regionID uint64) {
 	}
 }
 
-// replaceVoter asks the leader to replace the voter on the store from by the learner on the store
-// to. The joint configuration lasts only a short time, so random crashes would rarely hit it. Half
-// the time, replaceVoter therefore first plans a crash of the leader or of a random store.
+// replaceVoter asks the leader to replace a voter by a learner. The argument from is the voter's
+// store, and the argument to is the learner's. The joint configuration lasts only a short time, so
+// random crashes would rarely hit it. Half the time, replaceVoter therefore first plans a crash of
+// the leader or of a random store.
 func (c *Cluster) replaceVoter(leader *replicaState, from, to uint64) {
 	switch c.rnd.IntN(4) {
 	case 0:

@@ -36,8 +36,9 @@ func (c *Cluster) drawLimits() replica.Limits {
 }
 
 // maxDrift returns how fast or slow a clock may run, in millionths: 20_000 is 2 %. With leases the
-// limit is 5 %. A lease of 8 ticks tolerates that much if the election timeout is 10 ticks, counted
-// with a granularity of one tick.
+// limit is 5 %. A lease of 8 ticks then lasts 8.4 ticks on a slow clock. An election timeout of 10
+// ticks is counted in whole ticks, so it may be as short as 9, or 8.6 on a fast clock. So the lease
+// still ends first.
 func (c *Cluster) maxDrift() int64 {
 	switch {
 	case c.meter != nil:

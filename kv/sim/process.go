@@ -95,8 +95,9 @@ func newProcess(c *Cluster, id uint64) *process {
 		CacheBytes: c.cacheBytes(p),
 		Configure:  p.configure,
 	}
-	// Half of the seeds use the other log. Bits 0 and 1 of the seed also decide AsyncApply and
-	// AsyncLogWrites (Cluster.switches). So eight consecutive seeds have all combinations.
+	// Half of the seeds use Options.OtherLog: the seeds whose bits 0 and 2 differ. Bits 0 and 1
+	// decide AsyncApply and AsyncLogWrites (Cluster.switches). So eight consecutive seeds have all
+	// combinations.
 	bit0 := c.seed & 1
 	bit2 := (c.seed >> 2) & 1
 	if c.opts.OtherLog != nil && bit0 != bit2 {
@@ -227,7 +228,7 @@ func (p *process) Now() time.Duration {
 const million = 1_000_000
 
 // clusterTime is the inverse of Now. It returns the first virtual time at which the process's clock
-// shows local.
+// shows the given time.
 func (p *process) clusterTime(local time.Duration) time.Duration {
 	rate := time.Duration(million + p.drift)
 	elapsed := ((local-p.clockBase)*million + rate - 1) / rate // rounded up
@@ -300,8 +301,8 @@ func (p *process) pause(d time.Duration) {
 	}
 }
 
-// stall stops the loop for the time d, while lease reads continue. The stall begins before the next
-// effect with the name before, or now if before is empty.
+// stall stops the loop for the time d, while lease reads continue. If the first argument is empty,
+// the stall begins now. Otherwise it begins before the next effect with that name.
 func (p *process) stall(before string, d time.Duration) {
 	if before != "" {
 		p.stallBefore = before

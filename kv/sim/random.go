@@ -31,9 +31,10 @@ const (
 	drawScheduler
 )
 
-// draw returns a random number that depends only on the seed and the arguments. place identifies
-// one use of a purpose, for example a message by its two stores and its number on their link. So
-// removing a decision from a trace doesn't change any other draw. The constants only mix the bits.
+// draw returns a random number that depends only on the seed and the arguments. The argument place
+// identifies one use of a purpose, for example a message by its two stores and its number on their
+// link. So the same place gets the same number even if a decision is removed from a trace. The
+// constants only mix the bits.
 func (c *Cluster) draw(purpose uint64, place ...uint64) randomBits {
 	h := c.seed*0x9e3779b97f4a7c15 + purpose
 	for _, v := range place {

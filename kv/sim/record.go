@@ -12,7 +12,7 @@ import (
 // recorder records and replays decisions.
 type recorder struct {
 	recording bool
-	replaying bool // decisions come from list
+	replaying bool // decisions come from the field list
 	decisions []Decision
 	causes    []string // the faults and requests, as sentences for Result.Causes
 	logged    int      // lines of the event log that belong to earlier decisions

@@ -20,7 +20,7 @@ var regionBugs = []injectedBug{
 		opts:       Options{Bias: BiasRegions, SpareStores: 2},
 		invariants: []string{"durable-quorum"},
 		// The leader also sends its appends to the removed peer. It then counts the removed peer's
-		// acknowledgements for the region's first member.
+		// acknowledgements as if the region's first member had sent them.
 		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {
 				return replace(effects, func(s store.Send) store.Effect {
@@ -386,8 +386,8 @@ func (f *faultyStore) lastRemoved(regionID uint64) (region.Peer, bool) {
 	return region.Peer{}, false
 }
 
-// The options splits and merges cause many splits or many merges. The options swarmed cause both,
-// and compact no log.
+// Options for the table. The variable splits causes many splits, and the variable merges many
+// merges. The variable swarmed causes both, and compacts a log only after 1000 entries.
 var (
 	swarmed = Options{
 		Bias:        BiasOneStore,

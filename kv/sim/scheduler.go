@@ -29,7 +29,7 @@ type scheduler struct {
 	reports uint64 // counts the reports of regions, for draw
 
 	balancer *balance.Balancer
-	patrols  bool // the balancer starts operators by itself
+	patrols  bool // the balancer plans moves and merges by itself (move.go)
 
 	oracle      *tso.Oracle
 	clock       tso.Clock

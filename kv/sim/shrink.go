@@ -33,8 +33,8 @@ type shrinker struct {
 	invariant string
 	seed      uint64 // the seed with which the shortest list fails
 
-	// A race often disappears with an unrelated decision, because later messages get other delays.
-	// Another seed may bring it back.
+	// A race often disappears when an unrelated decision is removed, because later messages get
+	// other delays. Another seed may bring it back.
 	otherSeeds int    // how many other seeds to try for each list
 	lastSeed   uint64 // the other seeds are 1, 2, 3, ...; this is the last one that was used
 }

@@ -146,7 +146,8 @@ const (
 	streamFailed    = false
 )
 
-// end ends the stream on both sides. The sender learns from ok whether the transfer has succeeded.
+// end ends the stream on both sides. The argument ok tells the sender whether the transfer has
+// succeeded.
 func (s *stream) end(ok bool) {
 	s.to.forgetStream(s)
 	s.from.forgetStream(s)

@@ -53,7 +53,7 @@ type transactor struct {
 	client
 	c       *Cluster
 	direct  *txncluster.Cluster // sends commands, with this transactor as its network (commands.go)
-	cluster percolator.Cluster  // direct, or a test's wrapper around it
+	cluster percolator.Cluster  // the field direct, or a test's wrapper around it
 
 	// next runs the coroutine until it waits, and returns for how long. 0 means until the answers
 	// to its requests have arrived. stop ends the coroutine. The coroutine calls yield to wait.
@@ -100,7 +100,7 @@ func (t *transactor) resume() {
 	}
 }
 
-// wait stops the coroutine for a time, or, with 0, until a round of commands has ended.
+// wait suspends the coroutine for a time, or, with 0, until a round of commands has ended.
 func (t *transactor) wait(d time.Duration) {
 	if t.stopped {
 		return

@@ -40,7 +40,7 @@ type Workload struct {
 }
 
 // Costs say how long things take. All but RoundTrip block the loop of a store, or its background
-// job. Everything else takes no time.
+// job. Everything else takes no time. A frame carries one or more Raft messages to another store.
 type Costs struct {
 	RoundTrip time.Duration // between any two of the clients, the stores and the scheduler; at least 2 ns
 	Sync      time.Duration // a write to the raft log with a sync

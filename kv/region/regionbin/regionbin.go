@@ -1,5 +1,6 @@
 // Package regionbin is the binary encoding of a region with its peers and its Raft configuration.
-// The records of a store and the headers of snapshots contain it.
+// The records of a store and the headers of snapshots contain it. The parts come in this order,
+// from top to bottom:
 //
 //	region id, conf version, version
 //	start key, end key             length and bytes

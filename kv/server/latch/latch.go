@@ -17,7 +17,7 @@
 //     contains it.
 //  2. There is no deadlock: a request takes all of its latches at once, and waits only for earlier
 //     requests.
-//  3. There is no starvation: a later request never overtakes one that waits.
+//  3. There is no starvation: a request never overtakes an earlier one that conflicts with it.
 //
 // # What it leaves out
 //
