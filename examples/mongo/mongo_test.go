@@ -245,25 +245,34 @@ func TestSnapshotIsReadOnlyInATransaction(t *testing.T) {
 // A transaction opens a cursor, and then stays open or ends in one of three ways. In each case a
 // getMore outside of the transaction must not find the cursor.
 func TestCursorServesOnlyItsTransaction(t *testing.T) {
-	s := newServer(testcluster.Start(t, 1).Client)
+	cluster := testcluster.Start(t, 1)
 	ctx := t.Context()
-	for name, end := range map[string]func(id string){
-		"open":      func(string) {},
-		"aborted":   func(id string) { s.handle(ctx, inTransaction(id, "abortTransaction", 1)) },
-		"committed": func(id string) { s.handle(ctx, commit(id)) },
-		"expired":   func(string) { s.expire(time.Now().Add(2 * transactionLifetime)) },
-	} {
-		s.handle(ctx, startWithInsert(name, name))
-		// With a first batch of size 0 the cursor stays open. The sort makes it read all documents
-		// now.
-		reply := s.handle(ctx, inTransaction(name, "find", "c", "batchSize", int32(0), "sort", document("a", int32(1))))
-		id := field(field(reply, "cursor").(bson.D), "id")
-		require.NotZero(t, id, name)
-		end(name)
-		if name == "aborted" || name == "committed" {
-			assert.Empty(t, s.cursors, name)
-		}
-		assertError(t, s.handle(ctx, document("getMore", id, "collection", "c", "$db", "test")), cursorNotFound)
+	cases := []struct {
+		name        string
+		end         func(s *server, session string)
+		cursorsLeft int
+	}{
+		{"open", func(*server, string) {}, 1},
+		{"aborted", func(s *server, id string) { s.handle(ctx, inTransaction(id, "abortTransaction", 1)) }, 0},
+		{"committed", func(s *server, id string) { s.handle(ctx, commit(id)) }, 0},
+		// The cursor has a lifetime of its own, which is longer than the transaction's.
+		{"expired", func(s *server, _ string) { s.expire(time.Now().Add(2 * transactionLifetime)) }, 1},
+	}
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			s := newServer(cluster.Client)
+			session := c.name
+			s.handle(ctx, startWithInsert(session, c.name))
+			// With a first batch of size 0 the cursor stays open. The sort makes it read all
+			// documents now.
+			find := inTransaction(session, "find", "c", "batchSize", int32(0), "sort", document("a", int32(1)))
+			id := field(field(s.handle(ctx, find), "cursor").(bson.D), "id")
+			require.NotZero(t, id, "the id of the cursor")
+
+			c.end(s, session)
+			assert.Len(t, s.cursors, c.cursorsLeft)
+			assertError(t, s.handle(ctx, document("getMore", id, "collection", "c", "$db", "test")), cursorNotFound)
+		})
 	}
 }
 
