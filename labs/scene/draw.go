@@ -134,7 +134,7 @@ func newLayout(f Figure) *layout {
 	// The height of a row depends on the sizes above, so it needs a second pass.
 	for _, s := range f.Steps {
 		for _, r := range s.Rows {
-			if !s.Wrong { // a wrong step may make a row higher, but only while it is shown
+			if !s.Wrong { // a step of a wrong program may need more height; only that step gets it
 				l.heights[r.Name] = max(l.heights[r.Name], l.rowHeight(r))
 			}
 		}
@@ -194,7 +194,7 @@ func (l *layout) state(c *canvas, i int) (y float64) {
 	return l.legend(c, y)
 }
 
-// legend draws the legend at height y, and returns the height of its lower edge.
+// legend draws the legend from the position y downwards, and returns the y of its lower edge.
 func (l *layout) legend(c *canvas, y float64) float64 {
 	changed := Box{Look: "mark", Lines: []string{"changed"}}
 	x := 4.0

@@ -9,8 +9,9 @@ import (
 	"strings"
 )
 
-// Figure is a list of steps. It may fork: after the common steps come the steps of one program,
-// and then the steps of another program.
+// Figure is a list of steps. It may fork: after the common steps come the steps of one program, and
+// then the steps of another program. One of the two is the reference, which is the course's own
+// solution.
 type Figure struct {
 	Title  string
 	Legend []Box // a sample of each look; its first line says what the look means

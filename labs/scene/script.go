@@ -42,8 +42,8 @@ type scriptStep struct {
 func Parse(text string) (Script, error) {
 	// s.steps[0] has no sentence. It collects the commands that come before the first sentence.
 	s := Script{Player: "raft", steps: []scriptStep{{}}}
-	// next is the step that the next sentence begins. Its branch and hide also hold for later
-	// steps.
+	// The variable next is the step that is being parsed. Its fields branch and hide carry over to
+	// later steps.
 	next := scriptStep{hide: regexp.MustCompile(`Heartbeat|^Ready`)}
 	for i, line := range strings.Split(text, "\n") {
 		word, rest, _ := strings.Cut(line, " ")

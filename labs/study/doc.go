@@ -12,7 +12,7 @@
 // # Invariants
 //
 //  1. Results in virtual time are equal on every machine.
-//  2. Each experiment predicts which figures get better and which get worse. A test checks the
+//  2. Each experiment predicts which metrics get better and which get worse. A test checks the
 //     prediction.
 //  3. The tables and charts in doc/optimizations are the results of the current code. A test checks
 //     them; make pictures writes them.

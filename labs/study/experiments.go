@@ -80,7 +80,8 @@ func cut(from, to uint64) sim.Decision {
 	return sim.Decision{At: 500 * time.Millisecond, Verb: sim.VerbCut, Store: from, To: to}
 }
 
-// Further events for faults. heal ends all cuts, 4 seconds after they began.
+// Further arguments for the function faults. The event heal ends all cuts, 4 seconds after they
+// began.
 var (
 	heal          = sim.Decision{At: 4500 * time.Millisecond, Verb: sim.VerbHeal}
 	transfer      = sim.Decision{At: 4 * time.Second, Verb: sim.VerbTransferLeader, Region: 1, Store: 1, To: 2}
@@ -166,7 +167,8 @@ var Experiments = []Experiment{
 	},
 	{
 		// This workload has no leases, so that the leader's reads pass through the store's loop, as
-		// the reads of a follower do. The simulator charges the time of a read only in that loop.
+		// the reads of a follower do. The simulator charges the time of a read only in that loop,
+		// so a read with a lease would cost the leader nothing.
 		Name: "follower-reads", What: "gets without leases, which keep a store busy",
 		Workload: workload(sim.OpGet, 64, rack, readIndex, func(w *sim.Workload) {
 			w.FollowerReads = true

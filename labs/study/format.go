@@ -24,7 +24,7 @@ func (c *Comparison) cells() [][]string {
 	return cells
 }
 
-// number formats a figure with about three digits.
+// number formats a measured value with about three digits.
 func number(x float64) string {
 	switch {
 	case x == 0 || x >= 100:

@@ -81,7 +81,8 @@ func TestGuideShowsTheCostsOfOperations(t *testing.T) {
 	measured := func(what, how string, op sim.Operation, changes ...func(*sim.Workload)) []string {
 		const clients, roundTrip = 1, 0 // the costs are replaced below
 		w := workload(op, clients, roundTrip, changes...)
-		// A round trip takes 1 ms and a sync 1 µs, so the latency shows the number of each.
+		// A round trip takes 1 ms and a sync 1 µs, so a latency of 2001 µs means two round trips
+		// and one sync.
 		w.Costs = sim.Costs{RoundTrip: time.Millisecond, Sync: time.Microsecond}
 		w.Operations = 1
 		m, err := sim.Measure(w)
@@ -125,7 +126,8 @@ func markdown(cells [][]string) string {
 	return b.String()
 }
 
-// checkGenerated checks that a page has the text want between the two marks of its generated part.
+// checkGenerated checks that a page has the wanted text between the two marks of its generated
+// part.
 func checkGenerated(t *testing.T, name, want string) {
 	const begin, end = "<!-- generated: make pictures -->\n", "<!-- end -->\n"
 	before, rest, _ := strings.Cut(readPage(t, name), begin)

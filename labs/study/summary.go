@@ -13,7 +13,8 @@ import (
 	"github.com/mattn/go-isatty"
 )
 
-// clearly is the factor by which a figure must change to count as better or worse.
+// The constant clearly is the factor by which a figure (a measured number) must change to count as
+// better or worse.
 const clearly = 1.1
 
 // gain returns the factor by which the optimization improves the figure. It is below 1 if the
@@ -109,8 +110,8 @@ func (t terminal) line(e *Experiment, c *Comparison) string {
 	return t.columns(c.Name, gains, costs)
 }
 
-// mainChanges describes at most n of the rows for which counts returns true. The predicted metrics
-// come first, and then the largest changes. If no row counts, the result is "-".
+// mainChanges describes at most n of the rows for which the function counts returns true. The
+// predicted metrics come first, and then the largest changes. If no row counts, the result is "-".
 func mainChanges(c *Comparison, n int, counts func(Row) bool, predicted []Metric) string {
 	rows := slices.DeleteFunc(slices.Clone(c.Rows), func(r Row) bool { return !counts(r) })
 	rank := func(r Row) int {

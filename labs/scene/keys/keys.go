@@ -42,7 +42,7 @@ type request struct{ client, command string }
 // New returns a player with an empty store.
 func New(t testing.TB) *Player {
 	p := &Player{Store: scripttest.New(t), keys: map[string]bool{}, queue: lockwait.New()}
-	p.Store.Quick = true // otherwise the store runs each command that writes twice
+	p.Store.Quick = true // without Quick, a command that writes is run a second time
 	return p
 }
 

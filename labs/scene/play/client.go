@@ -19,9 +19,14 @@ import (
 // clientPlayer adds calls of package percolator to the commands of package keys. Each Read and each
 // Commit is a new transaction. Continue resumes the client's paused call.
 //
-//	T1: Read KEY...          T1: Commit VALUE KEY...          T1: Continue
-//	--until=COMMAND          pauses the call before it sends this command
-//	--lose=COMMAND           loses the replies to this command
+//	T1: Read KEY...
+//	T1: Commit VALUE KEY...
+//	T1: Continue
+//
+// Each of the three takes these options:
+//
+//	--until=COMMAND    pauses the call before it sends this command
+//	--lose=COMMAND     loses the replies to this command
 type clientPlayer struct {
 	*keys.Player
 	network

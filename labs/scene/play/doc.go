@@ -7,7 +7,7 @@
 // A script names one of these players. The comment of each type lists its commands.
 //
 //	raft           raftPlayer: the scripts of package rafttest
-//	logs, regions  storePlayer: a cluster of package storetest, in either view
+//	logs, regions  storePlayer: a cluster of package storetest; shows the logs of region 1, or all regions
 //	keys           clientPlayer: the scripts of package scripttest, and the client of package percolator
 //	6a, 6b         textbookRaft and textbookPercolator: any design of project 6, through its interface
 package main

@@ -121,9 +121,9 @@ func fault(down, cut bool) string {
 }
 
 // logBoxes returns the boxes of a log. Each entry is in the column of its index. Every log begins
-// with an initial snapshot, whose index and term are both start. That snapshot is not shown. The
-// entries after it, up to the index compacted, share one box. format returns the position of an
-// entry, a space, and its content.
+// with an initial snapshot, which is not shown. The argument start is both its index and its term.
+// The compacted entries share one box, and the argument compacted is the index of the last of them.
+// The function format returns the position of an entry, a space, and its content.
 func logBoxes(start, compacted, commit uint64, log []raft.Entry, format func(*raft.Entry) string) (boxes []scene.Box) {
 	if compacted > start {
 		label := "compacted"

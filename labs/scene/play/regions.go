@@ -144,7 +144,7 @@ func (p *storePlayer) bounds() (keys []string) {
 // an optional last line.
 func (p *storePlayer) regionBox(r region.Region, look scene.Look, content string) scene.Box {
 	// column returns the column that begins at a key. An empty key is the start or the end of all
-	// keys, and column then returns unbounded.
+	// keys, and the result is then the argument unbounded.
 	column := func(key []byte, unbounded int) int {
 		if len(key) == 0 {
 			return unbounded

@@ -23,8 +23,8 @@ type scheduler struct {
 	late     []cluster.RegionInfo // the delayed heartbeats of regions
 }
 
-// report sends the heartbeats of a store, and of the regions that it leads. With the option region,
-// only that region sends a heartbeat. With the option late, the heartbeats of regions are delayed.
+// report sends the heartbeats of a store, and of the regions that it leads. With --region=R, only
+// the region R sends a heartbeat. With --late, the heartbeats of regions are delayed.
 func (p *storePlayer) report(s *storetest.Store, options map[string]string) {
 	if p.view == nil { // the first report starts the scheduler, and registers all stores
 		var err error

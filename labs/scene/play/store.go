@@ -24,14 +24,22 @@ import (
 // network until a command delivers them. S is a store, and R a region.
 //
 //	cluster N [--spares=N --regions=N --compact=ENTRIES --splits=KEY --syncs]
-//	elect S | tick S N [--hold]  both deliver all messages meanwhile, unless they are to be held
-//	settle | deliver | drop | delay [FROM->TO] [TYPE] [r1]; late delivers the delayed messages
-//	cut S | heal | crash S | restart S      a crash loses the unsynced writes
-//	hold S EFFECT | job S N      holds the store's jobs of this kind; advances them by N steps
-//	put S KEY=VALUE... | get S KEY | locate      after locate, the client keeps the regions as they are then
-//	split S R KEY | merge S R TARGET | change S R ~S|+S|-S
-//	report S [--late --region=R] sends heartbeats to the scheduler
-//	balance N                    executes the scheduler's orders for N rounds of heartbeats
+//	elect S                            makes S the leader, and delivers the messages of the election
+//	tick S N [--hold]                  gives S N ticks; without --hold, settle runs after each tick
+//	settle                             delivers messages until none is left
+//	deliver [FROM->TO] [TYPE] [r1]     delivers the waiting messages that match; r1 means region 1
+//	drop ... | delay ...               like deliver, but loses or delays the messages
+//	late                               delivers the delayed messages, and the waiting messages too
+//	cut S | heal                       cuts S off from the network, or connects it again
+//	crash S | restart S                a crash loses the unsynced writes
+//	hold S EFFECT                      holds the store's jobs of this kind
+//	job S N                            advances the store's oldest job by N steps
+//	put S KEY=VALUE... | get S KEY     sends the client's requests to S
+//	locate                             the client caches the regions as they are now
+//	split S R KEY | merge S R TARGET   asks S to split or to merge R
+//	change S R ~S|+S|-S                adds a learner (~), promotes it (+), or removes a peer (-)
+//	report S [--late --region=R]       sends heartbeats to the scheduler
+//	balance N                          executes the scheduler's orders for N rounds of heartbeats
 type storePlayer struct {
 	network
 	*storetest.Cluster
@@ -218,8 +226,8 @@ func (p *storePlayer) request(s *storetest.Store, verb, pair string) {
 	p.send("client", storeName(s.ID), text, "")
 }
 
-// after is called after each effect of a store. It shows the syncs of the log, and the answers to
-// the client.
+// after is the hook that the cluster calls when a store has executed an effect. It shows the syncs
+// of the log, and the answers to the client.
 func (p *storePlayer) after(s *storetest.Store, e store.Effect) {
 	if w, ok := e.(store.WriteLog); ok && w.Durability == engine.Synced {
 		p.syncs[s.ID]++

@@ -102,9 +102,10 @@ type load struct {
 	client *client.Client
 }
 
-// key returns the n-th key of the i-th region, such as "03/0000000000000007". Region boundaries are
-// in the encoded form that transactions use, and raw keys are not encoded. Both kinds of keys still
-// fall into the i-th region, because the encoding keeps the first eight bytes as they are.
+// key returns the n-th key of the i-th region, such as "03/0000000000000007". Transactions encode
+// their keys, and the region boundaries are encoded too. Raw requests use the key as it is. In both
+// forms the key falls into the i-th region, because the encoding keeps the first eight bytes as
+// they are.
 func key(i int, n uint64) []byte { return fmt.Appendf(nil, "%02d/%016d", i, n) }
 
 var value = []byte(strings.Repeat("v", 50))
@@ -238,8 +239,8 @@ var series = map[string]study.Metric{
 	`tinykv_store_data_writes_total`:               study.DataWrites,
 }
 
-// scrape reads the counters in series from a store's /metrics, where a line has a name, a space and
-// a value. It is an error if one of them is missing.
+// scrape reads the counters that the map series lists from a store's /metrics, where a line has a
+// name, a space and a value. It is an error if a counter is missing.
 func scrape(ctx context.Context, addr string) (figures, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/metrics", nil)
 	if err != nil {

@@ -47,8 +47,8 @@ type quiet struct{ pebble.Logger }
 // Infof implements pebble.Logger.
 func (quiet) Infof(string, ...any) {}
 
-// measureEngine puts random values into a new engine in dir, and returns the metrics written and
-// stored. separate turns key-value separation on.
+// measureEngine puts random values into a new engine in dir, and returns two metrics, named by the
+// constants written and stored. The argument separate turns key-value separation on.
 func measureEngine(ctx context.Context, dir string, separate bool) (_ figures, err error) {
 	disk := &countingDisk{FS: vfs.Default}
 	// Small sizes give a tree of several levels with little data. Writes wait for compactions, so

@@ -38,8 +38,8 @@ const (
 	maxClients = 1024
 )
 
-// Check returns an error that says which flag to change. given reports whether the user has set a
-// flag.
+// Check returns an error that says which flag to change. The function given reports whether the
+// user has set a flag.
 func (r *Request) Check(given func(flag string) bool) error {
 	needsVirtualTime := given("network") || given("disk") || r.HTML != ""
 	switch {

@@ -56,9 +56,9 @@ type damagedEngine struct {
 	damage   location
 }
 
-// eachDamage creates a damaged engine for each of damageCases, and calls check with it. check
-// reports whether the engine has read the damaged value from the file, and not from a cache. That
-// must happen in at least one case.
+// eachDamage creates a damaged engine for each of damageCases, and calls the function check with
+// it. That function returns true if the engine has met the damage, and false if it had the
+// undamaged value in a cache. The engine must meet the damage in at least one case.
 func eachDamage(t *testing.T, check func(d *damagedEngine) bool) {
 	found := 0
 	for _, c := range damageCases {

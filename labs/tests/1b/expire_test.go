@@ -77,7 +77,8 @@ func writeExpiringPairs(h *harness) {
 	write(raw.Put(engine.Default, []byte("g"), []byte("y"), raw.NoTTL, secondZero))
 }
 
-// checkLiveKeys checks that each kind of read finds exactly the keys in live, one letter each.
+// checkLiveKeys checks that each kind of read finds exactly the live keys. Each letter of the
+// argument live is one key.
 func checkLiveKeys(h *harness, snap engine.Snapshot, second uint64, live string) {
 	h.t.Helper()
 	now := secondZero + second

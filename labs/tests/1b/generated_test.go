@@ -186,8 +186,8 @@ func (g *generator) injectFault() {
 }
 
 // succeeded checks what all requests have in common, and reports whether the request has succeeded.
-// A request must fail if and only if it is invalid or the storage has failed. rule is the rule
-// about the request's result; later failures cite it.
+// A request must fail if and only if it is invalid or the storage has failed. It sets g.rule to the
+// argument rule, so that the caller's checks of the result cite that rule.
 func (g *generator) succeeded(f failure, rule explain.Rule) bool {
 	count, _ := g.store.counted()
 	check := func(rule explain.Rule, ok bool, want string, got any) {
@@ -232,8 +232,8 @@ func (g *generator) batchPut() {
 		request.Pairs = append(request.Pairs, &kvrpcpb.KvPair{Key: []byte(key), Value: []byte(g.value())})
 	}
 
-	// A valid request has no time to live, one for all pairs, or one for each pair. The counts 2
-	// and n+1 are usually invalid.
+	// A valid request has no time to live, one for all pairs, or one for each pair. With n pairs, a
+	// list of 2 or of n+1 times to live is therefore usually invalid.
 	n := len(request.Pairs)
 	count := explain.Pick(g.c, 0, 0, 1, 1, n, n, n, 2, n+1)
 	for i := range count {
@@ -419,7 +419,8 @@ func (g *generator) checkSwap(s swap) {
 	if s.absent {
 		holds = !has
 	}
-	// The texts shorten long values, so the values are also compared in full.
+	// The function q shortens long values in the texts below, so the values are also compared in
+	// full.
 	const text = "succeed %v, previous_not_exist %v, previous_value %s"
 	r, f := g.harness.swap(s)
 	if !g.succeeded(f, atomicSwap) {

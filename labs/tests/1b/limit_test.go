@@ -18,8 +18,8 @@ import (
 // stall is how long the storage waits for the end of a context that should end within 20 ms.
 const stall = testTimeout / 2
 
-// untilDone waits for the end of ctx, as a blocked storage does. It returns nil if ctx doesn't end
-// within stall.
+// untilDone waits for the end of ctx, as a blocked storage does. After the time stall it gives up,
+// and returns nil.
 func untilDone(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -60,8 +60,8 @@ func TestRequestsEndWithTheirContext(t *testing.T) {
 	checkCancellation(h)
 }
 
-// requireTimeout checks that a request fails soon after its deadline. meanwhile says what delays
-// the request.
+// requireTimeout checks that a request fails soon after its deadline. The argument meanwhile says
+// what delays the request.
 func (h *harness) requireTimeout(c call, meanwhile string) {
 	h.t.Helper()
 	h.step("%s with max_execution_duration_ms 20, while %s", c.name, meanwhile)
