@@ -52,7 +52,7 @@ func TestScanForward(t *testing.T) {
 func TestScanReverse(t *testing.T) {
 	h := newScanHarness(t)
 	for _, c := range []struct {
-		start, end string // from start, exclusive, down to end, inclusive
+		start, end string // the scan goes downwards, so start is the upper bound
 		want       []pair
 	}{
 		{"", "", []pair{pairH, pairF, pairD, pairB}},
@@ -164,7 +164,8 @@ func TestRequestsReadNoMoreThanNeeded(t *testing.T) {
 	}
 	h.batchPut(all...)
 
-	// within checks that a count of calls since the last reset is not above most.
+	// The function within checks a count of calls since the last reset. The argument most is the
+	// highest count that is allowed.
 	within := func(what string, most int, count func(counts) int) {
 		t.Helper()
 		if c, _ := h.store.counted(); count(c) > most {

@@ -1,5 +1,6 @@
 // A storage that observes the service: it counts snapshots, iterators and reads, records every
-// batch, fails on request, and reuses its memory as early as the contract allows.
+// batch, fails when a test tells it to, and reuses its memory as early as the contract of
+// engine.Iterator allows.
 
 package stage1b_test
 
@@ -158,7 +159,7 @@ func (s *spy) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batc
 	return s.e.Write(batch, engine.Synced)
 }
 
-// read adds one to count, which is s.count.gets or s.count.moves, and calls onRead.
+// read counts one read, and calls onRead. The argument points to s.count.gets or s.count.moves.
 func (s *spy) read(count *int) {
 	s.mu.Lock()
 	*count++
@@ -232,8 +233,9 @@ type spyIterator struct {
 	err        error
 }
 
-// move counts a move, and makes it with step, unless the spy's breakAt says that it fails. It
-// spoils the previous key and value, and copies the new ones into the same memory if they fit.
+// move counts a move, and makes it by calling the function step, unless the spy's breakAt says that
+// the move fails. It spoils the previous key and value, and copies the new ones into the same
+// memory if they fit.
 func (i *spyIterator) move(step func() bool) bool {
 	i.s.read(&i.s.count.moves)
 	i.moves++

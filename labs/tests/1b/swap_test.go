@@ -17,7 +17,7 @@ import (
 func TestCompareAndSwap(t *testing.T) {
 	missing := "(missing)"
 	for _, c := range []struct {
-		present string // the value of the key before the swap, or missing
+		present string // the value of the key before the swap; "(missing)" if it has none
 		swap    swap
 		succeed bool
 	}{
@@ -77,8 +77,8 @@ func TestCompareAndSwap(t *testing.T) {
 	}
 }
 
-// blockFirstWrite makes the first Write of the storage wait until the test closes release. It
-// closes reached when that Write begins.
+// blockFirstWrite makes the first Write of the storage wait until the test closes the channel
+// release. The channel reached is closed when that Write begins.
 func (h *harness) blockFirstWrite() (reached, release chan struct{}) {
 	reached = make(chan struct{})
 	release = make(chan struct{})

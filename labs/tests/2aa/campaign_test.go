@@ -15,7 +15,8 @@ import (
 )
 
 // isRequestOfTerm4 reports whether m is the request that the next two tests expect: for term 4,
-// from a node whose log ends at 3/3, and without Force.
+// from a node whose log ends at 3/3, and without Force, which only an election after a leadership
+// transfer sets.
 func isRequestOfTerm4(m raft.Message) bool {
 	rightLogEnd := m.Index == 3 && m.LogTerm == 3
 	return m.Term == 4 && rightLogEnd && !m.Force

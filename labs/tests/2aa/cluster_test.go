@@ -49,7 +49,8 @@ func TestNewLeaderAppendsEmptyEntry(t *testing.T) {
 
 // A leader checks every 10 ticks whether a quorum has responded. Its first check always passes, and
 // without responses it steps down at the second. These ticks must count from its victory, not from
-// the start of its campaign. So a candidate that wins after 9 ticks still leads 15 ticks later.
+// the start of its campaign. Here a candidate wins after 9 ticks. Counted from the campaign, its
+// second check would come 11 ticks after the victory. So it must still lead after 15 ticks.
 func TestNewLeaderRestartsItsTimers(t *testing.T) {
 	c := newCluster(t, newLeader)
 	n := c.StartEmpty(1, votersUpTo(3), noPreVote)

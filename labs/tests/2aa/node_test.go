@@ -99,8 +99,8 @@ func voteRequests(ms []raft.Message) []raft.Message {
 	return append(find(ms, raft.MsgPreVote), find(ms, raft.MsgVote)...)
 }
 
-// response returns the last message in ms that has the type t and the receiver to. There must be at
-// least one such message, and either all of them reject or none does.
+// response returns the last message in ms with the given type and receiver. There must be at least
+// one such message, and either all of them reject or none does.
 func response(n *node, ms []raft.Message, t raft.MessageType, to uint64) raft.Message {
 	n.Cluster.T.Helper()
 	got := find(ms, t, to)

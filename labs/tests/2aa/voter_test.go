@@ -48,7 +48,7 @@ func TestCandidateVotesOnlyForItself(t *testing.T) {
 	n.MustBe(raft.StateCandidate, 1)
 }
 
-// A candidate that is late for a term changes nothing for the followers of its leader.
+// A vote request for a term that already has a leader doesn't make a follower forget that leader.
 func TestVoteRequestKeepsLeaderOfTerm(t *testing.T) {
 	c := newCluster(t, stickiness)
 	n := c.StartEmpty(1, votersUpTo(3), noCheckQuorum)
@@ -272,7 +272,8 @@ func TestVotesAfterLeaderFallsSilent(t *testing.T) {
 	}
 }
 
-// After a leadership transfer the target campaigns on behalf of the leader.
+// After a leadership transfer the target campaigns on behalf of the leader. Its request has Force,
+// so a node votes although it has just heard from that leader.
 func TestForcedVoteOverridesStickiness(t *testing.T) {
 	c := newCluster(t, stickiness)
 	n := c.StartEmpty(1, votersUpTo(3))

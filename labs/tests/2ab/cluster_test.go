@@ -16,8 +16,9 @@ import (
 // entry.
 func linear(cfg *raft.Config) { cfg.LinearBacktrack = true }
 
-// pair starts node 1 with the log mine, node 2 with the log theirs, and node 3 with an empty log.
-// Node 1 wins the election, in the term after the highest term of both logs.
+// pair starts three nodes. The argument mine is the log of node 1, and the argument theirs is the
+// log of node 2. Node 3 has an empty log. Node 1 wins the election, in the term after the highest
+// term of both logs.
 func pair(c *cluster, mine, theirs []uint64, opts ...option) {
 	c.T.Helper()
 	own := logOf(votersUpTo(3), mine...)

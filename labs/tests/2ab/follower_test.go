@@ -3,9 +3,9 @@
 //
 //	app(term, previous index, previous term, commit, terms of new entries...)
 //
-// For example, app(3, 2, 1, 0, 3, 3) comes from the leader of term 3. It has the entries 3/3 and
-// 4/3, which follow the entry 2/1, and the commit index 0. 2/1 is the entry with index 2 and term
-// 1. A log is written as the list of its entries' terms, from index 1 on.
+// 2/1 is the entry with index 2 and term 1. For example, app(3, 2, 1, 0, 3, 3) comes from the
+// leader of term 3. It has the entries 3/3 and 4/3, which follow the entry 2/1, and the commit
+// index 0. A log is written as the list of its entries' terms, from index 1 on.
 
 package stage2ab_test
 
@@ -109,8 +109,8 @@ func TestStaleAppendDoesNotTruncate(t *testing.T) {
 	}
 }
 
-// The log is truncated twice in a row: first with a write between the truncations, and then without
-// one.
+// The log is truncated twice in a row: first with a write to the disk between the two truncations,
+// and then without one.
 func TestEntriesAreReplacedTwice(t *testing.T) {
 	c := newCluster(t, conflicts)
 	n := follower(c, 1, 1, 1)
@@ -264,7 +264,7 @@ func TestCommitBeyondLog(t *testing.T) {
 
 var errDisk = errors.New("the disk fails")
 
-// failingDisk is a Storage that fails to read once after fail is set.
+// failingDisk is a Storage with a switch: if a test sets the field fail, the next read fails.
 type failingDisk struct {
 	raft.Storage
 	fail bool
@@ -315,8 +315,9 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 	}
 }
 
-// The Context of an append is the leader's round of heartbeats. Every response repeats it, and so
-// confirms to the leader that it still led in that round. That holds for a rejection, too.
+// The leader numbers its rounds of heartbeats, and the Context of an append is the current number.
+// Every response repeats it, and so confirms to the leader that it still led in that round. That
+// holds for a rejection, too.
 func TestRejectionRepeatsRound(t *testing.T) {
 	c := newCluster(t, rounds)
 	n := follower(c, 1)
@@ -328,8 +329,8 @@ func TestRejectionRepeatsRound(t *testing.T) {
 	}
 }
 
-// The follower can't compare the term of a compacted entry. A rejection would send the leader
-// further back each time.
+// The entry before this append is compacted, so the follower can't compare its term. It must
+// acknowledge anyway: after a rejection the leader would try an even earlier entry.
 func TestAppendBeforeCompactedEntriesIsAcknowledged(t *testing.T) {
 	c := newCluster(t, ackedPrefix)
 	disk := logOf(votersUpTo(3), 1, 1, 1, 1, 1)

@@ -1,8 +1,9 @@
 // The leader's side of replication: what it sends, and when it commits.
 //
-// leader(c, size, terms) makes node 1 the leader of size voters. Its log has entries of these
-// terms, and then the empty entry of its own term, which is the next term. So with nil it leads in
-// term 1, and its first proposal is entry 2. The responses of the followers are made by hand:
+// leader(c, 3, terms) makes node 1 the leader of three voters. Its log has entries of these terms.
+// It leads in the term after the last of them, and appends an empty entry. So if terms is nil, it
+// leads in term 1, and its first proposal is entry 2. The responses of the followers are made by
+// hand:
 //
 //	ack(from, term, lastIndex)
 //	reject(from, term, previous index of the append, hint index, hint term)

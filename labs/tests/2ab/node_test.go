@@ -103,15 +103,15 @@ func responseTo(n *node, m raft.Message) raft.Message {
 	return got[len(got)-1]
 }
 
-// app returns an append from node 2, the leader of term. index and logTerm name the entry before
-// the new entries. The append has one new entry for each of logTerms.
+// app returns an append from node 2, the leader of the given term. The arguments index and logTerm
+// name the entry before the new entries. The append has one new entry for each of logTerms.
 func app(term, index, logTerm, commit uint64, logTerms ...uint64) raft.Message {
 	return raftharness.App(2, term, index, logTerm, commit, raftharness.Entries(index, logTerms...)...)
 }
 
-// leader starts node 1 in a cluster of size voters, with a log of these terms, and makes it the
-// leader of the next term. As a new leader it appends an empty entry, which no follower has
-// acknowledged yet. leader also returns the node's first appends.
+// leader starts node 1 in a cluster of voters with the given size, with a log of these terms, and
+// makes it the leader of the next term. As a new leader it appends an empty entry, which no
+// follower has acknowledged yet. leader also returns the node's first appends.
 func leader(c *cluster, size int, logTerms []uint64, opts ...option) (*node, []raft.Message) {
 	c.T.Helper()
 	opts = append(opts, noPreVote)
@@ -119,8 +119,8 @@ func leader(c *cluster, size int, logTerms []uint64, opts ...option) (*node, []r
 	return elect(n, size)
 }
 
-// elect makes node 1 the leader of the next term, with the votes of a bare majority of size voters.
-// It returns the node, and the messages that it sends on these votes.
+// elect makes node 1 the leader of the next term, with the votes of a bare majority. The argument
+// size is the number of voters. It returns the node, and the messages that it sends on these votes.
 func elect(n *node, size int) (*node, []raft.Message) {
 	n.Cluster.T.Helper()
 	n.MustCampaign()

@@ -445,9 +445,9 @@ func TestAsyncStorage(t *testing.T) {
 		return rd
 	}
 
-	// Index 1 is written three times: as 1/2, as 1/3, and again as 1/2, which is then committed.
-	// The first write has the right entry, but the second write will replace it on the disk. So the
-	// end of the first write must not make the entry count as durable.
+	// The entry at index 1 is written three times: with term 2, with term 3, and again with term 2.
+	// Then it is committed. The first write has the right entry, but the second write will replace
+	// it on the disk. So the end of the first write must not make the entry count as durable.
 	n.MustStep(app(2, 2, 0, 0, 0, entries(0, 2)...))
 	first := take()
 	n.MustStep(app(3, 3, 0, 0, 0, entries(0, 3)...))
@@ -470,13 +470,14 @@ func TestAsyncStorage(t *testing.T) {
 }
 
 // checkWritesEndTogether checks that one call of Persisted for the writes of two terms makes the
-// later term durable. A node may defer more messages than it must. So the test compares the node
-// with another node, which gets one call for each write.
+// later term durable. A message of a durable term may leave at once. But a correct node may also
+// defer it, so the test can't expect a fixed number of such messages. It compares the node with
+// another node, which gets one call for each write.
 func checkWritesEndTogether(t *testing.T) {
 	c := newCluster(t, promises)
-	// immediate lets a new follower enter the terms 2 and 3, in two writes, and reports these
-	// writes as durable. Then the follower forwards a proposal. immediate returns the number of
-	// messages that may leave at once.
+	// The function immediate lets a new follower enter the terms 2 and 3, in two writes, and
+	// reports these writes as durable. Then the follower forwards a proposal. The result is the
+	// number of messages that may leave at once.
 	immediate := func(id uint64, oneCall bool) int {
 		n := c.StartEmpty(id, voters(1, 2, 3), func(cfg *raft.Config) { cfg.AsyncStorage = true })
 		var numbers []uint64

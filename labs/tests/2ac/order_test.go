@@ -1,5 +1,5 @@
-// The order of effects: messages wait for the write, progress waits for Advance, and input may
-// arrive in between.
+// The order of effects: some messages wait until their Ready is written to the disk, nothing counts
+// as durable or applied before Advance, and input may arrive between Ready and Advance.
 //
 // TakeReady only calls Ready. FinishReady writes and applies that Ready, and calls Advance.
 // HandleReady does both, and HandleReadies repeats that until the node is idle. The messages of
@@ -65,7 +65,8 @@ func TestVotesAndAcksWaitForTheWrite(t *testing.T) {
 	onlyImmediate(p, p.HandleReady())
 }
 
-// If a term is sent before it is durable, a crash can lead to two leaders of that term.
+// A node that sends a term before it is durable may forget that term in a crash. It could then
+// campaign or vote in the same term again, and the term could get two leaders.
 func TestNewTermIsDurableBeforeItIsSent(t *testing.T) {
 	c := newCluster(t, promises)
 	// The only voter wins at once. Its learner must not learn the term before that is durable.
@@ -251,7 +252,8 @@ func TestReadyIsImmutable(t *testing.T) {
 	applied := formatEntries(rd.CommittedEntries)
 	sent := formatReady(&rd)
 
-	// same checks that rd still has the content that was recorded in the three variables above.
+	// The function same checks that rd still has the content that was recorded in the three
+	// variables above.
 	same := func(when string) {
 		t.Helper()
 		if got := formatEntries(rd.Entries); got != stored {

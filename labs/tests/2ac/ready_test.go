@@ -8,7 +8,7 @@
 //	entries(previous index, term of each entry...)
 //	heartbeat(from, term, commit)
 //
-// A rejected MsgVoteResp serves to tell the node a higher term, and nothing else.
+// To tell a node a higher term and nothing else, the tests send it a MsgVoteResp with Reject.
 
 package stage2ac_test
 

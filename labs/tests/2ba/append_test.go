@@ -4,6 +4,7 @@
 // index is 6. 8/7 is the entry with index 8 and term 7. Entries are written as a first index and a
 // list of terms:
 //
+//	l.Append(region, first index, term of each entry...)
 //	l.Append(1, 6, 6, 6, 7)       appends 6/6, 7/6 and 8/7 to region 1
 //	logtest.Entries(6, 6, 6, 7)   returns the same entries
 //
@@ -57,7 +58,8 @@ func TestConflictingEntriesAreReplaced(t *testing.T) {
 	}
 }
 
-// A leader of term 7 replaces five entries by one. The other four must not come back from the disk.
+// A leader of term 7 replaces the entries 8 to 11 by one entry. The entries 9 to 11 must not come
+// back from the disk.
 func TestReplacedEntriesStayGoneAfterCrash(t *testing.T) {
 	for _, cache := range []uint64{large, none} {
 		l := logtest.New(t, replaced, cache)
@@ -121,7 +123,7 @@ func TestEntriesAreReplacedWithinABatch(t *testing.T) {
 // A correct replica never appends after a gap, or in place of a compacted entry. If one does, a
 // panic protects the log.
 func TestAppendWithGapIsRefused(t *testing.T) {
-	for _, first := range []uint64{5, 7, 9, 11} { // only 9 is a valid index
+	for _, first := range []uint64{5, 7, 9, 11} { // of these, only 9 is a valid index
 		l := logtest.New(t, replaced, large)
 		l.Append(1, 6, 6, 6, 6, 6)
 		l.Compact(1, logtest.At(7, 6))

@@ -5,8 +5,8 @@
 // Every log starts after the entry 5/5 (index 5, term 5). Many tests drop all messages between the
 // stores, and play the other stores by hand: storetest.Message(from, to, m) is a message between
 // two stores, and storetest.PutEntry(index, term, key, value) is the entry of a put.
-// storetest.EachCrash repeats run with a crash before each effect of the store, and calls check
-// after each restart.
+// storetest.EachCrash(create, run, check) repeats a scenario, and crashes the store each time
+// before another of its effects, such as a write to the log. It calls check after each restart.
 
 package stage2ba_test
 
@@ -25,8 +25,8 @@ import (
 	"tinykv/raft"
 )
 
-// watchPromises ends the test if a store sends a promise that is not durable. What the logs contain
-// now counts as durable.
+// watchPromises ends the test if a store sends a promise that is not durable. The content of the
+// logs at the time of this call counts as durable.
 func watchPromises(c *storetest.Cluster) {
 	durable := map[*storetest.Store]map[uint64]raftlog.State{} // by store and region, as of the last sync
 	record := func(s *storetest.Store) {
@@ -107,8 +107,8 @@ func TestVoteIsDurableBeforeItIsSent(t *testing.T) {
 	storetest.EachCrash(create, run, check)
 }
 
-// appendOf returns an append from the leader of term. Its entries follow the entry with the index
-// after and the term afterTerm.
+// appendOf returns an append from the leader of the given term. The arguments after and afterTerm
+// are the index and the term of the entry before the new ones.
 func appendOf(term, after, afterTerm, commit uint64, list ...raft.Entry) raft.Message {
 	return raft.Message{Type: raft.MsgApp, Term: term, Index: after, LogTerm: afterTerm, Commit: commit, Entries: list}
 }

@@ -232,8 +232,8 @@ func TestReturnedSliceHasNoSpareCapacity(t *testing.T) {
 
 func TestRecentEntriesComeFromCache(t *testing.T) {
 	l := logtest.New(t, memory, large)
-	// checkCached reads the entries want, from the index from on. A read of the engine takes a
-	// snapshot, so the count of snapshots must stay 0.
+	// checkCached checks that the cache serves the wanted entries. The argument from is their first
+	// index. A read of the engine takes a snapshot, so the count of snapshots must stay 0.
 	checkCached := func(from uint64, want []raft.Entry) {
 		t.Helper()
 		l.Engine.Snapshots = 0
@@ -423,7 +423,8 @@ func TestRandomLogsMatchTheModel(t *testing.T) {
 		caches := []uint64{none, 5 * logtest.EntryBytes, 40 * logtest.EntryBytes, large}
 		l := logtest.New(c, replaced, caches[c.IntN(len(caches))])
 
-		// The model: the log is truncated up to at, and list has its entries.
+		// The model: the variable at is the last compacted entry, and list has the entries after
+		// it.
 		at := logtest.Start
 		var list []raft.Entry
 		term := uint64(6)
@@ -437,13 +438,14 @@ func TestRandomLogsMatchTheModel(t *testing.T) {
 					l.Compact(1, at)
 					list = list[n:]
 				}
-			default: // append after the first keep entries; sometimes a new term replaces the rest
+			default: // append at the end; sometimes a new term keeps only a prefix, and replaces the rest
 				keep := len(list)
 				if c.IntN(3) == 0 {
 					keep = c.IntN(len(list) + 1)
 					term++
 				}
-				// In a large case, Scale adds up to most entries. A long log grows more slowly.
+				// A few generated cases are large. In these, Scale may add further entries. The
+				// variable most limits their number, and falls as the log grows.
 				most := 1100 / (1 + keep/100)
 				count := c.Scale(1+c.IntN(6), most)
 				terms := slices.Repeat([]uint64{term}, count)

@@ -173,8 +173,9 @@ func TestCommitIndexAloneIsNotSynced(t *testing.T) {
 	}
 }
 
-// A store must write the data before it answers the write, and before it publishes a view with the
-// new applied index.
+// A store must write the data of a put before it answers the client. It must also do so before it
+// publishes the new applied index in a view, which is a copy of a peer's state for readers outside
+// the loop.
 func TestAnswersAndViewsFollowDataWrites(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: ordered, Regions: 2})
 	leader := c.Elect(1)
@@ -228,8 +229,8 @@ func TestAllDataOfATurnIsWritten(t *testing.T) {
 	}
 }
 
-// After TimeoutNow, another peer can become leader at once. So local readers must learn first that
-// the lease has ended.
+// After TimeoutNow, another peer can become leader at once. So before the old leader sends it, the
+// readers on its store must learn that its lease has ended.
 func TestLeaseIsRevokedBeforeMessagesAreSent(t *testing.T) {
 	c := storetest.New(t, storetest.Options{
 		Rule:   ordered,
