@@ -1,5 +1,6 @@
 // Applying: data and applied position in one batch, each entry exactly once, and a second check of
-// each write.
+// each write. The applied position is the index and term of the last applied entry. A turn is one
+// pass of a store's loop.
 //
 // Every log starts after the entry 5/5 (index 5, term 5), and the first leader has term 6. Some
 // tests drop all messages, and play the leader for store 2 by hand:
@@ -131,7 +132,8 @@ func TestCrashesNeitherLoseNorRepeatEntries(t *testing.T) {
 	}
 }
 
-// The data loses all unsynced writes, the log none. The store applies the lost entries again.
+// A crash loses all unsynced writes to the data store, but nothing of the raft log. The store
+// applies the lost entries again.
 func TestLostDataIsAppliedAgain(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: once})
 	leader := c.Elect(1)
@@ -174,7 +176,7 @@ func TestLargeEntriesNeedSeveralBatches(t *testing.T) {
 		deliverAppend(c, s, 6, 5, 5, 5, raft.Entry{Index: 6, Term: 6}, large(7, "a"), large(8, "b"), large(9, "c"),
 			storetest.PutEntry(10, 6, "d", "d"))
 
-		// Store 2 crashes when it has written this many batches of the committed entries.
+		// The variable crash is the number of batches that store 2 writes before it crashes.
 		batches := 0
 		check := checkBatches(c)
 		c.Before = func(o *storetest.Store, e store.Effect) {
@@ -247,9 +249,9 @@ func TestRegionsShareABatch(t *testing.T) {
 }
 
 // A region can change between the proposal of a write and its application. So each replica checks
-// the write again. Region 1 has the keys before "b", and the epoch 1/1. Each entry of the table
-// puts "a" and has one more operation. If the write doesn't fit the region, neither may take
-// effect.
+// the write again. Region 1 has the keys before "b", and the epoch 1/1 (ConfVer/Version). Each row
+// of the table becomes one write, which puts "a" and has one more operation. If the write doesn't
+// fit the region, neither may take effect.
 func TestEpochIsCheckedAgainWhenApplied(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: again, Regions: 2})
 	c.Network = storetest.DropAll

@@ -24,8 +24,8 @@ import (
 	"tinykv/raft"
 )
 
-// The request with the id n writes kn=n. So for each answer, the hook knows which pair the data
-// store must already have.
+// Request 1 writes k1=1, request 2 writes k2=2, and so on. So from the id in an answer, the hook
+// knows which pair the data store must already have.
 func TestWriteIsAcknowledgedWhenApplied(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: acknowledged})
 	leader := c.Elect(1)
@@ -98,8 +98,8 @@ func TestOverwrittenProposalIsStale(t *testing.T) {
 	}
 }
 
-// One applied entry of a later term decides all proposals of the earlier leader, whatever their
-// indexes: after it, the log has no entry of an earlier term.
+// One applied entry of a later term makes all pending proposals of the earlier leader stale, even
+// at higher indexes. Terms never fall along a log, so their entries can't follow it.
 func TestLaterTermDecidesEarlierProposals(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: lost})
 	old := c.Elect(1)
@@ -361,8 +361,8 @@ func TestEntryOfEarlierTermDoesNotAnswerProposal(t *testing.T) {
 	mustFail[*region.StaleCommandError](c, first, "its entry was 7/7, and the applied ones are 7/6 and 8/8")
 }
 
-// deliverSnapshot lets store 2 install a snapshot from store 1, the leader of term 9. index and
-// term are the snapshot's last entry.
+// deliverSnapshot lets store 2 install a snapshot from store 1, the leader of term 9. The arguments
+// index and term name the snapshot's last entry.
 func deliverSnapshot(c *storetest.Cluster, index, term uint64) {
 	c.T.Helper()
 	h := c.SnapshotHeader(1, 2, raftlog.Position{Index: index, Term: term})

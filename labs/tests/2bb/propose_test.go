@@ -161,8 +161,8 @@ func TestDeposedLeaderNamesNewLeader(t *testing.T) {
 	next.MustPut("a", "2")
 }
 
-// The write of a compare-and-swap requires the term of its read. In a later term, another leader
-// may have changed the value.
+// A write may name a term, and is then refused in any other term. A compare-and-swap names the term
+// of its read: in a later term, another leader may have changed the value.
 func TestWriteWithWrongTermIsRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: leads})
 	leader := c.Elect(1)
@@ -323,9 +323,10 @@ func TestLargeBatchesAreRefused(t *testing.T) {
 	leader.MustPut("a", "1")
 }
 
-// Many small operations need more room in a batch of an engine than in a log entry. The applied
-// position must fit into the same batch. Without room for it, no store could apply the entry, so
-// the leader must not propose it.
+// Many small operations need more room in a batch of an engine than in a log entry. So a write can
+// fit into an entry, and still fill a batch. But a store adds its applied position to the batch
+// when it applies the entry. Without room for that, no store could apply the entry, so the leader
+// must not propose it.
 func TestBatchLeavesRoomForAppliedPosition(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: fits, Stores: 1})
 	leader := c.Elect(1)

@@ -93,7 +93,8 @@ func deleteRangeOp(start, end string) engine.Op {
 	return engine.Op{Kind: engine.OpDeleteRange, CF: engine.Default, Key: []byte(start), Value: []byte(end)}
 }
 
-// checkNoProposal ends the test if the log of a store has grown. before was its last index.
+// checkNoProposal ends the test if the log of a store has grown. The argument before is the earlier
+// last index of that log.
 func checkNoProposal(c *storetest.Cluster, s *storetest.Store, before uint64) {
 	c.T.Helper()
 	c.Check(lastIndex(s) == before, fmt.Sprintf("store %d proposes nothing: its log ends at %d", s.ID, before),
@@ -201,8 +202,9 @@ func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 	}
 }
 
-// deliverAppend delivers an append to a store, as if store 1 led in term and had sent it, and calls
-// Run. The entries follow the entry with the index after and the term afterTerm.
+// deliverAppend delivers an append to a store, as if store 1 led in the given term and had sent it,
+// and calls Run. The arguments after and afterTerm are the index and the term of the entry before
+// the new ones.
 func deliverAppend(
 	c *storetest.Cluster, s *storetest.Store, term, after, afterTerm, commit uint64, entries ...raft.Entry,
 ) {

@@ -2,10 +2,10 @@
 //
 // The leader takes its commit index as the read index. It confirms its leadership with a round: it
 // sends heartbeats, and a quorum responds. It answers the read when it has applied the read index.
-// The reads of one turn form a batch, and share one round.
+// The reads of one turn (one pass of the store's loop) form a batch, and share one round.
 //
-// c.ElectBehind(old, next) isolates the leader old and elects next. No time passes on old, so it
-// still believes that it leads.
+// c.ElectBehind(old, next) isolates the old leader and elects the next one. No time passes on the
+// old leader, so it still believes that it leads.
 
 package stage2bc_test
 
@@ -278,8 +278,8 @@ func takeHeld(c *storetest.Cluster) (deliver func()) {
 	}
 }
 
-// A split fails the pending reads. Raft doesn't know that, and confirms their batch later. That
-// confirmation must not count for the batch of a newer read.
+// A split makes the pending reads fail. Raft doesn't know that, and confirms their batch later.
+// That confirmation must not count for the batch of a newer read.
 func TestFailedBatchConfirmsNoOtherRead(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: confirmed})
 	leader := c.Elect(1)

@@ -1,8 +1,9 @@
 // Published leases: when they start and end, and when they are revoked.
 //
-// A round is one broadcast of heartbeats. When a quorum has responded to a round, no other leader
-// can be elected for leaseTicks ticks from the start of that round. The leader publishes the end of
-// that time in its view, as LeaseUntil on its own clock. 0 means that it has no lease.
+// A round is one broadcast of heartbeats. A response is a promise: when a quorum has responded, no
+// other leader can be elected until leaseTicks (8) ticks after the start of that round. The leader
+// publishes the end of that time in its view, which is its state for readers outside the store's
+// loop. The field LeaseUntil is a time on the leader's own clock, and 0 means no lease.
 
 package stage2bc_test
 

@@ -1,10 +1,11 @@
 // Readers outside the loop: when they may rely on a lease, and when they must not.
 //
-// A reader is the goroutine of a request. If the store's published view has a lease, the reader
-// takes a snapshot of the engine itself. Otherwise it asks the store's loop.
+// A reader is the goroutine of a request. The store's loop publishes a view of each peer's state.
+// If that view has a lease, the reader takes an engine snapshot without the loop's help. Otherwise
+// it asks the loop.
 //
 // onServer(t, rule, peers, test) runs a real store 1 in virtual time (server_test.go). Its region
-// has that many peers, and the keys before "n". The test plays the other peers. The hooks
+// has the given number of peers, and the keys before "n". The test plays the other peers. The hooks
 // s.data.beforeSnapshot and afterSnapshot run inside the reader, so they can change the store at
 // the worst moment.
 
@@ -166,7 +167,7 @@ func TestReaderSeesOnlyItsRegion(t *testing.T) {
 	})
 }
 
-// The engine fails to take one snapshot. The loop tries again.
+// The reader's engine snapshot fails. The reader must then ask the loop, whose snapshot succeeds.
 func TestReaderAsksLoopWhenSnapshotFails(t *testing.T) {
 	onServer(t, readerRule, 1, func(s *server) {
 		s.waitForLease()
@@ -180,7 +181,7 @@ func TestReaderAsksLoopWhenSnapshotFails(t *testing.T) {
 }
 
 // A reader checks the view and is paused. Meanwhile the peer loses leadership and starts to install
-// a snapshot.
+// a Raft snapshot from the new leader.
 func TestInstallationDuringLeaseRead(t *testing.T) {
 	onServer(t, readerRule, 3, func(s *server) {
 		s.waitForLease()
@@ -190,7 +191,8 @@ func TestInstallationDuringLeaseRead(t *testing.T) {
 		s.data.beforeSnapshot = func() {
 			s.logf("a reader finds a valid lease, and is paused before it takes its engine snapshot")
 			s.receive(raft.Message{Type: raft.MsgHeartbeat, Term: term})
-			// The snapshot is so large that it needs several batches. Only the first is written.
+			// The Raft snapshot is so large that it needs several batches. Only the first is
+			// written.
 			const writesThatPass = 1
 			s.data.gate.close(writesThatPass)
 			large := strings.Repeat("x", 3<<20)
@@ -233,8 +235,9 @@ func TestSplitDuringLeaseRead(t *testing.T) {
 }
 
 // A reader's engine snapshot must not be older than the view that it checks. Here store 1 is a
-// follower with a=1. If a reader takes its snapshot first, the store then applies a=2 and becomes
-// the leader. A reader that checks the view only now finds a lease, and would return the old value.
+// follower with a=1. A wrong reader takes its snapshot first. At that moment the test lets the
+// store apply a=2 and become the leader. The reader then checks the view, finds a lease, and
+// returns the old value.
 func TestViewIsCheckedBeforeEngineSnapshot(t *testing.T) {
 	onServer(t, readerRule, 3, func(s *server) {
 		s.receive(raft.Message{Type: raft.MsgApp, Term: 6, Index: 5, LogTerm: 5, Commit: 6,

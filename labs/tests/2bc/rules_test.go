@@ -107,7 +107,7 @@ func checkValue(c *storetest.Cluster, r *storetest.Request, want string) {
 }
 
 // checkNotLeader ends the test unless a request failed with a NotLeaderError that names the
-// leader's store. With leader 0, any store is right.
+// leader's store. If the argument leader is 0, any store is right.
 func checkNotLeader(c *storetest.Cluster, r *storetest.Request, leader uint64) {
 	c.T.Helper()
 	e, ok := storetest.ErrorAs[*region.NotLeaderError](r)
@@ -148,10 +148,11 @@ func formatLease(until time.Duration) string {
 	return fmt.Sprintf("a lease until %v", until)
 }
 
-// whileApplying writes the keys key00, key01 and so on, n in all, to a leader that applies one
-// entry per turn. All values are "v". After each write to the leader's data, it calls afterWrite
-// with the number of such writes so far. All entries are committed by then, so a read that
-// afterWrite starts must wait for the remaining ones. whileApplying returns the last key.
+// whileApplying puts the keys key00, key01 and so on, n in all, through a leader that applies one
+// entry per turn of its loop. All values are "v". Each time the leader has written a batch to its
+// data store, afterWrite is called with the number of batches so far. All entries are committed by
+// then, so a read that afterWrite starts must wait for the remaining ones. whileApplying returns
+// the last key.
 func whileApplying(
 	t *testing.T, c *storetest.Cluster, leader *storetest.Store, n int, afterWrite func(written int),
 ) (last string) {

@@ -116,8 +116,8 @@ func (s *server) logf(format string, args ...any) {
 	s.steps = append(s.steps, fmt.Sprintf(format, args...))
 }
 
-// check ends the test unless ok. want says what should hold, and format and args what holds
-// instead.
+// check ends the test unless ok is true. The argument want says what should hold. The arguments
+// format and args describe what holds instead.
 func (s *server) check(ok bool, want, format string, args ...any) {
 	s.t.Helper()
 	if !ok {
@@ -300,7 +300,7 @@ func (s *server) SendSnapshot(context.Context, uint64, transport.Source) error {
 }
 
 // receiveSnapshot delivers a snapshot of the region from the peer on store 2. The snapshot has
-// these pairs, and its last entry is at.
+// these pairs. The argument at is the position of its last entry.
 func (s *server) receiveSnapshot(at raftlog.Position, pairs ...[2]string) {
 	s.t.Helper()
 	e := newEngine(4)

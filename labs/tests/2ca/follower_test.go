@@ -31,7 +31,7 @@ func snap(from, term uint64, s *raft.Snapshot) raft.Message {
 	return raft.Message{Type: raft.MsgSnap, From: from, Term: term, Snapshot: s}
 }
 
-// ack checks that the node sends one acknowledgement, of index.
+// ack checks that the node sends exactly one acknowledgement, and that it has the given index.
 func ack(n *node, messages []raft.Message, index uint64) {
 	n.Cluster.T.Helper()
 	acks := find(messages, raft.MsgAppResp)
@@ -209,8 +209,9 @@ func TestStaleSnapshotIsAcknowledgedNotInstalled(t *testing.T) {
 }
 
 // If the log holds the snapshot's last entry, the entries that follow it stay, since they may be
-// acknowledged (§7). Any other log is replaced, even if its entry there has a later term (figure
-// 8). The test tries all logs of three entries with all snapshots up to 4/3.
+// acknowledged (§7). Any other log is replaced, even if its entry at the snapshot's index has a
+// later term (figure 8 of the Raft paper). The test tries all logs of three entries with all
+// snapshots up to 4/3.
 func TestSnapshotOfMatchingEntryKeepsLog(t *testing.T) {
 	logs := [][]uint64{
 		{1, 1, 1}, {1, 1, 2}, {1, 1, 3}, {1, 2, 2}, {1, 2, 3}, {1, 3, 3}, {2, 2, 2}, {2, 2, 3}, {2, 3, 3}, {3, 3, 3},
@@ -249,7 +250,7 @@ func checkSnapshotOnLog(t *testing.T, terms []uint64, index, term uint64) {
 
 var errDisk = errors.New("the disk fails")
 
-// unreadableLog is a Storage whose method Term fails while fail is set.
+// unreadableLog is a Storage whose method Term fails while the field fail is true.
 type unreadableLog struct {
 	raft.Storage
 	fail bool
@@ -356,7 +357,8 @@ func TestSnapshotMakesCandidateFollower(t *testing.T) {
 	}
 }
 
-// A snapshot may be older than the change that added this node. A later entry contains that change.
+// A snapshot may be older than the change that added this node, so its configuration lacks the
+// node. The node must install it anyway: a later entry contains that change.
 func TestSnapshotOlderThanMembershipIsInstalled(t *testing.T) {
 	c := newCluster(t, replaces)
 	n := c.StartEmpty(4, raft.ConfState{})

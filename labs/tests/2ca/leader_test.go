@@ -1,8 +1,8 @@
 // The leader's side: when it sends a snapshot, and how it processes responses and reports.
 //
 // Node 1 is the leader of term 1, and the tests make the responses of nodes 2 and 3 by hand. Most
-// tests start with behind: the leader's log ends at 10 and is compacted up to 8, and node 3 has
-// only entry 1. 8/1 is the entry with index 8 and term 1.
+// tests start by calling the function behind. Then the leader's log ends at 10 and is compacted up
+// to 8, and node 3 has only entry 1. 8/1 is the entry with index 8 and term 1.
 
 package stage2ca_test
 
@@ -24,7 +24,7 @@ func behind(c *cluster, options ...raftharness.Option) *node {
 	return behindBy(c, 8, options...)
 }
 
-// behindBy is behind with a log that is compacted up to another index.
+// behindBy is like the function behind, but compacts the log up to the given index.
 func behindBy(c *cluster, index uint64, options ...raftharness.Option) *node {
 	c.T.Helper()
 	n := c.StartEmpty(1, voters(1, 2, 3), options...).WinElection(2, 3)
@@ -75,7 +75,7 @@ func answersHeartbeats(n *node, ids ...uint64) []raft.Message {
 	return append(out, n.HandleReadies()...)
 }
 
-// to returns the appends and snapshots for a node.
+// The function to returns the appends and snapshots for a node.
 func to(id uint64, messages []raft.Message) []raft.Message {
 	var list []raft.Message
 	for _, m := range messages {
@@ -107,7 +107,8 @@ func list(messages []raft.Message) string {
 	return s
 }
 
-// rejectionBy3 returns node 3's rejection of an append after index. Its log matches up to hint.
+// rejectionBy3 returns node 3's rejection of an append that follows the given index. The argument
+// hint is the index up to which the log of node 3 matches.
 func rejectionBy3(leader *node, index, hint uint64) raft.Message {
 	const hintTerm = 1
 	return raftharness.Reject(3, leader.Term(), index, hint, hintTerm)
@@ -187,8 +188,8 @@ func TestEntriesRightAfterSnapshotAreAppended(t *testing.T) {
 	n := behind(c)
 	c.Logf("node 3 has the entries up to 8, and the later ones got lost")
 	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Index: 8})
-	// rejected lets node 3 reject the append after index, and returns what the leader sends to it
-	// next.
+	// The function rejected lets node 3 reject the append after the given index, and returns what
+	// the leader sends to it next.
 	rejected := func(index uint64) []raft.Message {
 		n.MustStep(rejectionBy3(n, index, 8))
 		return nextFor(n, 3)
@@ -377,7 +378,7 @@ func (s *failingStorage) Snapshot() (raft.Snapshot, error) {
 	return s.MemoryStorage.Snapshot()
 }
 
-// behindOn is behind with a failingStorage.
+// behindOn is like the function behind, but gives the leader a failingStorage.
 func behindOn(c *cluster) (*node, *failingStorage) {
 	c.T.Helper()
 	f := &failingStorage{}

@@ -43,7 +43,7 @@ func holds(c *cluster, disk *raft.MemoryStorage, first, last uint64) {
 	}
 }
 
-// term checks that the entry at index on a disk has the term want.
+// term checks that the entry at the given index on a disk has the wanted term.
 func term(c *cluster, disk *raft.MemoryStorage, index, want uint64) {
 	c.T.Helper()
 	if got, err := disk.Term(index); err != nil || got != want {
@@ -100,8 +100,8 @@ func TestInvalidCompactionIsRejected(t *testing.T) {
 	}
 	c.Logf("a log with the terms 1 1 2 2 3, a snapshot at 3, compacted up to 2")
 
-	// refused checks that the call what has returned an error of this kind, and has changed
-	// nothing.
+	// The function refused checks that a call has returned an error of the given kind, and has
+	// changed nothing. The argument what describes the call.
 	refused := func(what string, err, kind error) {
 		t.Helper()
 		otherError := kind != nil && !errors.Is(err, kind) // a nil kind allows any error

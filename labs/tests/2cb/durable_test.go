@@ -165,8 +165,9 @@ func TestDataIsSyncedOnlyForTruncation(t *testing.T) {
 	}
 }
 
-// The effect SyncData has a token, and the event DataSynced reports the end of the sync with that
-// token. A DataSynced with any other token must truncate nothing.
+// The store starts a sync with the effect SyncData, which has a number called a token. The event
+// DataSynced reports the end of the sync, and repeats that token. A DataSynced with any other token
+// must truncate nothing.
 func TestDataSyncedNeedsMatchingToken(t *testing.T) {
 	c, leader := newCluster(t, syncCoverage)
 	holdSyncs(leader)
@@ -233,8 +234,9 @@ func TestTruncationNeedsNoLogSync(t *testing.T) {
 		"%d more writes of the log", leader.Core.Stats().LogWrites-writesBefore)
 }
 
-// A CompactLog allows truncation up to 12/8, but the data is durable only up to entry 9. The log
-// must then record the term of entry 9, not the term that the CompactLog names.
+// The command CompactLog allows truncation up to 12/8, but the data is durable only up to entry 9.
+// So the log is truncated only up to entry 9. It must then record the term of that entry, not the
+// term that the CompactLog names.
 func TestTruncatedHasTermOfItsEntry(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: logStart, Config: shortLogs()})
 	checkTruncations(c)

@@ -1,9 +1,9 @@
 // Lagging followers: when compaction waits for them, and when they receive a snapshot.
 //
 // newCluster compacts logs of more than manyEntries (10) entries, and waits for a follower that
-// lacks at most lagEntries (40). writePairs(c, s, from, n) writes the n numbered pairs that start
-// at from, so each call starts where the previous one has ended. writeLarge(c, s, n, size) writes n
-// values of that size. c.Isolate() without a store ends the isolation.
+// lacks at most lagEntries (40). writePairs(c, s, 3, 20) writes 20 numbered pairs, the first with
+// the number 3. The tests let each call start where the previous one has ended. writeLarge(c, s, n,
+// size) writes n values of that size. c.Isolate() without a store ends the isolation.
 
 package stage2cb_test
 
@@ -73,8 +73,8 @@ func TestLogIsCompactedUpToSlowestFollower(t *testing.T) {
 }
 
 // The last entry that all stores have can be of an earlier term than the leader's. Store 2 becomes
-// the leader while store 3 lags. Store 3 then catches up, one entry per append, but only as far as
-// border, which is an entry of the old term.
+// the leader while store 3 lags. Store 3 then catches up, one entry per append, but only up to an
+// entry of the old term. The variable border is the position of that entry.
 func TestLogIsCompactedInEarlierTerm(t *testing.T) {
 	c, leader := newCluster(t, permitted, func(cfg *store.Config) { cfg.Raft.MaxMessageBytes = 1 })
 	late, next := c.Store(3), c.Store(2)

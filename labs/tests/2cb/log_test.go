@@ -55,8 +55,8 @@ func pairsOnDisk(l *logtest.Log) (n int) {
 }
 
 // checkPairsLeft checks that compacted entries are gone from the disk. It writes a few hard states,
-// and then counts the pairs in the log's engine. The engine may hold this many entries, and the
-// states of two regions.
+// and then counts the pairs in the log's engine. The argument entries is the number of entries that
+// may remain, beside the states of two regions.
 func checkPairsLeft(l *logtest.Log, entries int) {
 	l.T.Helper()
 	for i := range 4 {
@@ -224,7 +224,8 @@ func TestRandomCompactionsMatchTheModel(t *testing.T) {
 	explain.Generate(t, "2cb", 30, func(c *explain.Case) {
 		l := logtest.New(c, logStart, caches[c.IntN(len(caches))])
 
-		// The model: list has the entries after truncated.
+		// The model: the variable truncated is the last deleted entry, and list has the entries
+		// after it.
 		truncated := logtest.Start
 		var list []raft.Entry
 		term := uint64(6)
@@ -249,7 +250,8 @@ func TestRandomCompactionsMatchTheModel(t *testing.T) {
 					kept = n
 					term++
 				}
-				// In a large case, Scale adds up to most entries. A long log grows more slowly.
+				// A few generated cases are large. In these, Scale may add further entries. The
+				// variable most limits their number, and falls as the log grows.
 				most := 2200 / (1 + kept/100)
 				count := c.Scale(1+c.IntN(6), most)
 				more := l.Append(1, truncated.Index+uint64(kept)+1, terms(count, term)...)

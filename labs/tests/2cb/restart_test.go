@@ -1,7 +1,7 @@
 // Crashes: a store restarts with its truncated log and loses no acknowledged write.
 //
-// newCluster compacts logs of more than manyEntries (10) entries. writePairs(c, s, from, n) writes
-// the n numbered pairs that start at from, and checkPairs(c, s, n) checks the first n pairs. Every
+// newCluster compacts logs of more than manyEntries (10) entries. writePairs(c, s, 3, 20) writes 20
+// numbered pairs, the first with the number 3. checkPairs(c, s, n) checks the first n pairs. Every
 // log starts after the entry 5/5 (index 5, term 5).
 
 package stage2cb_test

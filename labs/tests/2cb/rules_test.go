@@ -90,7 +90,7 @@ func newCluster(
 }
 
 // writePairs writes n pairs, one after the other, and ends the test unless all writes succeed. The
-// pairs are numbered, starting at from. Pair 7 is k007=7.
+// pairs are numbered, and the argument from is the first number. Pair 7 is k007=7.
 func writePairs(c *storetest.Cluster, s *storetest.Store, from, n int) {
 	c.T.Helper()
 	c.Logf("store %d receives the writes of k%03d to k%03d, one after the other", s.ID, from, from+n-1)
@@ -167,7 +167,7 @@ func compactions(c *storetest.Cluster, regionID ...uint64) map[raftlog.Position]
 	return found
 }
 
-// addCompactions adds the CompactLog commands among entries to found.
+// addCompactions adds the CompactLog commands in a list of entries to the map found.
 func addCompactions(found map[raftlog.Position]command.CompactLog, entries []raft.Entry) {
 	for _, e := range entries {
 		if e.Type != raft.EntryNormal || len(e.Data) == 0 {
@@ -304,8 +304,8 @@ func appliedOf(c *storetest.Cluster, s *storetest.Store) map[uint64]uint64 {
 	return m
 }
 
-// receiveAppend delivers an append to a store, as if store 1 led in term and had sent it, and calls
-// Run. The entries follow the entry prev.
+// receiveAppend delivers an append to a store, as if store 1 led in the given term and had sent it,
+// and calls Run. The argument prev is the position of the entry before the new ones.
 func receiveAppend(c *storetest.Cluster, s *storetest.Store, term uint64, prev raftlog.Position, commit uint64,
 	entries ...raft.Entry) {
 	c.T.Helper()

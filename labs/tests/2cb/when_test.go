@@ -4,10 +4,10 @@
 // last entry that may be deleted. Each replica applies the command, syncs its data, and then
 // truncates its own log.
 //
-// newCluster compacts logs of more than manyEntries (10) entries. writePairs(c, s, from, n) writes
-// the n numbered pairs that start at from. compactions(c) returns the CompactLog commands that were
-// sent so far. c.Isolate() without a store ends the isolation. Every log starts after the entry 5/5
-// (index 5, term 5). The tests of a replica play the leader by hand:
+// newCluster compacts logs of more than manyEntries (10) entries. writePairs(c, s, 3, 20) writes 20
+// numbered pairs, the first with the number 3. compactions(c) returns the CompactLog commands that
+// were sent so far. c.Isolate() without a store ends the isolation. Every log starts after the
+// entry 5/5 (index 5, term 5). The tests of a replica play the leader by hand:
 //
 //	receiveAppend(c, s, term, previous entry, commit, entries...)
 //	compactEntry(c, index, term, command)
@@ -129,7 +129,8 @@ func TestLargeLogIsCompacted(t *testing.T) {
 		"%d compactions", len(compactions(c)))
 }
 
-// The store requests a compaction when its logs are too large together.
+// When the logs of the regions that a store leads are too large together, the store asks their
+// peers to compact them.
 func TestLogIsCompactedOnRequest(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: length, Regions: 2, Config: func(cfg *store.Config) {
 		cfg.Limits.StoreCompactBytes = 8 << 10
@@ -202,7 +203,8 @@ func TestUnreadableTermDelaysCompaction(t *testing.T) {
 // Entries that are appended between the proposal of a compaction and its application count in full
 // toward the size of the log. Here they alone exceed the limit, so a second compaction must follow.
 func TestEntriesAfterCompactionCount(t *testing.T) {
-	// At scale 160, the product of the log's bytes and its number of entries overflows 32 bits.
+	// To estimate the size of the log after a compaction, a replica multiplies the log's bytes by a
+	// number of entries. At scale 160, that product overflows 32 bits.
 	for _, scale := range []int{1, 160} {
 		c, leader := newCluster(t, length, func(cfg *store.Config) {
 			cfg.Limits = replica.Limits{CompactBytes: uint64(8*scale) << 10}
@@ -458,8 +460,8 @@ func TestOldCompactionIsIgnored(t *testing.T) {
 		"%d data syncs", dataSyncs(s))
 }
 
-// A later CompactLog with a lower index doesn't lower the target, even if the log is not truncated
-// yet.
+// The target is the index up to which a replica may truncate its log. A later CompactLog with a
+// lower index doesn't lower it, even if the log is not truncated yet.
 func TestOldCompactionDoesNotLowerTarget(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: permitted, Config: shortLogs()})
 	checkTruncations(c)

@@ -30,9 +30,9 @@ import (
 // keeps lists what a crash can leave of unsynced writes: nothing, everything, or a part.
 var keeps = []storetest.Keep{storetest.LoseUnsynced, storetest.KeepAll, storetest.KeepSome}
 
-// checkRestart ends the test unless a restarted store has the state before the snapshot, the state
-// after it, or an incomplete one with an install record. snapshotPairs is the leader's data at the
-// time of the snapshot.
+// checkRestart ends the test unless a restarted store has one of three states: its data from before
+// the snapshot, the data of the snapshot, or incomplete data together with an install record.
+// snapshotPairs is the leader's data at the time of the snapshot.
 func checkRestart(c *storetest.Cluster, s *storetest.Store, snapshotPairs string) {
 	c.T.Helper()
 	record := s.LogState().Install
@@ -96,7 +96,8 @@ func TestCrashBeforeEachEffect(t *testing.T) {
 }
 
 // Store 3 crashes after each step of an installation: between two batches, and before and after the
-// sync at the end. It crashes again during the second installation.
+// sync at the end. If the store must then repeat the installation, it crashes once more during the
+// repetition.
 func TestCrashAtEachStepOfInstallation(t *testing.T) {
 	for _, keep := range keeps {
 		last := false // the installation has reached its last step
