@@ -23,6 +23,9 @@ const (
 	tabColumns     = 4
 )
 
+// gradedTests is the folder of the tests that learners run.
+const gradedTests = "labs/tests/"
+
 // lostNoun matches a comment in which a reader has to guess the noun before "of".
 var lostNoun = regexp.MustCompile(`^of |\b([Tt]hose|[Tt]hat) of\b`)
 
@@ -46,7 +49,7 @@ func TestStyleOfAllGoFiles(t *testing.T) {
 			return nil
 		}
 		files++
-		for _, f := range styleFaults(t, readFile(t, path)) {
+		for _, f := range styleFaults(t, filepath.ToSlash(path), readFile(t, path)) {
 			t.Errorf("%s:%d: %s", path, f.line, f.advice)
 		}
 		return nil
@@ -80,12 +83,25 @@ func TestStyleCheckFindsEachFault(t *testing.T) {
 		"// of a key":                         1,
 		"// Errors: those\n\t// of the store": 1,
 	} {
-		assert.Len(t, styleFaults(t, "package p\nfunc f() {\n\t"+code+"\n}\n"), faults, code)
+		assert.Len(t, styleFaults(t, "p.go", fileWith(code)), faults, code)
 	}
 }
 
+func TestOnlyGradedTestsMustWalkTheirTablesInOrder(t *testing.T) {
+	inMapOrder := fileWith("for range map[int]int{} {}")
+	inKeyOrder := fileWith("for range explain.InOrder(map[int]int{}) {}")
+	assert.Len(t, styleFaults(t, gradedTests+"1a/p_test.go", inMapOrder), 1)
+	assert.Empty(t, styleFaults(t, gradedTests+"1a/p_test.go", inKeyOrder))
+	assert.Empty(t, styleFaults(t, "kv/p_test.go", inMapOrder))
+}
+
+// fileWith returns the text of a Go file that has one function with this code.
+func fileWith(code string) string {
+	return "package p\nfunc f() {\n\t" + code + "\n}\n"
+}
+
 // styleFaults returns the faults of a Go file, or none if a program has generated it.
-func styleFaults(t *testing.T, source string) (faults []fault) {
+func styleFaults(t *testing.T, path, source string) (faults []fault) {
 	t.Helper()
 	positions := token.NewFileSet()
 	file, err := parser.ParseFile(positions, "", source, parser.ParseComments|parser.SkipObjectResolution)
@@ -121,6 +137,10 @@ func styleFaults(t *testing.T, source string) (faults []fault) {
 			if isMapOfBools(n.X) {
 				report(n, "use an if statement instead of a map of bools")
 			}
+		case *ast.RangeStmt:
+			if strings.HasPrefix(path, gradedTests) && mapLiteralType(n.X) != nil {
+				report(n, "use explain.InOrder, so that a wrong program fails at the same case in each run")
+			}
 		}
 	}
 
@@ -134,16 +154,22 @@ func styleFaults(t *testing.T, source string) (faults []fault) {
 
 // isMapOfBools reports whether e is a literal of a map whose keys are bools.
 func isMapOfBools(e ast.Expr) bool {
-	literal, ok := e.(*ast.CompositeLit)
-	if !ok {
-		return false
-	}
-	mapType, ok := literal.Type.(*ast.MapType)
-	if !ok {
+	mapType := mapLiteralType(e)
+	if mapType == nil {
 		return false
 	}
 	key, ok := mapType.Key.(*ast.Ident)
 	return ok && key.Name == "bool"
+}
+
+// mapLiteralType returns the type of e if e is a literal of a map, and nil otherwise.
+func mapLiteralType(e ast.Expr) *ast.MapType {
+	literal, ok := e.(*ast.CompositeLit)
+	if !ok {
+		return nil
+	}
+	mapType, _ := literal.Type.(*ast.MapType)
+	return mapType
 }
 
 // adviceOnWidth says what to do about a line that is too wide. Otherwise it returns "".

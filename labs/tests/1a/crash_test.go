@@ -101,7 +101,7 @@ func TestTornBatchIsDropped(t *testing.T) {
 	// The last batch is in the bytes [from, to) of one log.
 	var log string
 	var from, to int64
-	for name, size := range logSizes(t, h.Dir) {
+	for name, size := range explain.InOrder(logSizes(t, h.Dir)) {
 		if size > before[name] {
 			log = name
 			from, to = before[name], size

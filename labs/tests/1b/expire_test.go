@@ -12,6 +12,7 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/raw"
 	"tinykv/kv/region"
+	"tinykv/labs/tests/explain"
 	"tinykv/proto/kvrpcpb"
 )
 
@@ -217,7 +218,8 @@ func TestTTL(t *testing.T) {
 	}
 
 	// RawGetKeyTTL returns the time that is left, or 0 for a pair that never expires.
-	for key, most := range map[string]uint64{"k": 1000, "l": 2000, "m": 0, "n": 500, "o": 500, "p": 700} {
+	secondsLeft := map[string]uint64{"k": 1000, "l": 2000, "m": 0, "n": 500, "o": 500, "p": 700}
+	for key, most := range explain.InOrder(secondsLeft) {
 		h.step("RawGetKeyTTL(%q)", key)
 		r, err := h.kv.RawGetKeyTTL(h.ctx(), &kvrpcpb.RawGetKeyTTLRequest{Key: []byte(key)})
 		h.requireOK(failureOf(r, err))

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
+	"tinykv/labs/tests/explain"
 	"tinykv/proto/kvrpcpb"
 )
 
@@ -96,7 +97,7 @@ func TestColumnFamilies(t *testing.T) {
 	}
 	h.requireValue("lock", "k", "swapped")
 	h.requireValue("", "k", "in ")
-	for cf, wantTTL := range map[string]bool{"lock": true, "default": false} {
+	for cf, wantTTL := range explain.InOrder(map[string]bool{"lock": true, "default": false}) {
 		h.step(`RawGetKeyTTL(%s, "k")`, cf)
 		r, err := h.kv.RawGetKeyTTL(h.ctx(), &kvrpcpb.RawGetKeyTTLRequest{Cf: cf, Key: []byte("k")})
 		h.requireOK(failureOf(r, err))

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
+	"tinykv/labs/tests/explain"
 	"tinykv/proto/kvrpcpb"
 )
 
@@ -173,7 +174,7 @@ func TestRequestContextReachesStorage(t *testing.T) {
 				PreviousNotExist: true})
 		},
 	}
-	for name, call := range calls {
+	for name, call := range explain.InOrder(calls) {
 		h.store.contexts = nil
 		h.step("%s with context{region_id 7}", name)
 		r, err := call()

@@ -109,7 +109,7 @@ func TestGrantedPreVoteLeavesVoteFree(t *testing.T) {
 
 // A node in term 6 rejects pre-votes. The rejection carries term 6, so that an outdated
 // pre-candidate learns it. But it never carries less than the pre-candidate's own term, which is
-// one below the requested term.
+// one below the requested term. No rule demands a response, so a silent node passes too.
 func TestRejectedPreVoteCarriesTerm(t *testing.T) {
 	c := newCluster(t, terms)
 	disk := logOf(votersUpTo(3), 1, 1)
@@ -125,7 +125,7 @@ func TestRejectedPreVoteCarriesTerm(t *testing.T) {
 	}
 	for _, asked := range []uint64{7, 9} { // the candidate's term is 6 or 8, and its log is too short
 		ms := n.Receive(raft.Message{Type: raft.MsgPreVote, From: 2, Term: asked})
-		for _, m := range find(ms, raft.MsgPreVoteResp, 2) { // a node need not answer
+		for _, m := range find(ms, raft.MsgPreVoteResp, 2) {
 			if !m.Reject || m.Term != asked-1 {
 				c.Broken(fmt.Sprintf("a rejection with the candidate's term, %d", asked-1), format(ms))
 			}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
 )
@@ -36,14 +37,14 @@ func pair(c *cluster, mine, theirs []uint64, opts ...option) {
 // Every follower of figure 7 in the Raft paper ends up with the leader's log.
 func TestFigure7(t *testing.T) {
 	mine := []uint64{1, 1, 1, 4, 4, 5, 5, 6, 6, 6}
-	for name, theirs := range map[string][]uint64{
+	for name, theirs := range explain.InOrder(map[string][]uint64{
 		"a": {1, 1, 1, 4, 4, 5, 5, 6, 6},
 		"b": {1, 1, 1, 4},
 		"c": {1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 6},
 		"d": {1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7},
 		"e": {1, 1, 1, 4, 4, 4, 4},
 		"f": {1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3},
-	} {
+	}) {
 		for _, opts := range [][]option{nil, {linear}} {
 			c := newCluster(t, convergence)
 			c.Logf("figure 7 (%s): a follower whose log has the terms %v", name, theirs)

@@ -294,11 +294,11 @@ func (d *failingDisk) use(cfg *raft.Config) {
 
 // A follower that can't read its log neither accepts nor rejects an append.
 func TestStorageErrorsAreReturned(t *testing.T) {
-	for name, m := range map[string]raft.Message{
+	for name, m := range explain.InOrder(map[string]raft.Message{
 		"the term of the entry before the append": app(3, 2, 1, 0),
 		"the term of an entry in the append":      app(3, 0, 0, 0, 1, 1),
 		"the terms before a missing entry":        app(3, 9, 1, 0),
-	} {
+	}) {
 		c := newCluster(t, storageErrors)
 		disk := &failingDisk{}
 		n := c.Start(1, logOf(votersUpTo(3), 1, 1, 2, 2), disk.use)

@@ -123,7 +123,7 @@ func TestEntriesAreReplacedWithinABatch(t *testing.T) {
 // A correct replica never appends after a gap, or in place of a compacted entry. If one does, a
 // panic protects the log.
 func TestAppendWithGapIsRefused(t *testing.T) {
-	for _, first := range []uint64{5, 7, 9, 11} { // of these, only 9 is a valid index
+	for _, first := range []uint64{5, 7, 9, 11} { // only 9 is a valid index among these
 		l := logtest.New(t, replaced, large)
 		l.Append(1, 6, 6, 6, 6, 6)
 		l.Compact(1, logtest.At(7, 6))

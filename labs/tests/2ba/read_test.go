@@ -147,12 +147,12 @@ func TestTermFromTruncatedToLast(t *testing.T) {
 			l.CheckTerm(1, 8, 7)
 			l.CheckTerm(1, 9, 8)
 			l.CheckTerm(1, 10, 8)
-			for index, want := range map[uint64]error{
+			for index, want := range explain.InOrder(map[uint64]error{
 				6:  raft.ErrCompacted,
 				7:  raft.ErrCompacted,
 				11: raft.ErrUnavailable,
 				99: raft.ErrUnavailable,
-			} {
+			}) {
 				term, err := l.Log.Term(1, index)
 				l.Check(errors.Is(err, want), fmt.Sprintf("Term(region 1, %d) returns %s", index, nameOf(want)),
 					"%d, %s", term, explain.Error(err))

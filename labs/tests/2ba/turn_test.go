@@ -17,6 +17,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/sim/simstore"
+	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
 
@@ -303,7 +304,7 @@ func TestEffectsAreCarriedOutOnce(t *testing.T) {
 	for _, key := range []string{"a", "b", "c"} {
 		leader.MustPut(key, "1")
 	}
-	for id, n := range m.logWrites {
+	for id, n := range explain.InOrder(m.logWrites) {
 		c.Check(n <= 6, "at most two log writes for each put: for its entry and for the commit index",
 			"store %d writes its log %d times for 3 puts", id, n)
 	}

@@ -158,14 +158,14 @@ func TestDamagedFileIsNotInstalled(t *testing.T) {
 
 // The file contains a snapshot that differs from the accepted one.
 func TestFileOfOtherSnapshotIsNotInstalled(t *testing.T) {
-	for name, change := range map[string]func(h *snapshot.Header){
+	for name, change := range explain.InOrder(map[string]func(h *snapshot.Header){
 		"position":      func(h *snapshot.Header) { h.Position.Index++ },
 		"receiver":      func(h *snapshot.Header) { h.To.ID++ },
 		"region":        func(h *snapshot.Header) { h.RegionID, h.Region.ID = 2, 2 },
 		"epoch":         func(h *snapshot.Header) { h.Region.Epoch.Version++ },
 		"configuration": func(h *snapshot.Header) { h.ConfState.Voters = []uint64{11, 12} },
 		"term":          func(h *snapshot.Header) { h.Term++ },
-	} {
+	}) {
 		f := newFixture(t, onlyRegionChanges)
 		_, chunks := f.stream()
 		h := headerOf(testRange)

@@ -216,12 +216,12 @@ func TestKeysOutsideAreRefused(t *testing.T) {
 func TestStreamForOtherStoreIsRefused(t *testing.T) {
 	f := newFixture(t, badStreamIsRefused)
 	_, chunks := f.stream()
-	for name, expect := range map[string]snapshot.Expected{
+	for name, expect := range explain.InOrder(map[string]snapshot.Expected{
 		"of another cluster": {ClusterID: 8, StoreID: 3},
 		"for another store":  {ClusterID: 7, StoreID: 2},
 		"of another region":  {ClusterID: 7, StoreID: 3, RegionID: 2},
 		"for another peer":   {ClusterID: 7, StoreID: 3, PeerID: 12},
-	} {
+	}) {
 		f.checkRefused("a stream "+name, expect, chunks[:1], snapshot.ErrMismatch)
 		f.checkRefused("a stream "+name, expect, chunks, snapshot.ErrMismatch)
 	}

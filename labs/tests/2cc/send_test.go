@@ -318,10 +318,10 @@ func TestEntriesFollowTheSnapshot(t *testing.T) {
 // the engine snapshot.
 func TestUnreadableSnapshotIsClosed(t *testing.T) {
 	diskErr := errors.New("disk failure")
-	for name, inject := range map[string]func(e *simstore.Engine){
+	for name, inject := range explain.InOrder(map[string]func(e *simstore.Engine){
 		"reads":            func(e *simstore.Engine) { e.FailRead = diskErr },
 		"engine snapshots": func(e *simstore.Engine) { e.FailSnapshot = diskErr },
-	} {
+	}) {
 		c, leader, _ := laggingCluster(t, snapshotsAreClosed, storetest.Options{})
 		sent := recordStreams(c, leader)
 		leader.MayFail = true

@@ -135,7 +135,7 @@ func dot(key []byte) string {
 // a heartbeat, the expected result, and the expected layout of the regions afterwards.
 func play(t *testing.T, rule explain.Rule, scripts map[string][]string) {
 	t.Helper()
-	for name, steps := range scripts {
+	for name, steps := range explain.InOrder(scripts) {
 		h := newHarness(t, rule)
 		h.Notes = []string{"case: " + name}
 		for _, step := range steps {

@@ -30,7 +30,7 @@ func threeRegions(t *testing.T, rule explain.Rule) *harness {
 func TestRegionIsFoundByItsKeys(t *testing.T) {
 	h := threeRegions(t, found)
 	steps := h.Steps()
-	for key, want := range map[string]uint64{
+	for key, want := range explain.InOrder(map[string]uint64{
 		"":      1,
 		"a":     1,
 		"f\xff": 1,
@@ -40,7 +40,7 @@ func TestRegionIsFoundByItsKeys(t *testing.T) {
 		"s":     0,
 		"t":     4,
 		"\xff":  4,
-	} {
+	}) {
 		h.ForgetSteps(steps)
 		h.Logf("RegionByKey(%q)", key)
 		got, ok := h.RegionByKey([]byte(key))
@@ -54,7 +54,8 @@ func TestRegionIsFoundByItsKeys(t *testing.T) {
 func TestPreviousRegion(t *testing.T) {
 	h := threeRegions(t, found)
 	steps := h.Steps()
-	for key, want := range map[string]uint64{"": 0, "a": 0, "g": 1, "o": 1, "p": 0, "t": 0, "\xff": 0} {
+	previous := map[string]uint64{"": 0, "a": 0, "g": 1, "o": 1, "p": 0, "t": 0, "\xff": 0}
+	for key, want := range explain.InOrder(previous) {
 		h.ForgetSteps(steps)
 		h.Logf("PreviousRegion(%q)", key)
 		got, ok := h.PreviousRegion([]byte(key))

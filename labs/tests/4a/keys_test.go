@@ -86,12 +86,12 @@ func TestSuffixNeverChangesTheOrder(t *testing.T) {
 }
 
 func TestEncodingIsTiKVs(t *testing.T) {
-	for key, want := range map[string]string{
+	for key, want := range explain.InOrder(map[string]string{
 		"":          "\x00\x00\x00\x00\x00\x00\x00\x00\xf7",
 		"abc":       "abc\x00\x00\x00\x00\x00\xfa",
 		"abcdefgh":  "abcdefgh\xff\x00\x00\x00\x00\x00\x00\x00\x00\xf7",
 		"abcdefghi": "abcdefgh\xffi\x00\x00\x00\x00\x00\x00\x00\xf8",
-	} {
+	}) {
 		h := newHarness(t, sorted)
 		got := h.encode(key)
 		h.Check(string(got) == want, fmt.Sprintf("%x", want), "%x", got)
@@ -113,7 +113,7 @@ func TestDecodeReturnsTheKeyAndTheRest(t *testing.T) {
 }
 
 func TestDecodeRefusesWhatEncodeNeverReturns(t *testing.T) {
-	for name, encoded := range map[string]string{
+	for name, encoded := range explain.InOrder(map[string]string{
 		"nothing":                       "",
 		"a part of a group":             "abc",
 		"a group without its marker":    "abcdefgh",
@@ -123,7 +123,7 @@ func TestDecodeRefusesWhatEncodeNeverReturns(t *testing.T) {
 		"the marker 0":                  "abcdefgh\x00",
 		"padding that isn't zero":       "abc\x00\x00\x00\x00\x01\xfa",
 		"padding after an empty group":  "\x01\x00\x00\x00\x00\x00\x00\x00\xf7",
-	} {
+	}) {
 		h := newHarness(t, decoded)
 		h.Logf("Decode(%x), which is %s", encoded, name)
 		key, _, err := memcomparable.Decode([]byte(encoded))

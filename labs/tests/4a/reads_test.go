@@ -83,17 +83,17 @@ func TestNewestRecordIsOfAnyKind(t *testing.T) {
 	h := newHarness(t, asOf)
 	h.put("a", 10, 12, "old")
 	h.rollback("a", 20)
-	for ts, want := range map[uint64]string{
+	for ts, want := range explain.InOrder(map[uint64]string{
 		11: "nothing",
 		12: "put at 12",
 		19: "put at 12",
 		20: "rollback at 20",
 		40: "rollback at 20",
-	} {
+	}) {
 		h.Logf("Newest(a, %d)", ts)
 		h.requireVersion(want)(h.read().Newest(mvcc.NewKey([]byte("a")), ts))
 	}
-	for ts, want := range map[uint64]string{11: "nothing", 12: "put at 12", 40: "put at 12"} {
+	for ts, want := range explain.InOrder(map[uint64]string{11: "nothing", 12: "put at 12", 40: "put at 12"}) {
 		h.Logf("Change(a, %d)", ts)
 		h.requireVersion(want)(h.read().Change(mvcc.NewKey([]byte("a")), ts))
 	}
@@ -205,11 +205,11 @@ var calls = map[string]func(*mvcc.Reader, mvcc.Key) (bool, error){
 
 func TestDamagedRecordsAreReported(t *testing.T) {
 	// A record begins with its kind, one byte, and then has the start timestamp.
-	for name, record := range map[string]string{
+	for name, record := range explain.InOrder(map[string]string{
 		"is empty":                      "",
 		"has the kind X":                "X\x0a",
 		"is a rollback without its end": "R",
-	} {
+	}) {
 		for what, call := range calls {
 			h := newHarness(t, reported)
 			h.put("a", 5, 6, "old")

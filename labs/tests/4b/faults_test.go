@@ -103,7 +103,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 		}
 	}
 
-	for what, call := range map[string]func(engine.Snapshot) error{
+	for what, call := range explain.InOrder(map[string]func(engine.Snapshot) error{
 		"Get(b)":                         func(snap engine.Snapshot) error { return get(snap, b) },
 		"Prewrite of b":                  prewrite(50, txn.OpPut, b),
 		"Prewrite of b, which has ended": prewrite(10, txn.OpPut, b),
@@ -112,7 +112,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 		"Commit of a":                    commit(20, a),
 		"Commit of d, an async commit":   commit(20, []byte("d")),
 		"Commit of b, which has ended":   commit(10, b),
-	} {
+	}) {
 		for failAt := 1; ; failAt++ {
 			snap, err := s.Engine.Snapshot()
 			if err != nil {

@@ -48,7 +48,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	}
 
 	// The map that Resolve gets has the commit timestamp of each transaction, or 0 for a rollback.
-	for what, call := range map[string]func(engine.Snapshot) error{
+	for what, call := range explain.InOrder(map[string]func(engine.Snapshot) error{
 		"Scan": func(snap engine.Snapshot) error {
 			pairs, err := txn.Scan(snap, txn.ScanOptions{Limit: 10}, txn.Read{TS: 50})
 			if err != nil && pairs != nil {
@@ -71,7 +71,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			batch, err := txn.Resolve(snap, [][]byte{a, b, c}, map[uint64]uint64{20: 25})
 			return noBatch(batch, err)
 		},
-	} {
+	}) {
 		for failAt := 1; ; failAt++ {
 			snap, err := s.Engine.Snapshot()
 			if err != nil {

@@ -106,7 +106,7 @@ func TestRollbackSaysWhereTheLastChangeIs(t *testing.T) {
 	defer snap.Close()
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
-	for key, want := range map[string]uint64{"a": 15, "b": 0} {
+	for key, want := range explain.InOrder(map[string]uint64{"a": 15, "b": 0}) {
 		h.Logf("the record of %s at 30", key)
 		v, _, err := reader.At(mvcc.NewKey([]byte(key)), 30)
 		h.Must("the read of the record", err)

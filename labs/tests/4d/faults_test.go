@@ -25,7 +25,7 @@ func TestErrorsOfTheClusterAreReturned(t *testing.T) {
 			return err
 		}
 	}
-	for what, call := range map[string]func(*recorder) error{
+	for what, call := range explain.InOrder(map[string]func(*recorder) error{
 		"Commit":                   commit(percolator.TwoPhase),
 		"Commit, an async commit,": commit(percolator.AsyncCommit),
 		"BatchGet": func(r *recorder) error {
@@ -33,7 +33,7 @@ func TestErrorsOfTheClusterAreReturned(t *testing.T) {
 				[][]byte{[]byte("a"), []byte("b")})
 			return err
 		},
-	} {
+	}) {
 		firstCall := 2 // Begin makes call 1
 		if what == "BatchGet" {
 			firstCall = 1

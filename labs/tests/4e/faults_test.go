@@ -22,7 +22,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 
 	// The names are in the notation of package scripttest. Transaction 10 locks or unlocks a, with
 	// the for-update timestamp 30.
-	for what, command := range map[string]func(engine.Snapshot) (*engine.Batch, error){
+	for what, command := range explain.InOrder(map[string]func(engine.Snapshot) (*engine.Batch, error){
 		"lock 10 30 a --values": func(snap engine.Snapshot) (*engine.Batch, error) {
 			_, batch, err := txn.LockKeys(snap, txn.LockRequest{
 				Keys: []txn.LockKey{{Key: a}}, Primary: a, StartTS: 10, ForUpdateTS: 30, ReturnValues: true,
@@ -32,7 +32,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 		"unlock 10 30 a": func(snap engine.Snapshot) (*engine.Batch, error) {
 			return txn.UnlockKeys(snap, [][]byte{a}, 10, 30)
 		},
-	} {
+	}) {
 		for failAt := 1; ; failAt++ {
 			h := explain.History{T: t, Rule: reported}
 			h.Logf("prewrite 20 a=long; commit 20 25 a; %s; read %d of the disk fails", what, failAt)

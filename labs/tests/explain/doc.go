@@ -13,6 +13,7 @@
 //  2. Tests take their seeds from simkit.Seeds, and a failure ends with the command that replays
 //     it.
 //  3. Keys and values are quoted and short, and nil differs from empty.
+//  4. The same program fails in the same way in each run, so tests walk their tables with InOrder.
 //
 // Generate runs a test on generated cases, and shrinks a failure to a few steps.
 // One case in twenty is large (large.go). Fuzz runs the same test under go test -fuzz.

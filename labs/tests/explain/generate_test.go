@@ -92,12 +92,12 @@ func TestLongReportKeepsItsEnds(t *testing.T) {
 
 func TestUnchangedNoticesWrites(t *testing.T) {
 	type request struct{ Keys [][]byte }
-	for name, write := range map[string]func(r *request){
+	for name, write := range InOrder(map[string]func(r *request){
 		"none":         func(*request) {},
 		"a byte":       func(r *request) { r.Keys[0][0]++ },
 		"behind a key": func(r *request) { _ = append(r.Keys[0], 0) },
 		"the order":    func(r *request) { r.Keys[0], r.Keys[1] = r.Keys[1], r.Keys[0] },
-	} {
+	}) {
 		failed := (&Case{TB: t}).fails(func(c *Case) {
 			r := &request{Keys: [][]byte{Input("a"), Input("b")}}
 			unchanged := (&History{T: c}).Unchanged("the request", r)
