@@ -178,13 +178,15 @@ func TestDuplicateDeclarationIsExplained(t *testing.T) {
 func TestRunWithASeedDoesNotChangeThePoints(t *testing.T) {
 	here := clusterTree(t, "17")
 	stages := []course.Stage{seededStage}
-	for seed, points := range map[uint64]int{16: 3, 17: 0} {
+	pointsWith := func(seed uint64) int {
 		var out bytes.Buffer
 		r, err := runStages(t.Context(), &out, here, runFlags{jobs: 1, run: "TestClusters", seed: seed},
 			grade.Options{Stages: stages})
 		require.NoError(t, err, out.String())
-		assert.Equal(t, points, r.Points())
+		return r.Points()
 	}
+	assert.Equal(t, 0, pointsWith(17))
+	assert.Equal(t, 3, pointsWith(16)) // it runs last, so a recorded run would leave 3 points
 	_, err := os.Stat(filepath.Join(here.Root, ".labs/traces/clusters-seed17.trace"))
 	assert.NoError(t, err, "the trace was not kept")
 	last, err := report.ReadLast(here.Root)
@@ -194,16 +196,17 @@ func TestRunWithASeedDoesNotChangeThePoints(t *testing.T) {
 }
 
 func TestRunFlagSelectsByNameOrPattern(t *testing.T) {
-	stages := []course.Stage{sumStage}
+	stage := course.Stage{Tests: []course.Test{{Name: "TestTwo"}, {Name: "TestTwoMore"}, {Name: "TestNone"}}}
+	stages := []course.Stage{stage}
 	for pattern, want := range map[string][]string{
-		"":        {"TestTwo", "TestNone", "TestSlow"},
+		"":        {"TestTwo", "TestTwoMore", "TestNone"},
 		"TestTwo": {"TestTwo"},
-		"o":       {"TestTwo", "TestNone", "TestSlow"},
+		"Two":     {"TestTwo", "TestTwoMore"},
 	} {
 		f := runFlags{run: pattern}
 		re, err := f.only(stages)
 		require.NoError(t, err)
-		for _, test := range sumStage.Tests {
+		for _, test := range stage.Tests {
 			got := re == nil || re.MatchString(test.Name)
 			assert.Equal(t, slices.Contains(want, test.Name), got, "--run %q", pattern)
 		}

@@ -303,7 +303,7 @@ func openBank(t *testing.T, store *tikv.KVStore) *bank {
 	}
 	b.clients.Go(func() {
 		for !b.closing.Load() {
-			b.audit()
+			_ = b.audit() // a read may fail while a store is down
 		}
 	})
 	return b
@@ -341,22 +341,23 @@ func (b *bank) transfer(from, to int) {
 	}
 }
 
-// audit reads all accounts in one transaction, and checks their total. After an error it checks
-// nothing.
-func (b *bank) audit() {
+// audit reads all accounts in one transaction, and checks their total. If a read fails, audit
+// checks nothing and returns the error.
+func (b *bank) audit() error {
 	txn, err := b.store.Begin()
 	if err != nil {
-		return
+		return err
 	}
 	total := 0
 	for i := range accounts {
 		have, err := b.balance(txn, i)
 		if err != nil {
-			return
+			return err
 		}
 		total += have
 	}
 	assert.Equal(b.t, money, total, "transaction %d", txn.StartTS())
+	return nil
 }
 
 // awaitTransfers waits until n more transfers were acknowledged.
@@ -366,10 +367,13 @@ func (b *bank) awaitTransfers(n int64) {
 	require.Eventually(b.t, func() bool { return b.transfers.Load() >= enough }, recovery, 10*time.Millisecond)
 }
 
+// close stops the clients, and waits for one more audit that reads all accounts.
 func (b *bank) close() {
 	b.closing.Store(true)
 	b.clients.Wait()
-	b.audit()
+	require.EventuallyWithT(b.t, func(c *assert.CollectT) {
+		assert.NoError(c, b.audit(), "the last audit")
+	}, recovery, 10*time.Millisecond)
 }
 
 // transactional makes a transactional client that is closed when the test ends.
