@@ -9,7 +9,7 @@
 //
 // Invariants:
 //
-//  1. The handout of the stage explains the rule with this id.
+//  1. The handout of the stage explains each rule whose id, such as INV-1a.3, a failure prints.
 //  2. Tests take their seeds from simkit.Seeds, and a failure ends with the command that replays
 //     it.
 //  3. Keys and values are quoted and short, and nil differs from empty.

@@ -18,9 +18,9 @@ type Rule struct {
 	Says string // the rule, without the final full stop
 }
 
-// Broken fails the test because the rule doesn't hold. did is what the test did, as calls; want is
-// the expected result and got the actual one. Notes are further lines, such as a replay command or
-// a possible cause.
+// Broken fails the test because the rule doesn't hold. The arguments did, want and got are the
+// calls that the test made, the expected result and the actual result. Notes are further lines,
+// such as a replay command or a possible cause.
 func (r Rule) Broken(t testing.TB, did, want, got string, notes ...string) {
 	t.Helper()
 	t.Fatal(r.Message(did, want, got, notes...))

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// smallest returns the shrunk case of the first seed that fails. Shrinking may run the test budget
-// times.
+// smallest returns the shrunk case of the first seed that fails. The argument budget limits how
+// often shrinking runs the test.
 func smallest(t *testing.T, budget int, test func(*Case)) *Case {
 	t.Helper()
 	for seed := range uint64(100) {

@@ -15,8 +15,8 @@ type shrinker struct {
 	budget   int // how often the test may still run
 }
 
-// shrink returns a smaller case that fails. It runs the test at most budget times: a limit on time
-// would make the report depend on the machine.
+// shrink returns a smaller case that fails. The argument budget limits the number of runs of the
+// test. A time limit instead would make the report depend on the machine.
 func (c *Case) shrink(test func(*Case), budget int) *Case {
 	if c.large > 0 {
 		budget /= largeCost

@@ -2,7 +2,7 @@
 // stages 2ba and 2cb share it. A position is written index/term: 8/7 is entry 8 of term 7.
 //
 //	l := logtest.New(t, rule, 1<<20)          // regions 1 and 2, with empty logs after 5/5
-//	l.Append(1, 6, 6, 6, 7)                   // region 1: entries 6/6, 7/6, 8/7
+//	l.Append(1, 6, 6, 6, 7)                   // region 1, from index 6, with the terms 6, 6, 7: 6/6, 7/6, 8/7
 //	l.Reopen(storetest.LoseUnsynced)
 //	l.CheckLog(1, logtest.Start, logtest.Entries(6, 6, 6, 7))
 package logtest
@@ -97,9 +97,9 @@ func (l *Log) Compact(region uint64, upTo raftlog.Position) {
 	l.Write(engine.Synced, func(b *raftlog.Batch) { b.Compact(region, upTo) })
 }
 
-// CheckLog checks that a region's log starts after truncated and has exactly these entries: read
-// together, one by one, and by their terms. Entries before and after them must be refused with the
-// right error.
+// CheckLog checks that a region's log starts after the position truncated, and has exactly the
+// entries want. It reads them together, one by one, and with Term. The log must refuse earlier and
+// later entries with the right error.
 func (l *Log) CheckLog(region uint64, truncated raftlog.Position, want []raft.Entry) {
 	l.T.Helper()
 	last := truncated

@@ -13,7 +13,7 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// anyNode draws a node. While the event lag runs, that is usually the lagging node.
+// anyNode draws a node. During the event called lag (large.go), it usually draws the lagging node.
 func (w *world) anyNode() *member {
 	if w.lagging != nil && !w.OneIn(3) {
 		return w.lagging
@@ -80,8 +80,8 @@ func campaign(w *world) {
 	}
 }
 
-// cut breaks the network. It isolates one node, one more node, or usually the leader, or it loses
-// all messages of one type.
+// cut breaks the network. It does one of four things: it isolates only one node, adds a node to the
+// isolated ones, isolates only the node that mostlyLeader draws, or loses all messages of one type.
 func cut(w *world) {
 	m := w.anyNode()
 	switch w.IntN(4) {
@@ -150,8 +150,9 @@ func restart(w *world) {
 	m.start()
 }
 
-// SlowDisk delays the writes or the application of a node, lets one write end, or repeats an old
-// report.
+// SlowDisk does one of these things: it delays a node's writes, or the applying of its committed
+// entries; it lets the oldest write of each node end; it reports old progress of writing and
+// applying to a node again; or it makes a node's reads of entries fail.
 func SlowDisk(w *world) {
 	m := w.mostlyLeader()
 	switch w.IntN(7) {
@@ -183,7 +184,7 @@ func SlowDisk(w *world) {
 	}
 }
 
-// Unreachable reports lost messages to a leader.
+// Unreachable tells a node, usually the leader, that its messages to some node were lost.
 func Unreachable(w *world) {
 	m := w.mostlyLeader()
 	to := w.anyNode().id

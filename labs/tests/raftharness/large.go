@@ -24,15 +24,15 @@ const (
 // one.
 const largeSteps = 14
 
-// withLargeEvents returns the events of a large case. It adds diverge and lag so often that they
-// are about half of the result. Both combine a burst of requests with a fault. There are few large
-// cases, so independent events would seldom produce that combination.
+// withLargeEvents returns the events of a large case. It adds so many copies of two events, diverge
+// and lag, that they are about half of the result. Both combine a burst of requests with a fault.
+// There are few large cases, so independent events would seldom produce that combination.
 func withLargeEvents(events []Event) []Event {
 	return slices.Concat(events, slices.Repeat([]Event{diverge, lag, lag}, len(events)/3))
 }
 
-// burst calls request n times, or many more times in a large case. The argument what describes the
-// request in the report.
+// burst calls the function request n times, or many more times in a large case. The argument what
+// describes the request in the report.
 func (w *world) burst(what string, n int, request func()) {
 	// The longest burst gets shorter as the requests add up, so that the case stays fast.
 	switch w.grows {

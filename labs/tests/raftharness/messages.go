@@ -59,9 +59,9 @@ func Ack(from, term, index uint64) raft.Message {
 	return raft.Message{Type: raft.MsgAppResp, From: from, Term: term, Index: index}
 }
 
-// Reject returns the rejection of an append. index is the index of the entry before the append,
-// which the follower lacks. The logs may match up to the entry with the index hint, whose term in
-// the follower's log is hintTerm.
+// Reject returns the rejection of an append. The argument index names the entry before the append's
+// entries, which the follower lacks. The argument hint is the last index at which the logs may
+// match, and hintTerm is the term of the follower's entry there.
 func Reject(from, term, index, hint, hintTerm uint64) raft.Message {
 	return raft.Message{Type: raft.MsgAppResp, From: from, Term: term, Reject: true, Index: index, Hint: hint,
 		LogTerm: hintTerm}

@@ -1,9 +1,9 @@
 // The model of a node's inputs: what each call must do to its state, and which messages it must or
 // may cause.
 //
-// Each call of a node goes through member.do. A function that "follows" a call updates the model as
-// the contracts demand for that call. Where a contract leaves a choice, the model adopts the node's
-// choice.
+// The type member (script.go) holds a real node and its model. Each call of the node goes through
+// member.do. A function that "follows" a call updates the model as the contracts demand for that
+// call. Where a contract leaves a choice, the model adopts the node's choice.
 //
 // A check names the rules of the handouts that demand it: "2aa.6" stands for INV-2aa.6.
 
@@ -32,10 +32,11 @@ type model struct {
 	ticks        int   // since the start
 	noVoteBefore int   // up to this tick the node assumes that a leader is alive
 
-	// The model can't see the election timer, so it keeps two bounds. waited says when the node may
-	// campaign, and overdue says when the node must have campaigned.
-	waited  int // ticks since the election timer was certainly restarted
-	overdue int // ticks since the election timer may have been restarted
+	// The model can't see the election timer, so it keeps an upper and a lower bound. The node may
+	// campaign once the upper one has reached the shortest election timeout. It must campaign
+	// before the lower one reaches the longest.
+	waited  int // upper bound: ticks since the election timer was certainly restarted
+	overdue int // lower bound: ticks since the election timer may have been restarted
 
 	wasVoter bool   // the node has been a voter since its start, or was no member at its start
 	calledIn uint64 // the term of the last TimeoutNow
@@ -157,8 +158,8 @@ func (m *member) started() {
 // nothing is an argument of do, if there is no call to make or nothing to update.
 func nothing() {}
 
-// mayCampaign reports what the contracts say about a campaign now. If may is true, the node is
-// allowed to campaign. If can is true as well, the node must not refuse to campaign.
+// mayCampaign reports what the contracts say about a campaign now. If the first result is true, the
+// node is allowed to campaign. If the second is true as well, the node must not refuse to campaign.
 func (m *member) mayCampaign() (may, can bool) {
 	unapplied := m.log[min(m.reported, m.commit)+1 : m.commit+1]
 	mustApplyFirst := slices.ContainsFunc(unapplied, isChange) || m.snapshot != nil
@@ -693,7 +694,7 @@ func (m *member) applyChange(e raft.Entry) {
 		m.probing &^= removed
 		m.conf = next
 		m.changed = true
-		m.leaseUntil = [maxNodes]int{} // a quorum of the old configuration has granted the lease
+		m.leaseUntil = [maxNodes]int{} // the lease ends: its grants were a quorum of the old configuration
 		if !next.isVoter(m.transferee) {
 			m.transferee = raft.None
 		}

@@ -152,7 +152,7 @@ func (m *member) compareProgress() {
 // compareTransfer checks the leader's transferee, and expects a TimeoutNow as soon as the
 // transferee has the whole log.
 func (m *member) compareTransfer() {
-	// A leader without a vote chooses a successor by itself.
+	// A leader that is no longer a voter chooses a successor by itself.
 	to := m.now.Transferee
 	beganUnasked := m.transferee == raft.None && to != raft.None
 	if !m.conf.isVoter(m.id) && beganUnasked {

@@ -90,7 +90,7 @@ func (s set) isMajorityOf(voters set) bool { return 2*(s&voters).count() > voter
 
 // after returns the configuration after a change, and whether the change is possible.
 func (c config) after(cc raft.ConfChange) (config, bool) {
-	if len(cc.Changes) == 0 { // an empty change leaves the joint configuration
+	if len(cc.Changes) == 0 { // an empty change ends the joint configuration
 		return config{voters: c.voters, learners: c.learners | c.learnersNext}, c.outgoing != 0
 	}
 	next := c

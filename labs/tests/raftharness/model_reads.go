@@ -17,18 +17,18 @@ type pendingRead struct {
 	id        uint64
 	committed uint64 // the commit index of the cluster when the read began
 
-	// If the read began on a leader, term is the leader's term and after is its newest round at
-	// that time. The answer needs a later round. Otherwise both are 0.
+	// If the read began on a leader, these are the leader's term and its newest round at that time,
+	// and the answer needs a later round. If the read began on another node, both are 0.
 	term, after uint64
-	// The answer is due when a quorum has responded to the round with the number due. That holds
-	// only while the node leads in dueTerm.
+	// A term and a round that compareReads notes. While the node leads in that term, it must answer
+	// the read as soon as a quorum has responded to that round.
 	dueTerm, due uint64
 }
 
 // reading is what a node has asked and learned about reads since its start.
 type reading struct {
 	reads     []pendingRead     // oldest first
-	ledUpTo   uint64            // the node has been leader after the reads up to this id began
+	ledUpTo   uint64            // world.serial when the node last led: reads up to this id need no batch
 	sentAfter map[uint64]uint64 // for each batch, the newest read that began before the batch left
 	inFlight  uint64            // the number of the last batch, until its response arrives; or 0
 	responses []readResponse    // the responses that have arrived since the last Ready

@@ -39,7 +39,8 @@ type output struct {
 	paused    bool           // the caller has called PauseApply(true)
 }
 
-// write is a Ready that isn't durable, and what it makes durable.
+// write is a Ready that isn't durable yet. The other fields say what will be durable with it: the
+// log up to an index, a term, and perhaps a snapshot.
 type write struct {
 	raft.Ready
 	last, term uint64
@@ -109,7 +110,7 @@ func (m *member) takeReady() bool {
 		m.compareMessages(&rd)
 	})
 	if !has {
-		m.details = m.details[:len(m.details)-1] // the report leaves out an empty Ready
+		m.details = m.details[:len(m.details)-1] // a failure doesn't show an empty Ready
 	}
 
 	// checkReadies will notice if the Ready changes later.
@@ -206,7 +207,8 @@ func (m *member) compareCommitted(got []raft.Entry) {
 	m.applying += uint64(n)
 }
 
-// compareMessages checks that a Ready has the expected messages, and no promise without a reason.
+// compareMessages checks that a Ready has the expected messages, and that the node has a reason for
+// each vote, acknowledgement or other message that promises something about its disk.
 func (m *member) compareMessages(rd *raft.Ready) {
 	immediate := len(rd.Immediate())
 	m.check(immediate+len(rd.Deferred()) == len(rd.Messages), "5b.1", "each message is immediate or deferred")

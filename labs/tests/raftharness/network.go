@@ -35,7 +35,8 @@ func Bootstrap(t *testing.T, rule explain.Rule, conf raft.ConfState, options ...
 	for _, id := range members(conf) {
 		if cfg.ReadMode == raft.ReadLease {
 			// A bootstrapped disk is in term 1. With leases, the node would take its start for a
-			// restart, and would refuse all votes during its first election timeout.
+			// restart, and would refuse all votes during its first election timeout. So it
+			// starts in term 0, with an empty log.
 			c.StartEmpty(id, conf)
 			continue
 		}

@@ -60,7 +60,8 @@ func (s Script) checkQuorums(c *explain.Case) {
 	}
 }
 
-// check fails the case unless ok. rules lists the rules of all stages that demand want.
+// check fails the case unless ok. The argument rules has the ids of the rules that demand the
+// check, from all stages.
 func (g *group) check(ok bool, rules, want string, got any) {
 	if !ok {
 		explain.Cite(g.Case, g.rules, rules, g.story, want, fmt.Sprint(got))
@@ -102,8 +103,8 @@ func (g *group) checkBroadcast(t raft.MessageType, rules string) {
 }
 
 // respond delivers a response from each other voter in turn, beginning with a random voter. The
-// function response builds each message. After each voter respond calls next, and stops if next
-// returns false.
+// function response builds each message. The function next is called after each voter. If it
+// returns false, no further voter responds.
 func (g *group) respond(response func(from uint64) raft.Message, next func() bool) {
 	story := g.story
 	first := g.IntN(len(g.others))

@@ -105,7 +105,7 @@ type member struct {
 	syncedHard          raft.HardState    // the hard state at the last sync
 	applied             uint64            // the application's state: the index of the last applied entry
 	appliedConf         raft.ConfState    // the configuration at that index
-	batches             map[uint64]uint64 // for each batch of reads, the model.startID when it was sent
+	batches             map[uint64]uint64 // for each batch of forwarded reads: model.startID when it was sent
 	slowDisk, slowApply bool              // the writes wait; the committed entries wait
 	flaky               bool              // reads fail during Ready: see member.ready
 	busy                bool              // Snapshot is unavailable
@@ -177,8 +177,8 @@ func (w *world) drawConfig() (options string) {
 		w.cfg.ElectionTicks = explain.Pick(w.Case, 70, 110, 130)
 		options = fmt.Sprint(", ElectionTicks ", w.cfg.ElectionTicks)
 	}
-	// option draws whether an option is set, with a chance of one in oneIn. If possible is false,
-	// the option is never set.
+	// option draws whether an option is set, with a chance of one in oneIn. If the last argument is
+	// false, the option is never set.
 	option := func(name string, oneIn int, possible bool) bool {
 		set := w.OneIn(oneIn) && possible
 		if set {
@@ -186,10 +186,10 @@ func (w *world) drawConfig() (options string) {
 		}
 		return set
 	}
-	const always = true // a value of possible
+	const always = true // for that last argument
 	w.cfg.AsyncStorage = option("AsyncStorage", 2, always)
 	if w.grows == manyReadies && option("AsyncStorage", 2, !w.cfg.AsyncStorage) {
-		w.cfg.AsyncStorage = true // a second chance, because only then can writes pile up
+		w.cfg.AsyncStorage = true // drawn a second time, because writes pile up only with AsyncStorage
 	}
 	w.cfg.DisablePreVote = option("DisablePreVote", 2, always)
 	if option("ReadLease", 2, w.script.Leases) {
@@ -439,8 +439,8 @@ func (w *world) recover() {
 	}
 }
 
-// readAfterRestart restarts a follower and lets it forward a read. While that batch is in flight,
-// the follower gets all responses to its earlier batches again. It must not take any of them for
+// readAfterRestart restarts a follower and lets it forward a read. While that request is in flight,
+// the follower gets all responses to its earlier requests again. It must not take any of them for
 // the answer.
 func (w *world) readAfterRestart(m *member) {
 	w.details = nil

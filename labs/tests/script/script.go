@@ -28,8 +28,8 @@ func Play(t *testing.T, rule explain.Rule, script string) {
 	h := explain.History{T: t, Rule: rule}
 	s := scripttest.New(t)
 	done := "" // the commands so far, as a script of package scene
-	// t.Helper doesn't cover the body of a loop over an iterator: a failure would name this file
-	// instead of the test.
+	// This loop ranges over a slice, not over strings.SplitSeq. t.Helper doesn't cover the body of
+	// a loop over an iterator, so a failure would name this file instead of the test.
 	for _, line := range strings.Split(script, "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || strings.HasPrefix(line, "#") {

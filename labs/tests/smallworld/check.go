@@ -10,8 +10,9 @@ import (
 	"strings"
 )
 
-// The two clients get timestamps just above firstTS and, once the hour has passed, just above the
-// constant hour. All of them are below lastTS. The third client gets timestamps from endTS on.
+// A run may let one hour pass, so that locks expire. The two clients get timestamps just above
+// firstTS before that, and just above the constant hour after it. All of them are below lastTS. The
+// third client gets timestamps from endTS on.
 const (
 	firstTS = 9
 	ticks   = 64 // more than the number of timestamps that the clients get
@@ -105,9 +106,9 @@ func (r *reader) read(tick int) values {
 	return valuesOf(got)
 }
 
-// bisect adds the versions between two ticks to the history, by binary search. The keys have the
-// values first at the tick from, and the values last at the tick to. If both are equal, bisect
-// assumes that no version lies between: a value never comes back after it was replaced.
+// bisect adds the versions between two ticks to the history, by binary search. The last two
+// arguments are the values of the keys at these two ticks. If the values are equal, bisect assumes
+// that no version lies between: a value never comes back after it was replaced.
 func (r *reader) bisect(from, to int, first, last values) {
 	middle := (from + to) / 2
 	if first != last && middle > from {

@@ -2,9 +2,12 @@
 // out and locks that expire. It finds the shortest run that breaks snapshot isolation. That run is
 // the same on every machine.
 //
-//	client 1 ──┐   a step is one of:                         ┌── region 0: key a
-//	           ├── a timestamp, a request with its reply, ───┤
-//	client 2 ──┘   a timeout, a late request, the expiry     └── region 1: key b
+//	client 1 ──┐               ┌──► region 0: key a
+//	           ├── requests ───┤
+//	client 2 ──┘               └──► region 1: key b
+//
+// In one step of a run, a client gets a timestamp, a client sends a request and gets its reply, a
+// request times out, that request arrives late, or all locks expire.
 //
 // The search is breadth first. In each state a third client lets all locks expire, and reads a
 // copy of the regions at all timestamps. So the search also covers the case that both clients die

@@ -56,7 +56,7 @@ func (s *search) regionWith(batches ...*engine.Batch) *region {
 	return s.regions[string(id)]
 }
 
-// execute executes a request on its region, and replaces that region in all by its next state.
+// execute executes a request on its region, and stores the region's next state in the array all.
 func (s *search) execute(all *[regions]*region, request Request) Reply {
 	r := all[request.Region]
 	e, known := r.effects[request.ID]
@@ -178,7 +178,7 @@ func (s *search) runAgain(c *client, k *knowledge) (ended bool) {
 // names are the clients' names, and the values that they write.
 var names = [clients]string{"T1", "T2"}
 
-// runProgram runs a transaction that writes value, and records in k what it is told.
+// runProgram runs a transaction that writes the given value, and records in k what it is told.
 func (s *search) runProgram(n Network, p Program, value string, k *knowledge) {
 	t, startTS, err := s.Protocol.Begin(n)
 	k.startTS = startTS

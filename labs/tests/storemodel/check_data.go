@@ -129,8 +129,8 @@ func (n *node) acceptedSnapshots() (headers []*snapshot.Header) {
 	return headers
 }
 
-// checkNotOverwritten checks that no accepted snapshot overlaps the region s, unless s was merged
-// into the snapshot's region.
+// checkNotOverwritten checks that no accepted snapshot overlaps the region in the state s, unless
+// that region was merged into the snapshot's region.
 func (n *node) checkNotOverwritten(s *regionmodel.State, installs []*snapshot.Header) {
 	for _, header := range installs {
 		if header.Region.Range.Overlaps(s.Range) && !slices.Contains(header.Region.Merged, s.ID) {

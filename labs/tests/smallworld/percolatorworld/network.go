@@ -32,8 +32,8 @@ func newCluster(n network) *txncluster.Cluster {
 	c := txncluster.New(n, [][]byte{[]byte("a"), []byte("b")})
 	c.FormatTS = smallworld.TS
 	c.AdjustPrewrite = func(part *txn.PrewriteRequest, _ bool) {
-		// Without this limit, a fast commit doesn't fall back to two phases after the hour in which
-		// locks expire.
+		// Remove the limit on the commit timestamp. A world may let an hour pass so that locks
+		// expire, and with the limit a fast commit would then fall back to two phases.
 		part.MaxCommitTS = 0
 	}
 	return c
