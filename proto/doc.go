@@ -5,17 +5,21 @@
 // driver PD. The packages, services, messages, fields and numbers are the same as in TiKV, so a
 // client that was written for TiKV works here unchanged. The comments are our own.
 //
-//	   ┌───────────────────────── pdpb.PD ─────────────────────────┐
-//	   │ where is this key? what time is it?                       │ I am here, I have these regions
-//	   │                                                           │ then do this
-//	client ──────────────── tikvpb.Tikv ───────────────────────▶ store ─── storepb.Store ──▶ store
-//	         kvrpcpb: requests, answers, errors of keys
-//	         errorpb: errors of regions ("I do not lead it")
-//	         metapb:  stores, regions, peers, epochs
+// These are the three main services. Each arrow goes from the caller to the server:
 //
-// The exception is storepb, by which stores send each other raft messages and snapshots: that
-// protocol is internal and our own. Package coprocessor carries the plans of TiDB, which are in
-// tipb.
+//	client ─── pdpb.PD ─────────▶ PD      where is this key? what time is it?
+//	store  ─── pdpb.PD ─────────▶ PD      I have these regions (PD may answer with an order)
+//	client ─── tikvpb.Tikv ─────▶ store   reads and writes
+//	store  ─── storepb.Store ───▶ store   raft messages and snapshots
+//
+// Their messages also come from these packages:
+//
+//	kvrpcpb  requests, answers, errors of keys
+//	errorpb  errors of regions ("I do not lead it")
+//	metapb   stores, regions, peers, epochs
+//
+// In TinyKV, the scheduler is PD. The protocol storepb is internal and our own. The requests of
+// package coprocessor carry TiDB's query plans, which package tipb defines.
 //
 // Where to begin reading: metapb.proto (a page), then the head of kvrpcpb.proto and its raw
 // commands, then errorpb.proto, then pdpb.proto; and storepb.proto, once you know raft. The

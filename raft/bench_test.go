@@ -91,8 +91,8 @@ func (c *trio) compact() {
 	}
 }
 
-// BenchmarkPropose measures an entry from its proposal until the leader applies it. batch is the
-// number of proposals that share a Ready.
+// BenchmarkPropose measures an entry from its proposal until the leader applies it. The variable
+// batch is the number of proposals that share a Ready.
 func BenchmarkPropose(b *testing.B) {
 	for _, size := range []int{16, 256, 4096} {
 		for _, batch := range []int{1, 64} {
@@ -120,8 +120,8 @@ func BenchmarkPropose(b *testing.B) {
 	}
 }
 
-// BenchmarkReadIndex measures a read on the leader. batch is the number of reads that share a
-// Ready.
+// BenchmarkReadIndex measures a read on the leader. The variable batch is the number of reads that
+// share a Ready.
 func BenchmarkReadIndex(b *testing.B) {
 	for _, mode := range []raft.ReadMode{raft.ReadQuorum, raft.ReadLease} {
 		for _, batch := range []int{1, 64} {

@@ -16,7 +16,7 @@ const (
 	ConfChangeAddNode ConfChangeType = iota + 1
 	// ConfChangeAddLearner makes the node a learner, and demotes a voter.
 	ConfChangeAddLearner
-	// ConfChangeRemoveNode removes the node. Its id must never return with another log.
+	// ConfChangeRemoveNode removes the node. A node with another log must never reuse its id.
 	ConfChangeRemoveNode
 )
 
@@ -54,8 +54,8 @@ const (
 	ConfChangeJointExplicit
 )
 
-// ConfChange is one step from a configuration to the next. Without Changes it leaves the joint
-// configuration.
+// ConfChange is one step from a configuration to the next. A ConfChange without Changes ends the
+// joint configuration.
 type ConfChange struct {
 	Transition ConfChangeTransition
 	Changes    []ConfChangeSingle

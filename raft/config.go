@@ -26,9 +26,9 @@ type Config struct {
 	Applied uint64
 
 	// ElectionTicks is the minimal election timeout. A follower that hears from no leader campaigns
-	// after a random number of ticks, from ElectionTicks to 2*ElectionTicks-1 (§5.2). It must
-	// exceed HeartbeatTicks, usually by a factor of ten, so that the loss of a heartbeat or two
-	// doesn't depose a leader. Default 10.
+	// after a random number of ticks, from ElectionTicks to 2*ElectionTicks-1 (§5.2). ElectionTicks
+	// must exceed HeartbeatTicks, usually by a factor of ten, so that the loss of a heartbeat or
+	// two doesn't depose a leader. Default 10.
 	ElectionTicks int
 
 	// HeartbeatTicks is the interval between a leader's heartbeats. It should be at least a round
@@ -113,7 +113,7 @@ const (
 	ReadQuorum ReadMode = iota
 	// ReadLease relies on a lease: no other leader can be elected within LeaseTicks of a round that
 	// a quorum answered (dissertation §6.4.1). It needs no message, and is safe only while the
-	// voters' clocks drift less than the margin.
+	// voters' clocks drift less than the margin that Config.LeaseTicks describes.
 	ReadLease
 )
 

@@ -1,4 +1,5 @@
-// Checks of a store that has no input left: it must have left nothing undone.
+// Checks of a store that has no input left: it must have left nothing undone. A turn is one round
+// of the store's loop, and a view is the state of a peer that the store has published.
 
 package storemodel
 

@@ -93,12 +93,13 @@ func (n *node) recordChangesSent(m *replica.Message) {
 	}
 }
 
-// checkLeaseEnded checks that the peer has no lease if a message lets another peer change its keys.
+// checkLeaseEnded checks that the sender of m has no lease if m may let another leader write to the
+// region's keys. The sender's view, which is its published state, shows the lease.
 func (n *node) checkLeaseEnded(h *regionmodel.History, m *replica.Message) {
 	v := n.Views[m.RegionID]
 	// A TimeoutNow must end the lease only if the region has more than two voters. With two voters,
-	// the target can't win without this peer's vote. Also, a change in the same turn may make this
-	// peer the only voter.
+	// the target can't win without this peer's vote. Also, a membership change in the same round of
+	// the store's loop may make this peer the only voter, and a single voter may keep a lease.
 	transfers := m.Raft.Type == raft.MsgTimeoutNow && len(h.Last().Conf.Voters) > 2
 	mustEnd := transfers || m.Raft.Term > v.Term || n.mayLoseKeys(&v)
 	if mustEnd && v.LeaseUntil > n.Clock() {

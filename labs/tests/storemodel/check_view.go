@@ -119,9 +119,9 @@ func (w *world) see(s *regionmodel.State) {
 	}
 }
 
-// checkRead checks a read of the keys in the range within, from the data store as it is now. seen
+// checkRead checks a read of a range of keys, from the data store as it is now. The argument seen
 // has the versions that clients had seen when the read began, and the read must find no older
-// version. name describes the read in a failure.
+// version. The argument name describes the read in a failure.
 func (n *node) checkRead(name, rules string, within region.Range, seen versions) {
 	from, to := n.keysIn(within)
 	for k := from; k < to; k++ {

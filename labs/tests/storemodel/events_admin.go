@@ -1,5 +1,6 @@
 // The events of operators: transfers, changes of the members, splits and merges. In an event, "the
-// region" is w.region, and "a store" is usually w.victim (world.go).
+// region" is w.region, and "a store" is usually w.victim (world.go). A turn is one round of a
+// store's loop.
 
 package storemodel
 
@@ -278,7 +279,7 @@ func (n *node) split(h *regionmodel.History, at []string) *request {
 	return r
 }
 
-// Merge merges the region, the source, into another region, the target. Other requests for the
+// Merge merges the region (the source) into another region (the target). Other requests for the
 // source or the target may arrive in the same turn, and make the merge fail.
 func Merge(w *world) {
 	h := w.region

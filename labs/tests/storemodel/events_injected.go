@@ -18,8 +18,8 @@ import (
 )
 
 // newestLeader returns the leader and the term of the region's last applied entry. The injected
-// messages name that leader as their sender. ok is false if that leader is unknown or is on the
-// store w.victim, or if w.victim is down.
+// messages name that leader as their sender. The result ok is false if that leader is unknown or is
+// on the store w.victim, which gets these messages, or if w.victim is down.
 func (w *world) newestLeader(h *regionmodel.History) (leader region.Peer, term uint64, ok bool) {
 	term = h.Last().Entry.Term
 	leader, ok = h.Leader(term)
@@ -77,7 +77,8 @@ func appendAfter(previous raftlog.Position, entries []raft.Entry, term, commit u
 	}
 }
 
-// CatchUp gives each peer of a store all committed entries in one append, even if they remove it.
+// CatchUp gives each peer of a store all committed entries in one append, even if one of the
+// entries removes that peer from its region.
 func CatchUp(w *world) {
 	for _, h := range w.model.All {
 		v := w.victim.View(h.ID)

@@ -14,7 +14,7 @@ import (
 	"tinykv/raft"
 )
 
-// progress lists the rules which demand that the stores finish their work.
+// progress has the ids of the handouts' rules which demand that the stores finish their work.
 const progress = "2bb.7 2cb.4 2cc.3 3ba.12 3bc.9"
 
 // finish ends all faults. The stores must finish their work, and then serve requests without a
@@ -22,7 +22,7 @@ const progress = "2bb.7 2cb.4 2cc.3 3ba.12 3bc.9"
 func (w *world) finish() {
 	w.ForgetSteps(0)
 	w.converge()
-	w.tickUntil("liveness", progress, w.refusesWrites) // until transfers have ended
+	w.tickUntil("liveness", progress, w.refusesWrites) // writes to each region until none refuses, as in a transfer
 	w.tickUntil("converge", progress, w.unfinished)    // until all stores have applied those writes
 
 	// Send requests that must succeed without a tick.
@@ -172,7 +172,7 @@ func (w *world) probeRegion(h *regionmodel.History) {
 	s := h.Last()
 	w.succeeds("2bc.3", n.read(h))
 
-	// other is a peer on another store than the leader's, if the region has one.
+	// Choose a peer on another store than the leader's, if the region has one.
 	other := s.Peers[0]
 	if other.StoreID == n.ID {
 		other = s.Peers[len(s.Peers)-1]
@@ -199,7 +199,7 @@ func (w *world) probeRegion(h *regionmodel.History) {
 
 // probe runs the stores until they are idle, and checks that the request r has its answer. There
 // are no faults, so the request must need no tick. A request that succeeds is left out of the
-// story.
+// steps that a failure prints.
 func (w *world) probe(r *request) *request {
 	w.run(untilIdle)
 	r.node.check(r.Answered(), "2ba.11 2bb.5 2bc.3 5c.1 5d.3 5e.5", "an answer to %s without a tick", r.Name)

@@ -35,9 +35,9 @@ func (w *world) checkHibernating() {
 // storePair is the sender and the receiver of a heartbeat of stores.
 type storePair struct{ from, to uint64 }
 
-// listen lets a tick pass, and looks at the messages of that tick. talking is the id of a region
-// that has sent a message, or 0 if there is none. The region with the id except doesn't count.
-// heartbeats lists the heartbeats of stores.
+// listen lets a tick pass, and looks at the messages of that tick. The first result is the id of a
+// region that has sent a message, or 0 if there is none. The argument is the id of a region to
+// ignore, or 0. The second result lists the heartbeats of stores.
 func (w *world) listen(except uint64) (talking uint64, heartbeats []storePair) {
 	sentBefore := len(w.Sent)
 	w.tick(1)
@@ -52,8 +52,8 @@ func (w *world) listen(except uint64) (talking uint64, heartbeats []storePair) {
 }
 
 // awaitHibernation lets time pass until all regions are silent, and then returns true. It gives up
-// after ten election timeouts. That is a failure, unless no region has ever tried to hibernate: the
-// slow version of the store never does, and then the result is false.
+// after ten election timeouts. That is a failure, unless no region has ever tried to hibernate, as
+// in a store that lacks this optimization. Then the result is false.
 func (w *world) awaitHibernation() bool {
 	w.sayf("time passes until all regions hibernate")
 	silentTicks := 0
@@ -164,7 +164,7 @@ func onlyStoreHeartbeats(m *replica.Message) storetest.Delivery {
 	return storetest.Drop
 }
 
-// followers returns all voters that don't lead, each with this value in the field heard.
+// followers returns all voters that don't lead, and sets the field heard of each to the argument.
 func (w *world) followers(heard int) (list []*follower) {
 	for _, h := range w.live() {
 		for _, p := range h.Last().Peers {

@@ -60,7 +60,7 @@ func (w *world) batchFor(h *regionmodel.History) *engine.Batch {
 	return storetest.PutBatch(own[len(own)-1], fmt.Sprint(w.serial))
 }
 
-// drawBatch returns a batch that puts a new value into one of the keys in own, which belong to the
+// drawBatch returns a batch that puts a new value into one of the given keys, which belong to the
 // region h. In half of the cases the batch has one more operation, which may touch keys of other
 // regions.
 func (w *world) drawBatch(h *regionmodel.History, own []string) *engine.Batch {

@@ -1,4 +1,5 @@
-// Large cases: their sizes, and the events that only they have.
+// Large cases: their sizes, and the events that only they have. A turn is one round of a store's
+// loop.
 
 package storemodel
 
@@ -68,8 +69,9 @@ func (w *world) fill() {
 	w.tick(3)
 }
 
-// withLargeEvents returns the events of a large case. It adds the event backlog, or everywhere if
-// the case has many regions, so often that this event is half of the result.
+// withLargeEvents returns the events of a large case. It adds so many copies of one event that they
+// are half of the result. That event is the function everywhere if the case has many regions, and
+// otherwise the function backlog.
 func (w *world) withLargeEvents(events []Event) []Event {
 	own := Event(backlog)
 	if w.size.regions > 0 {
@@ -95,7 +97,7 @@ func (w *world) repeat(n int, request func()) {
 	})
 }
 
-// summarize runs n similar steps. The story has only the first ones.
+// summarize runs n similar steps. The story, which a failure prints, has only the first ones.
 func (w *world) summarize(n int, step func(i int)) {
 	const shown = 4
 	end := 0 // the length of the story after the shown steps

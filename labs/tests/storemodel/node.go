@@ -94,8 +94,8 @@ func (n *node) endFaults() {
 	n.down = false
 }
 
-// stepJobs lets each background job take a step, unless its kind is in except. It reports whether
-// any job has taken a step.
+// stepJobs lets each background job take a step, except for the jobs of the given kinds. It reports
+// whether any job has taken a step.
 func (n *node) stepJobs(except []string) (busy bool) {
 	for _, j := range slices.Clone(n.Jobs) {
 		if except != nil && slices.Contains(except, simstore.Name(j.Effect)) {

@@ -59,8 +59,9 @@ func (w *world) has(id string) bool {
 	return slices.ContainsFunc(w.script.Rules, func(r explain.Rule) bool { return r.ID[len("INV-"):] == id })
 }
 
-// failf ends the case. want says what should hold, and format and args say what holds instead.
-// rules lists the rules of all stages that demand want, such as "2ba.9 2cb.10".
+// failf ends the case. The argument want says what should hold, and format and args say what holds
+// instead. The argument rules has the ids of the rules that demand the check, from all stages, such
+// as "2ba.9 2cb.10".
 func (n *node) failf(rules, want, format string, args ...any) {
 	name := fmt.Sprint("store ", n.ID)
 	n.report(name, rules, name+": "+want, fmt.Sprintf(format, args...))
@@ -103,7 +104,7 @@ func (n *node) require(v *regionmodel.Violation, rules string) {
 }
 
 // report ends the case. The failure shows the story, and the last effects whose text contains the
-// string about, such as "store 2".
+// first argument, such as "store 2". An effect is an action of a store, such as a write to disk.
 func (w *world) report(about, rules, want, got string) {
 	steps := slices.Clone(w.story)
 	if w.Cluster != nil { // it is nil while the cluster is being created
@@ -115,8 +116,8 @@ func (w *world) report(about, rules, want, got string) {
 	explain.Cite(w.c, w.script.Rules, rules, strings.Join(steps, "\n"), want, got)
 }
 
-// lastEffects returns the last recorded effects whose text contains the string about. It leaves out
-// heartbeats unless withHeartbeats is true.
+// lastEffects returns the last recorded effects whose text contains the first argument. It leaves
+// out heartbeats unless withHeartbeats is true.
 func (w *world) lastEffects(about string, withHeartbeats bool) (effects []string) {
 	const shown = 10
 	for _, step := range w.Recorded() {

@@ -31,8 +31,8 @@ type world struct {
 
 	changesMembers bool // a membership change has been requested
 
-	// Most events concern the store victim and this region. The two change only now and then (see
-	// focus), so that several faults and requests hit the same place.
+	// Most events concern this store and this region. The two change only now and then (see
+	// world.focus), so that several faults and requests hit the same place.
 	victim *node
 	region *regionmodel.History
 

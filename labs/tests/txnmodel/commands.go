@@ -33,7 +33,7 @@ func Run(c *explain.Case, rules Rules) {
 	s.asyncOneIn = explain.Pick(c, 8, 2, 1)
 	s.fill()
 
-	// A stage gets more commands the more rules it has. A repeated command is more likely.
+	// A stage gets further commands if it has rules for them. A repeated command is more likely.
 	commands := []func(){s.prewrite, s.prewrite, s.prewrite, s.commit, s.commit, s.rollback, s.lock}
 	if rules.Get.ID != "" {
 		commands = append(commands, s.get, s.get, s.get, s.prewrite, s.commit, s.rollback, s.invalid)
@@ -248,8 +248,9 @@ func (s *store) resolve() {
 	})
 }
 
-// endedTransactions draws the outcomes of transactions on the keys, for txn.Resolve. ended maps a
-// start timestamp to a commit timestamp, or to 0 for a rollback. text is the same for the report.
+// endedTransactions draws the outcomes of transactions on the keys, for txn.Resolve. The first
+// result maps a start timestamp to a commit timestamp, or to 0 for a rollback. The second result
+// lists these outcomes for the report.
 func (s *store) endedTransactions(names []string) (ended map[uint64]uint64, text string) {
 	ended = map[uint64]uint64{}
 	var pairs []string
@@ -306,7 +307,7 @@ type keysCommand struct {
 	effect func(o outcome, key string) (keyState, error) // what the contract demands for one key
 }
 
-// runOnEachKey runs a command on some keys, and checks it if it has a rule.
+// runOnEachKey runs a command on some keys. It checks the outcome unless rule is the zero Rule.
 func (s *store) runOnEachKey(rule explain.Rule, names []string, cmd keysCommand) {
 	keys := inputs(names)
 	var input any = keys

@@ -360,8 +360,8 @@ func (o outcome) rollback(key string, start uint64) (keyState, error) {
 	return k.with(start, w), nil
 }
 
-// resolve returns the state of a key after Resolve. ended maps a start timestamp to a commit
-// timestamp, or to 0 for a rollback.
+// resolve returns the state of a key after Resolve. The argument ended maps a start timestamp to a
+// commit timestamp, or to 0 for a rollback.
 func (o outcome) resolve(key string, ended map[uint64]uint64) (keyState, error) {
 	k := o.before[key]
 	for start, commitTS := range ended {
@@ -439,9 +439,9 @@ func (o outcome) statusWithoutLock(req txn.StatusRequest) (txn.Status, keyState,
 	return txn.Status{Action: txn.LockNotExistRollback}, k, err
 }
 
-// pushed returns the lock l with a MinCommitTS above req.CallerStartTS. The contract allows any
-// value from lowest to highest, so pushed takes the real value if that is in this range. A higher
-// value would keep the transaction waiting for its commit timestamp.
+// pushed returns the lock l with a MinCommitTS above req.CallerStartTS. The contract allows a
+// range of values, so the model takes the real value if it is in that range. A value above the
+// range would keep the transaction waiting for its commit timestamp.
 func (o outcome) pushed(l mvcc.Lock, req txn.StatusRequest) *mvcc.Lock {
 	lowest := req.CallerStartTS + 1
 	highest := max(req.CallerStartTS, req.CurrentTS) + 1

@@ -2,7 +2,7 @@
 // 4b, 4c and 4e use it.
 //
 //	stored records ──► a command of package txn ──► result, and stored records
-//	      └──────────► its contract, on lists ────► acceptable results, and stored records
+//	      └──────────► the model of its contract ─► acceptable results, and stored records
 //
 // The model judges each command by the records that are really stored before it. So a command that
 // a stage doesn't grade can run unchecked, and only prepares records for the other commands.

@@ -57,8 +57,9 @@ func (s *store) latest(key string) (ts uint64) {
 	return max(ts, s.now[key].newest(anyVersion).CommitTS)
 }
 
-// after draws a commit timestamp for the transaction start. The result is often the timestamp of
-// the key's newest record. Now and then it equals start, which is invalid.
+// after draws a commit timestamp for the transaction with the given start timestamp. The result is
+// often the timestamp of the key's newest record. Now and then it equals the start timestamp, which
+// is invalid.
 func (s *store) after(key string, start uint64) uint64 {
 	records := s.now[key].Records
 	if s.c.OneIn(2) && len(records) > 0 && records[0].CommitTS > start {

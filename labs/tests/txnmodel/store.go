@@ -122,9 +122,10 @@ func (st state) change(key mvcc.Key, f func(*keyState)) error {
 	return err
 }
 
-// run runs a command and writes its batch. line is the text of the command for the report. input
-// holds the command's arguments, which the command must not modify. If rule is not the zero Rule,
-// one read of the disk may fail, and run passes the outcome to check.
+// run runs a command and writes its batch. The argument line is the text of the command for the
+// report. The argument input holds the command's arguments, which the command must not modify. If
+// rule is not the zero Rule, one read of the disk may fail, and the function check gets the
+// outcome.
 func (s *store) run(
 	rule explain.Rule,
 	line string,
@@ -158,7 +159,8 @@ func (s *store) run(
 }
 
 // expect checks that a command has failed with one of errs. Elements of errs that are nil don't
-// count. If no error is left, the command must return result, and must leave the state after.
+// count. If no error is left, the command must succeed, and the last two arguments are the expected
+// result and the expected state after the command.
 func (s *store) expect(got outcome, errs []error, result any, after state) {
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	if got.diskFailed {

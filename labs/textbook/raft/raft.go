@@ -326,7 +326,7 @@ func (n *node) onInstallSnapshot(from int, s snapshot) {
 	if s.Index > n.commit { // an older snapshot would take the state machine back
 		var rest []entry
 		if n.has(s.Index, s.Term) {
-			rest = n.after(s.Index) // the leader may have counted these entries
+			rest = n.after(s.Index) // keep these entries: the leader may have counted them for a commit
 		}
 		n.Snapshot, n.Log = s, rest
 		n.save()

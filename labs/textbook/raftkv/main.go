@@ -35,8 +35,8 @@ func main() {
 	}
 }
 
-// run executes the command line. client is the list of all servers' addresses, which the verb serve
-// needs too.
+// run executes the command line. A service.Client is the list of all servers' addresses, so the
+// verb serve uses the argument client too.
 func run(client service.Client, dir string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
