@@ -16,9 +16,10 @@ import (
 	"tinykv/kv/region"
 )
 
-// Between the first batch and the sync, the data is a mixture of two states. The store serves no
-// reads and keeps its old applied index. It still appends and acknowledges entries, so the leader
-// and this store are a quorum.
+// An installation writes the snapshot in several batches, and then syncs them. Until it ends, the
+// data may be a mixture of the old state and the snapshot. The store serves no reads and keeps its
+// old applied index. It still appends and acknowledges entries, so the leader and this store are a
+// quorum.
 func TestInstallingPeerServesNothing(t *testing.T) {
 	c, leader, s, install := installingCluster(t, installingServesNothing, storetest.Options{})
 	effect := install.Effect.(store.Install)
@@ -105,7 +106,8 @@ func TestViewShowsInstallationBeforeItStarts(t *testing.T) {
 }
 
 // After the installation, the store has the snapshot's applied position. It applies the entries
-// that arrived meanwhile, clears the install record and deletes the file.
+// that arrived meanwhile, clears the install record and deletes the snapshot's file. The install
+// record is the note in the log that this file is being installed.
 func TestEntriesAreAppliedAfterInstallation(t *testing.T) {
 	c, leader, s, install := installingCluster(t, logContinues, storetest.Options{})
 	effect := install.Effect.(store.Install)

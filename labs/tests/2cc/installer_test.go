@@ -63,9 +63,9 @@ func TestEmptyRegionsAreInstalled(t *testing.T) {
 	}
 }
 
-// largeRegion returns pairs inside testRange that are large enough for several batches. keys is the
-// number of pairs with a key of about 9 KB, and values is the number of pairs with a value of about
-// 700 KiB. Each value starts with mark.
+// largeRegion returns pairs inside testRange that are large enough for several batches. The
+// argument keys is the number of pairs with a key of about 9 KB, and the argument values is the
+// number of pairs with a value of about 700 KiB. Each value starts with mark.
 func largeRegion(mark string, keys, values int) (all []pair) {
 	for i := range keys {
 		all = append(all, pair{engine.CFs[i%3], fmt.Sprintf("e%05d%s", i, strings.Repeat("k", 9000)), mark})
@@ -132,7 +132,7 @@ func TestDamagedFileIsNotInstalled(t *testing.T) {
 	h, chunks := f.stream()
 	file := joined(chunks)
 
-	// try checks that installing the file bad fails with one of the errors in kinds.
+	// try installs the damaged bytes in the argument bad, and expects one of the errors in kinds.
 	try := func(what string, bad []byte, kinds ...error) {
 		f.t.Helper()
 		e := f.engineWith(pairsAround("old")...)

@@ -43,8 +43,8 @@ func refusals(s *storetest.Store, reason replica.Reason) uint64 {
 	return s.Core.Stats().Refused[reason]
 }
 
-// A snapshot for another peer, of an older epoch, or with a header that contradicts itself only
-// increases a counter. The store deletes its file.
+// A snapshot for another peer, of an older epoch, or with a header that contradicts itself is
+// refused. The store counts the refusal, deletes the snapshot's file, and changes nothing else.
 func TestWrongSnapshotsAreRefused(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -223,8 +223,8 @@ func TestOldSnapshotIsIgnored(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// Two snapshots arrive in the same turn. The store accepts the newer one and deletes the file of
-// the other.
+// Two snapshots arrive in the same turn (one round of the store's loop). The store accepts the
+// newer one and deletes the file of the other.
 func TestOneOfTwoSnapshotsIsAccepted(t *testing.T) {
 	for _, newerFirst := range []bool{true, false} {
 		c := newCluster(t, oneInstallation, storetest.Options{})
@@ -392,13 +392,14 @@ func durableState(s *storetest.Store) raftlog.State {
 
 // An isolated leader has pending proposals when it receives a snapshot. It answers them as soon as
 // it accepts the snapshot. The snapshot doesn't show which entries it contains, so the outcome of a
-// write up to the snapshot's index is unknown.
+// client's write up to the snapshot's index is unknown.
 func TestAcceptedSnapshotDecidesPendingWrites(t *testing.T) {
 	c := newCluster(t, writesAreAnswered, storetest.Options{})
 	old := c.Elect(1)
 	c.Isolate(old)
 
-	// The old leader proposes more writes than the next leader, so the snapshot ends among them.
+	// The old leader proposes more writes than the next leader, so the snapshot's index lies
+	// between the indexes of the old leader's first and last write.
 	const writes = 60
 	var all []*storetest.Request
 	var indexes []uint64 // indexes[i] is the log index of all[i]

@@ -17,8 +17,8 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// The file exists when Accept has returned true for the last chunk, and then survives a crash. A
-// crash before that leaves nothing.
+// Once Accept has returned true for the last chunk, the file exists and survives a crash. A crash
+// before that leaves nothing.
 func TestFileExistsWhenComplete(t *testing.T) {
 	f := newFixture(t, badStreamIsRefused)
 	_, chunks := f.stream()

@@ -171,8 +171,8 @@ func isEffect[E store.Effect](e store.Effect) bool {
 	return ok
 }
 
-// waitUntil ticks until a condition holds, and ends the test after 60 ticks. what describes the
-// condition.
+// waitUntil ticks until a condition holds, and ends the test after 60 ticks. The argument what
+// describes the condition.
 func waitUntil(c *storetest.Cluster, what string, holds func() bool) {
 	c.T.Helper()
 	for range 60 {
@@ -184,8 +184,9 @@ func waitUntil(c *storetest.Cluster, what string, holds func() bool) {
 	c.Fail("within 60 ticks: "+what, "not after 60 ticks\n%s", c)
 }
 
-// fallBehind isolates a store and writes until the store needs a snapshot of region 1. Meanwhile
-// the leader writes k0 to k19 and overwrites or deletes keys that the store has.
+// fallBehind isolates the store in the argument away, and writes until that store needs a snapshot
+// of region 1. Meanwhile the leader writes k0 to k19 and overwrites or deletes keys that the store
+// has.
 func fallBehind(c *storetest.Cluster, leader, away *storetest.Store) {
 	c.T.Helper()
 	for _, key := range []string{"a", "old", "overwritten"} {

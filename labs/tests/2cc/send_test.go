@@ -1,7 +1,8 @@
 // Sending snapshots: open engine snapshots, complete and broken streams, and reports to raft.
 //
-// Unless a test says otherwise, store 1 is the leader, and away is store 3, which has fallen behind
-// and needs a snapshot. The helpers that start such clusters are in rules_test.go.
+// Unless a test says otherwise, store 1 is the leader, and the variable away is store 3, which has
+// fallen behind and needs a snapshot. A turn is one round of a store's loop. The helpers that start
+// such clusters are in rules_test.go.
 
 package stage2cc_test
 
@@ -43,8 +44,9 @@ func TestLaggingStoreGetsSnapshot(t *testing.T) {
 func eagerAppend(cfg *store.Config) { cfg.Raft.EagerAppend = true }
 
 // proposeDuringTurn delivers the held messages and a proposal right before the leader writes the
-// data of its next turn. Raft then asks for a snapshot for store 3 while the peer's applied index
-// in memory is ahead of the data store.
+// data of its next turn. The held messages (see holdResponses) show that store 3 lacks entries. So
+// raft asks for a snapshot for store 3 while the peer's applied index in memory is ahead of the
+// data store.
 func proposeDuringTurn(c *storetest.Cluster, leader *storetest.Store) {
 	c.T.Helper()
 	previousHook := c.Before
@@ -200,9 +202,9 @@ func TestOutgoingSnapshotsAreBounded(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// The number of failed streams exceeds the limit on open engine snapshots. The peer reports each
-// failure to raft. Raft sends another snapshot when the follower answers again, and sends no
-// entries after a snapshot that never arrived.
+// More streams fail than the limit allows open engine snapshots, so a leader that leaks them would
+// stop sending. The peer reports each failure to raft. Raft sends another snapshot when the
+// follower answers again, and sends no entries after a snapshot that never arrived.
 func TestFailedStreamIsRepeated(t *testing.T) {
 	const limit = 2
 	c, leader, away := laggingCluster(t, streamIsReported,
@@ -368,8 +370,8 @@ func TestInstallingPeerSendsNoSnapshot(t *testing.T) {
 
 // The leader makes a snapshot that it can't send, and must close the engine snapshot. Raft has a
 // learner that is not among the region's peers, so the leader knows the learner's store only from
-// its peer cache. The cache holds the last eight such senders. The test pushes the learner out of
-// the cache before the leader can send the snapshot.
+// its peer cache. The cache remembers up to eight non-members that have sent a message, and drops
+// the oldest. The test pushes the learner out of the cache before the leader can send the snapshot.
 func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 	const limit = 2
 	c := newCluster(t, snapshotsAreClosed,

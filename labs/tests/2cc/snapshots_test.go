@@ -1,5 +1,5 @@
 // The fixture for tests of package snapshot alone: a region with the keys from "d" to "m", in an
-// engine that also holds keys of other regions and records of the store.
+// engine that also holds keys of other regions and the store's own metadata (its records).
 
 package stage2cc_test
 
@@ -66,8 +66,8 @@ func (f *fixture) must(what string, err error) {
 // testRange is the region's range.
 var testRange = region.Range{Start: []byte("d"), End: []byte("m")}
 
-// headerOf returns the header of a snapshot that store 1 sends to store 3. keys is the range of the
-// region.
+// headerOf returns the header of a snapshot that store 1 sends to store 3. The argument keys is the
+// range of the region.
 func headerOf(keys region.Range) snapshot.Header {
 	peers := []region.Peer{storetest.Peer(1, 1), storetest.Peer(1, 2), storetest.Peer(1, 3)}
 	return snapshot.Header{

@@ -180,8 +180,8 @@ func TestRandomRegionsArrive(t *testing.T) {
 		keys := ranges[rng.IntN(len(ranges))]
 		h := headerOf(keys)
 
-		// Every tenth seed has long keys, which differ only in their first and last bytes. They get
-		// four times as long each time, and have the largest size at seed 59.
+		// Every tenth seed has long keys, which differ only in their first and last bytes. The keys
+		// grow fourfold from one such seed to the next, and reach engine.MaxKeySize at seed 59.
 		middle := ""
 		if seed%10 == 9 {
 			const longest = engine.MaxKeySize - 3 // a key has one letter before middle, and up to two digits after it

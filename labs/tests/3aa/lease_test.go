@@ -156,7 +156,7 @@ func TestRemovedLeaderTransfersLeadership(t *testing.T) {
 	leads(c, lead, term+1)
 }
 
-// A leader without a vote drops proposals, even before it finds a successor.
+// A removed leader drops proposals, even before it finds a successor.
 func TestRemovedLeaderDropsProposals(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(3))
 	leader := c.Elect(1)
@@ -222,7 +222,7 @@ func TestRemovedLeaderResendsTimeoutNow(t *testing.T) {
 	c.Check(lead == 2 || lead == 3, "node 2 or 3 leads in the end", "node %d does", lead)
 }
 
-// Neither a learner nor an inactive voter can be the successor.
+// Neither a learner nor a voter that doesn't respond can be the successor.
 func TestSuccessorIsActiveVoter(t *testing.T) {
 	c := bootstrap(t, successor, raft.ConfState{Voters: []uint64{2, 3, 4}, Learners: []uint64{1}})
 	leader := c.Elect(3)
@@ -237,8 +237,9 @@ func TestSuccessorIsActiveVoter(t *testing.T) {
 	}
 }
 
-// The removed leader chooses a successor, which then stops responding. After that transfer has
-// timed out, the leader must choose another voter, although the first successor has the whole log.
+// The removed leader chooses a successor, which then stops responding. After the transfer to that
+// node has timed out, the leader must choose another voter, although the first successor has the
+// whole log.
 func TestSilentSuccessorIsReplaced(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(4))
 	leader := c.Elect(1)
@@ -280,7 +281,7 @@ func TestRemovedLeaderHasOneSuccessor(t *testing.T) {
 		"to the nodes %v", targets)
 }
 
-// A leader with a vote transfers leadership only on request.
+// A leader that is still a voter transfers leadership only on request.
 func TestVotingLeaderDoesNotTransfer(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(3))
 	leader := c.Elect(1)

@@ -39,8 +39,8 @@ func follower(c *cluster, id, term uint64) *node {
 	return n
 }
 
-// A node obeys TimeoutNow only from the leader of the term, and only if it is a follower with a
-// vote.
+// A node obeys TimeoutNow only from the leader of the term, and only if it is a follower and a
+// voter.
 func TestTimeoutNowNeedsCurrentLeader(t *testing.T) {
 	conf := raft.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}
 	call := raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: 5}
@@ -88,7 +88,7 @@ func TestTimeoutNowNeedsFollower(t *testing.T) {
 	obeys(c, 1)
 }
 
-// A node that isn't a member yet has no vote and doesn't campaign.
+// A node that isn't a member yet is no voter, and doesn't campaign.
 func TestTimeoutNowNeedsVoter(t *testing.T) {
 	c := bootstrap(t, obeysLeader, votersUpTo(3))
 	disk := raft.NewMemoryStorage()
@@ -102,8 +102,8 @@ func TestTimeoutNowNeedsVoter(t *testing.T) {
 }
 
 // Node 1 gets TimeoutNow while it still has to apply a committed change, and that change removes
-// node 1. So node 1 ignores the TimeoutNow. It may still campaign later, if the other nodes need
-// it.
+// node 1. So node 1 ignores the TimeoutNow. It may still campaign after an election timeout,
+// because the other nodes may need its uncommitted entry.
 func TestRemovedNodeIgnoresTimeoutNow(t *testing.T) {
 	c := bootstrap(t, obeysLeader, votersUpTo(3))
 	n := follower(c, 1, 5)

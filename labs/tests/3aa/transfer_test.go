@@ -40,7 +40,8 @@ func dropsProposals(n *node) {
 	n.Cluster.Check(n.LastIndex() == last, "the log doesn't grow", "it grew from %d to %d", last, n.LastIndex())
 }
 
-// A target with the whole log wins without a tick (dissertation §3.10).
+// A target with the leader's whole log wins the election before any time passes (dissertation
+// §3.10).
 func TestTransferElectsTarget(t *testing.T) {
 	c := bootstrap(t, electsTarget, votersUpTo(3))
 	leader := c.Elect(1)

@@ -41,8 +41,9 @@ const (
 	rejected = true
 )
 
-// leadsTo applies cc to a node with the configuration from, and checks that the configuration is
-// then want. If mustReject is true, ApplyConfChange must also return ErrBadConfChange.
+// leadsTo starts a node with the configuration in the argument from, applies cc, and checks that
+// the new configuration equals the argument want. If mustReject is true, ApplyConfChange must also
+// return ErrBadConfChange.
 func leadsTo(
 	t *testing.T, rule explain.Rule, from raft.ConfState, cc raft.ConfChange, want raft.ConfState, mustReject bool,
 ) {

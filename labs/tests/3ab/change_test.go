@@ -92,8 +92,8 @@ func TestChangeTakesEffectWhenApplied(t *testing.T) {
 		"applied %q", leader.Payloads())
 }
 
-// After the change 2 of 4 nodes are not a majority. Node 4 is added but never started, and node 3
-// is isolated.
+// Once node 4 is a voter, two nodes are no longer a majority. Node 4 is added but never started,
+// and node 3 is isolated.
 func TestAppliedChangeNeedsNewMajority(t *testing.T) {
 	c := bootstrap(t, whenApplied, votersUpTo(3))
 	leader := c.Elect(1)
@@ -419,8 +419,9 @@ func TestChangeKeepsProgressOfOthers(t *testing.T) {
 	c.Check(len(after) == 4 && slices.Equal(after[:3], before), fmt.Sprintf("%+v and one more", before), "%+v", after)
 	c.Check(after[3].ID == 4 && after[3].Match == 0, "match 0 for node 4", "%+v", after[3])
 
-	// The progress also records whether a member has responded recently. A change must keep that
-	// flag, or an isolated leader that applies changes would never step down.
+	// The progress also records whether a member has responded recently. A change must leave that
+	// flag as it is. If each change set the flag, an isolated leader that applies changes would
+	// never step down.
 	c = bootstrap(t, outside, votersUpTo(3))
 	leader = c.Elect(1)
 	c.Isolate(1)
@@ -438,8 +439,8 @@ func TestChangeKeepsProgressOfOthers(t *testing.T) {
 		"it is still the leader")
 }
 
-// A new member counts as active for an election timeout, so that the leader doesn't step down
-// before it responds.
+// A leader steps down unless a quorum has responded recently. For its first election timeout a new
+// member counts as if it had responded, which gives that member time to start.
 func TestNewMemberCountsAsActiveAtFirst(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(1))
 	leader := c.Elect(1)

@@ -131,8 +131,8 @@ func TestPublishedRegionNeverChanges(t *testing.T) {
 	}
 }
 
-// Store 2 crashes before each of its effects in turn. Afterwards the record has the change if and
-// only if its entry is applied.
+// Store 2 crashes before each of its effects in turn. Afterwards the region's record on the disk
+// has the change if and only if the change's entry is applied.
 func TestChangeAndPositionAreOneBatch(t *testing.T) {
 	create := func() (*storetest.Cluster, *storetest.Store) {
 		c := newCluster(t, recorded, storetest.Options{})
@@ -188,7 +188,7 @@ func changeData(t *testing.T, kind raft.ConfChangeType, peer region.Peer) []byte
 	return changeEntry(leader).Data
 }
 
-// deliverEntries delivers an append of store 1, the leader of term 6, to a follower that has the
+// deliverEntries delivers an append from store 1, the leader of term 6, to a follower that has the
 // log up to 5/5. The append has the leader's empty entry at index 6, and then one entry for each
 // change, from index 7 on. All entries are committed.
 func deliverEntries(c *storetest.Cluster, s *storetest.Store, changes ...[]byte) {

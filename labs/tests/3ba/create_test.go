@@ -134,7 +134,8 @@ func TestNewPeersAreBounded(t *testing.T) {
 }
 
 // A message of an unknown region names keys that another region has on this store. The unknown
-// region may come from a split that this store has not applied yet, so the store creates no peer.
+// region may come from a split that this store has not applied yet. That split would create the
+// peer, so the message must not.
 func TestPeerIsNotCreatedWhereAnotherRegionIs(t *testing.T) {
 	c := newCluster(t, created, storetest.Options{Regions: 2})
 	c.Network = storetest.DropAll
@@ -163,14 +164,15 @@ func TestRemovedPeerIsNotCreatedAgain(t *testing.T) {
 		}
 		s.Restart(storetest.LoseUnsynced)
 	}
-	c.Tick(2) // the log is removed again
+	c.Tick(2) // a crash may have restored the log of peer 13, which the store must remove first
 	mustBe(c, accepted, deliver(s, heartbeat(region.Peer{ID: 14, StoreID: 3}, nextEpoch)),
 		"a message for peer 14, which is newer,")
 	c.Check(s.Core.Stats().Peers == 1, "store 3 has peer 14", "%d peers", s.Core.Stats().Peers)
 }
 
-// A crash may restore the destroyed peer, which then deletes its keys once more. So no other region
-// may own these keys until the deletion is durable.
+// A store deletes the keys of a destroyed peer. Until that deletion is durable, a crash may restore
+// the peer, and the store then deletes the keys once more. So no other region may own these keys in
+// the meantime.
 func TestPeerIsNotCreatedWhereDeletionIsNotDurable(t *testing.T) {
 	c := newCluster(t, created, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)

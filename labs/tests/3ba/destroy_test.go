@@ -96,8 +96,8 @@ func TestDestroyedPeerLeavesNothing(t *testing.T) {
 	}
 }
 
-// A peer without data has no range yet, and an empty range means all keys. So the store must not
-// delete that range when it destroys such a peer.
+// A peer without data has the zero value as its range, and that value means all keys. So the store
+// must delete no keys when it destroys such a peer.
 func TestPeerWithoutDataDeletesNothing(t *testing.T) {
 	c := newCluster(t, nothingLeft, storetest.Options{Regions: 2})
 	leader, s := c.Elect(1), c.Store(3)
@@ -188,9 +188,9 @@ func TestEarlierSyncDoesNotCoverDeletion(t *testing.T) {
 	c.Check(len(logs(s)) == 0, "after the second sync the log is removed", "logs of regions %v", logs(s))
 }
 
-// An isolated leader has a pending write and a pending read. The next leader removes its peer, and
-// the old leader's store learns of the removal from the scheduler (store.CurrentRegion). The store
-// must answer both requests when it destroys the peer.
+// An isolated leader has a pending write and a pending read. The next leader removes the old
+// leader's peer, and the old leader's store learns of the removal from the scheduler
+// (store.CurrentRegion). The store must answer both requests when it destroys the peer.
 func TestRequestsEndWithTheirPeer(t *testing.T) {
 	c := newCluster(t, answered, storetest.Options{})
 	old, next := c.Elect(1), c.Store(2)
@@ -268,7 +268,7 @@ func TestInstallationEndsBeforePeerIsDestroyed(t *testing.T) {
 	c.Check(len(s.SnapshotFiles()) == 0, "the snapshot's file is deleted", "%v", s.SnapshotFiles())
 }
 
-// A snapshot arrives in the same turn in which its peer is destroyed.
+// A snapshot arrives in the same turn of the store's loop in which the receiving peer is destroyed.
 func TestReceivedSnapshotIsDeletedWithItsPeer(t *testing.T) {
 	c := newCluster(t, nothingLeft, storetest.Options{Spares: 1})
 	leader, s := c.Elect(1), c.Store(4)

@@ -68,8 +68,8 @@ const (
 // few election timeouts.
 const destroyTicks = 60
 
-// change changes the members of a region, and ends the test unless that succeeds. The default is
-// region 1.
+// change changes the members of a region (by default region 1), and ends the test unless that
+// succeeds.
 func change(leader *storetest.Store, kind raft.ConfChangeType, peer region.Peer, regionID ...uint64) {
 	leader.Cluster.T.Helper()
 	leader.Cluster.MustSucceed(leader.ChangePeer(kind, peer, regionID...))
@@ -140,8 +140,8 @@ func deliver(s *storetest.Store, m replica.Message) replica.Reason {
 	return accepted
 }
 
-// mustBe ends the test unless got, a result of deliver, equals want. message describes the
-// delivered message, and begins the sentence in the failure report.
+// mustBe ends the test unless the argument got, a result of deliver, equals the argument want. The
+// argument message describes the delivered message, and begins the sentence in the failure report.
 func mustBe(c *storetest.Cluster, want, got replica.Reason, message string) {
 	c.T.Helper()
 	name := func(r replica.Reason) string {

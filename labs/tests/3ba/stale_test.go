@@ -73,8 +73,9 @@ func TestOnlyProofReplacesPeer(t *testing.T) {
 	}
 }
 
-// A message for a newer peer destroys the old peer at once in two cases. The peer on store 3
-// already knows that it was removed. The peer on store 4 has no data to lose.
+// A message for a newer peer destroys the old peer at once in two cases. On store 3, the old peer
+// already knows that it was removed. On store 4, the old peer has no data and so the zero epoch,
+// and any ConfVer is later.
 func TestRemovedOrEmptyPeerIsReplacedAtOnce(t *testing.T) {
 	c := newCluster(t, replaced, storetest.Options{Spares: 1})
 	leader, s := c.Elect(1), c.Store(3)

@@ -1,8 +1,9 @@
 // Applying a split: regions, records, data, and the requests that are under way.
 //
 // Regions are written as id and range: `2 ["g", "p")`. storetest.Peer(r, s) is the peer of region r
-// on store s, and has the id 10*r+s. A split gives its new regions the next free ids. The helpers
-// are in rules_test.go.
+// on store s, and has the id 10*r+s. A split gives its new regions the next free ids. A record is
+// what a store keeps on disk about a region: its range, epoch and peers. The helpers are in
+// rules_test.go.
 
 package stage3bb_test
 
@@ -207,8 +208,8 @@ func TestRecordsAreOneBatch(t *testing.T) {
 	c.Check(len(records) == 1, "one batch has the records of all 101 regions", "%d batches have records", len(records))
 }
 
-// The split and two writes are in the log before any of them is applied. Both writes have the old
-// epoch, so they fail with an EpochNotMatchError that names the regions after the split.
+// The log has the split and then two client writes, before any of them is applied. Both writes have
+// the old epoch, so they fail with an EpochNotMatchError that names the regions after the split.
 func TestWritesBehindSplitFail(t *testing.T) {
 	c := newCluster(t, rerouted, storetest.Options{})
 	leader := c.Elect(1)

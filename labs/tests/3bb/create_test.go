@@ -38,10 +38,10 @@ func hasRecord(e store.Effect, regionID byte) bool {
 	return false
 }
 
-// A store that finds the record of a region without its log may have lost votes, and can't start.
-// So the new log must be durable before the record is written. The test crashes store 2 right after
-// it has written the record: the data disk keeps everything, and the log disk loses unsynced
-// writes.
+// A store can't start if its data has the record of a region (range, epoch and peers) but the
+// region's log is missing: the store may have lost its vote with that log. So the new log must be
+// durable before the record is written. The test crashes store 2 right after it has written the
+// record: the data disk keeps everything, and the log disk loses unsynced writes.
 func TestLogIsDurableBeforeRecord(t *testing.T) {
 	c := newCluster(t, ownLog, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(2)
@@ -120,8 +120,8 @@ func TestNewRegionKeepsItsVoteWhenDataIsLost(t *testing.T) {
 
 // earlyPeer returns a cluster in which store 4 (s) has a peer of region 2, without data, before the
 // split that creates region 2. The given vote requests of region 2 create that peer. Only then does
-// store 4 join region 1, because a store refuses such requests while another of its regions has the
-// keys. Afterwards the network drops all messages of region 2.
+// store 4 join region 1, because the store would refuse those requests if its region 1 already had
+// the keys of region 2. Afterwards the network drops all messages of region 2.
 func earlyPeer(t *testing.T, requests ...replica.Message) (c *storetest.Cluster, leader, s *storetest.Store) {
 	t.Helper()
 	c = newCluster(t, ownLog, storetest.Options{Spares: 1})
@@ -203,8 +203,8 @@ func splitBehind(leader, s *storetest.Store) {
 	c.Network = network
 }
 
-// Store 4 votes in the same turn in which it applies the split. The vote is only in memory at that
-// moment, and must not be lost.
+// Store 4 votes in the same turn (one round of its loop) in which it applies the split. The vote is
+// only in memory at that moment, and must not be lost.
 func TestSplitKeepsVoteOfTheSameTurn(t *testing.T) {
 	c, leader, s := earlyPeer(t, vote(raft.MsgVote, 1, 4, 9))
 	splitBehind(leader, s)
@@ -219,11 +219,12 @@ func TestSplitKeepsVoteOfTheSameTurn(t *testing.T) {
 		storetest.FormatHard(hard))
 }
 
-// Region 2 has replaced its peer on store 4, while store 4 had no data of either region. Then store
-// 4 applies the split, which names the old peer 24. The split must not create that peer again.
+// Before store 4 applies the split, region 2 replaces its peer 24 on that store by peer 99, and
+// then removes peer 99 too. The entry of the split still names peer 24. The split must not create
+// that peer again.
 //
-// The store removes the log of a destroyed peer in the turn after a sync. With sameTurn, it applies
-// the split in that turn, and otherwise before it.
+// The store removes the log of a destroyed peer in the turn after a sync. With sameTurn, store 4
+// applies the split in the turn that removes the log of peer 99, and otherwise in an earlier turn.
 func TestPeerRemovedBeforeSplitDoesNotReturn(t *testing.T) {
 	forPeer99 := vote(raft.MsgVote, 1, 4, 9)
 	forPeer99.To.ID = 99
@@ -337,7 +338,8 @@ func TestEarlyVoteRequestsAreAnswered(t *testing.T) {
 // messages for made-up regions.
 func TestNewestVoteRequestsAreKept(t *testing.T) {
 	request := vote(raft.MsgVote, 2, 3, 9)
-	// other returns a message for the made-up region 50+i, and many returns n such messages.
+	// The function named other returns a message for the made-up region 50+i. The function named
+	// many returns n such messages.
 	other := func(i int, kind raft.MessageType) replica.Message {
 		m := vote(kind, 2, 3, 9)
 		m.RegionID = 50 + uint64(i)
@@ -398,7 +400,8 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 }
 
 // Store 4 has destroyed peer 24 before it applies the split that would create peer 24. The
-// tombstone has exactly that peer's id, and must keep the split from creating the peer.
+// tombstone, which records the destroyed peer, has exactly the id 24, and must keep the split from
+// creating the peer.
 func TestSplitDoesNotRestoreTheLastRemovedPeer(t *testing.T) {
 	c, leader, s := earlyPeer(t, vote(raft.MsgVote, 1, 4, 9))
 	c.Rule = sameStores

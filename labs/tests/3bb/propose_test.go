@@ -162,7 +162,8 @@ func TestImpossibleSplitChangesNothingWhenApplied(t *testing.T) {
 }
 
 // All regions that result from a split have the same epoch. Version grows by the number of new
-// regions, and ConfVer stays. The removal of a peer first makes the epoch of region 1 2/1.
+// regions, and ConfVer stays. The test first removes a peer, so region 1 has ConfVer 2 and Version
+// 1 before the splits.
 func TestEpochAfterSplit(t *testing.T) {
 	c := newCluster(t, newer, storetest.Options{Regions: 2})
 	leader := c.Elect(1)
