@@ -108,7 +108,8 @@ func diagnose(c *storetest.Cluster, lastBootstrapped uint64) {
 }
 
 // partitions reports whether each key is in exactly one of a store's regions. It sorts the regions.
-// After a membership change a store may lack some regions, so partitions then reports true.
+// After a membership change a store may rightly lack some regions. So partitions stops checking,
+// and reports true, at the first region whose ConfVer shows such a change.
 func partitions(regions []region.Region) bool {
 	slices.SortFunc(regions, func(a, b region.Region) int { return bytes.Compare(a.Range.Start, b.Range.Start) })
 	var end []byte // where the previous region ends
@@ -205,8 +206,8 @@ func recorded(s *storetest.Store) string {
 	return format(regions)
 }
 
-// format sorts regions by their keys, and returns their ids and ranges: `1 ["", "g"), 2 ["g",
-// end)`.
+// format sorts regions by their keys, and returns their ids and ranges:
+// `1 ["", "g"), 2 ["g", end)`.
 func format(regions []region.Region) string {
 	slices.SortFunc(regions, func(a, b region.Region) int {
 		return strings.Compare(string(a.Range.Start), string(b.Range.Start))

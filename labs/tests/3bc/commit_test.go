@@ -23,9 +23,9 @@ import (
 	"tinykv/raft"
 )
 
-// The source never receives PrepareMerge. The merge computes the new Version as if the source had
-// applied it. PrepareMerge adds 1 to the source's Version, so the result is max(source+1, target) +
-// 1.
+// After a merge, the target's Version is 1 above the higher of the two Versions. PrepareMerge first
+// adds 1 to the source's Version, and that must count even if this store never receives the
+// PrepareMerge, as here. So the result is max(source+1, target) + 1.
 func TestVersionIsHigherThanBoth(t *testing.T) {
 	for _, tt := range []struct{ source, target, want uint64 }{
 		{source: 1, target: 1, want: 3},
@@ -116,9 +116,10 @@ func TestRemovedPeerTakesOverNothing(t *testing.T) {
 }
 
 // The source has the entries 6 to 8 on this store, but knows only that the log is committed up to 5
-// or 6, and its leader is gone. The CommitMerge names a PrepareMerge at index 8 with term 8. So the
-// entries 6 and 7 are committed, and the store must apply them. It must not apply its own entry
-// 8 of term 7, which a later leader has replaced by the PrepareMerge.
+// or 6, and its leader is gone. The CommitMerge names a PrepareMerge at index 8 with term 8. A
+// leader proposes PrepareMerge only if all peers have its whole log. So this store's entries 6 and
+// 7 are the committed ones, and the store must apply them. It must not apply its own entry 8 of
+// term 7, which a later leader has replaced by the PrepareMerge.
 func TestSourceCatchesUpWithoutLeader(t *testing.T) {
 	for _, knownCommit := range []uint64{5, 6} {
 		_, s := newFollower(t, complete, 2)
@@ -199,9 +200,9 @@ func waitsForInstallation(t *testing.T) {
 	mustHold(s, "a=new b=2")
 }
 
-// The source is frozen on this store, but by the PrepareMerge at index 6, whose merge was rolled
-// back at index 7. The CommitMerge belongs to a second PrepareMerge, at index 9. So the store must
-// first apply the write at index 8 (tikv/tikv#6460).
+// On this store the source has applied the PrepareMerge at index 6, and is frozen: it serves
+// nothing. But entry 7 rolls that merge back. The CommitMerge belongs to a second PrepareMerge, at
+// index 9. So the store must first apply the write at index 8 (tikv/tikv#6460).
 func TestEarlierPrepareMergeDoesNotCount(t *testing.T) {
 	_, s := newFollower(t, complete, 2)
 	const knownCommit = 6
@@ -264,8 +265,9 @@ func TestTargetLedElsewhereMergesAtOnce(t *testing.T) {
 	c.MustSucceed(merge)
 }
 
-// The target hibernates when the merge begins, and the network loses its first messages. Only a
-// leader that gets ticks repeats messages, so the merge ends only if the target has woken up.
+// The target hibernates (gets no ticks) when the merge begins, and the network loses the target's
+// first messages. Only a leader that gets ticks repeats messages, so the merge ends only if the
+// target has woken up.
 func TestHibernatingTargetWakesUp(t *testing.T) {
 	c, leader := newCluster(t, ends, storetest.Options{Config: func(cfg *store.Config) { cfg.HibernateTicks = 5 }})
 	c.Tick(20)
@@ -314,8 +316,9 @@ func TestCrashLeavesWholeMergeOrNothing(t *testing.T) {
 	mergesOtherwise(t)
 }
 
-// mergesOtherwise checks that the same command merges the regions on a store without the test's
-// obstacle. Code that ignores every merge would pass the tests of when a merge has no effect.
+// mergesOtherwise checks that a CommitMerge merges the regions on a fresh store, where nothing
+// prevents the merge. Code that ignores every merge would pass the tests of when a merge has no
+// effect.
 func mergesOtherwise(t *testing.T) {
 	t.Helper()
 	_, s := newFollower(t, covered, 2)

@@ -1,4 +1,5 @@
-// The source of a merge: when its leader proposes PrepareMerge, and how that command freezes it.
+// The source of a merge: when its leader proposes PrepareMerge, and how that command freezes it. A
+// frozen region serves no requests until the merge ends.
 //
 // leader.Merge(1, 2) merges region 1, the source, into region 2, the target. epoch(2, 1) is ConfVer
 // 2, Version 1, and an applied PrepareMerge adds 1 to both. lose(2, 1, 2, 3) loses the messages of

@@ -1,8 +1,9 @@
 // Merges that can never be committed, and merges that only appear to have failed.
 //
 // Region 1 is the source and region 2 the target. epoch(2, 3) is ConfVer 2, Version 3. The source
-// starts at 1/1, has 2/2 after PrepareMerge, and 2/3 after RollbackMerge. lose(2, 1) loses the
-// messages of region 2 to store 1. The helpers are in rules_test.go.
+// starts at 1/1, has 2/2 after PrepareMerge, and 2/3 after RollbackMerge. Between the two commands
+// it is frozen, and serves no requests. lose(2, 1) loses the messages of region 2 to store 1. The
+// helpers are in rules_test.go.
 
 package stage3bc_test
 
@@ -52,8 +53,8 @@ func TestMergeIsRolledBackIfTargetChanges(t *testing.T) {
 }
 
 // Store 2 misses a membership change of the target, and then becomes the leader of the frozen
-// source. Its peer of the target has an older epoch than the merge names. That doesn't mean that
-// the merge has failed, so store 2 must wait.
+// source. On store 2, the target's epoch is older than the one that the PrepareMerge expects. That
+// doesn't mean that the merge has failed, so store 2 must wait.
 func TestSourceWaitsForLaggingTarget(t *testing.T) {
 	c, leader := newCluster(t, decided, storetest.Options{})
 	c.Network = lose(2, 2)
@@ -76,8 +77,8 @@ func mustWaitAsLeader(s *storetest.Store) {
 }
 
 // withoutTarget returns the leader of region 1, which is frozen. Its store has only a tombstone of
-// the target, with a newer epoch. merged lists the regions that the target had taken over, as the
-// tombstone records them.
+// the target, with a newer epoch. The argument merged lists the regions that the target had taken
+// over, as the tombstone records them.
 func withoutTarget(t *testing.T, merged ...uint64) *storetest.Store {
 	t.Helper()
 	c, s := newFollower(t, decided, 2)

@@ -92,7 +92,8 @@ func commit(s *storetest.Store, regionID uint64, commands ...command.Command) {
 }
 
 // replicate delivers an append of store 1, as the leader of term 7, to the follower s. The commands
-// follow the last entry of the region's log, and committed is the append's commit index.
+// follow the last entry of the region's log, and the argument committed is the append's commit
+// index.
 func replicate(s *storetest.Store, regionID, committed uint64, commands ...command.Command) {
 	c := s.Cluster
 	last := s.LogState(regionID).Last
@@ -127,8 +128,8 @@ func prepare(e region.Epoch) command.PrepareMerge {
 	return command.PrepareMerge{Epoch: e, Target: 2, TargetEpoch: first}
 }
 
-// takeOver returns the command by which a target takes over region 1, whose PrepareMerge is at
-// index.
+// takeOver returns the command by which a target takes over region 1. The argument is the index of
+// the PrepareMerge in the log of region 1.
 func takeOver(index uint64) command.CommitMerge {
 	return command.CommitMerge{Epoch: first, Source: 1, Index: index, Term: 7}
 }
@@ -162,8 +163,8 @@ func restartWith(s *storetest.Store, regionID uint64, change func(rec *replica.R
 	s.Cluster.Run()
 }
 
-// ranges returns the regions that a store has published, in the order of their ids: `1 ["", "b"), 2
-// ["b", end)`.
+// ranges returns the regions that a store has published, in the order of their ids:
+// `1 ["", "b"), 2 ["b", end)`.
 func ranges(s *storetest.Store) string {
 	var all []string
 	for _, id := range slices.Sorted(maps.Keys(s.Views)) {

@@ -1,8 +1,8 @@
 // Tests with generated heartbeats. After each heartbeat, they compare the scheduler's view of the
 // regions with a model: a plain map of the heartbeats that the view should have kept.
 //
-// A few of the generated cases are "large". Only in those cases do explain.Grows and Case.Scale add
-// something. The notation of heartbeats is in harness_test.go.
+// A few of the generated cases are "large". explain.Grows and Case.Scale increase a count in a
+// large case, and add 0 in any other case. The notation of heartbeats is in harness_test.go.
 
 package stage3ca_test
 
@@ -240,8 +240,8 @@ func (m *model) within(keys region.Range) []cluster.RegionInfo {
 }
 
 // predict says what the view must do with a heartbeat. If refusals is nil, the view must accept the
-// heartbeat with the result want. Otherwise it must return one of the refusals. It sets m.Rule to
-// the rule that decides.
+// heartbeat, and its result must equal want. Otherwise the view must return one of the refusals.
+// predict also sets m.Rule to the rule that decides.
 func (m *model) predict(info cluster.RegionInfo) (want cluster.HeartbeatResult, refusals []string) {
 	r := info.Region
 	old, known := m.view[r.ID]
@@ -250,7 +250,8 @@ func (m *model) predict(info cluster.RegionInfo) (want cluster.HeartbeatResult, 
 		Leader: !known || info.Leader != old.Leader,
 	}
 
-	// The heartbeat replaces the other regions that it overlaps, unless one of them is as new.
+	// The heartbeat replaces the other regions that it overlaps, unless one of them has the same or
+	// a higher Version.
 	m.Rule = newest
 	for _, other := range m.within(r.Range) {
 		if o := other.Region; o.ID != r.ID {
@@ -391,7 +392,8 @@ func (m *model) checkLoads() {
 	}
 }
 
-// same checks the regions that a call has returned. call and args describe it, as in fmt.Sprintf.
+// same checks the regions that a call has returned. The arguments call and args describe that call,
+// as in fmt.Sprintf.
 func (m *model) same(want, got []cluster.RegionInfo, call string, args ...any) {
 	if len(want)+len(got) == 0 || reflect.DeepEqual(want, got) {
 		return

@@ -183,7 +183,7 @@ func TestLoadOfAStore(t *testing.T) {
 	}{
 		{"1 .-. 1/1 11 11 5", 100, cluster.Load{Replicas: 1, Leaders: 1, Bytes: 100}},
 		{"1 .-. 2/1 11,12 12 6", 120, cluster.Load{Replicas: 1, Bytes: 120}},
-		{"2 g-. 2/2 21,22 21 5", 50, cluster.Load{Replicas: 1, Leaders: 1, Bytes: 50}}, // region 1 is outdated
+		{"2 g-. 2/2 21,22 21 5", 50, cluster.Load{Replicas: 1, Leaders: 1, Bytes: 50}}, // replaces region 1
 		{"1 .-g 2/2 12,11 11 7", 70, cluster.Load{Replicas: 2, Leaders: 2, Bytes: 120}},
 		{"1 .-g 3/2 12 12 8", 70, cluster.Load{Replicas: 1, Leaders: 1, Bytes: 50}},
 	} {

@@ -49,8 +49,9 @@ func TestRegionIsFoundByItsKeys(t *testing.T) {
 	}
 }
 
-// PreviousRegion finds the region that ends where the key's region starts. Region 1 has none, "p"
-// is in the gap, and the gap comes right before region 4.
+// PreviousRegion finds the region that ends where the key's region starts. It finds none for the
+// keys of region 1, which is the first region, for "p", which is in the gap, and for the keys of
+// region 4, which follows the gap.
 func TestPreviousRegion(t *testing.T) {
 	h := threeRegions(t, found)
 	steps := h.Steps()

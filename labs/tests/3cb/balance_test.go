@@ -2,8 +2,9 @@
 //
 // h.AddRegions(n, r) adds n regions with r replicas each. h.Settle runs the cluster until the
 // balancer has nothing left to do. A move is one added replica, and h.requireMoves(n) allows 20
-// percent more than the n moves that are necessary. By default a region should have 3 replicas,
-// and a store is lost after 30 minutes of silence.
+// percent more than the n moves that are necessary. By default a region should have 3 replicas, and
+// a store is lost after 30 minutes of silence. The balancer looks at the regions in rounds, called
+// patrols, and starts an operator (a list of steps) for a region that needs a change.
 
 package stage3cb_test
 
@@ -227,8 +228,9 @@ func TestLeadersAreSpread(t *testing.T) {
 		"%d transfers, %d moves", h.Transfers, h.Moves)
 }
 
-// Leaders must not move to replicas that are down or pending. The simulation checks each order of
-// the balancer, so the test itself only checks that leaders move at all.
+// Leaders must not move to replicas that are down or pending (behind the leader's log). The
+// simulation checks each order of the balancer, so the test itself only checks that leaders move at
+// all.
 func TestNextLeaderRespondsAndHasTheData(t *testing.T) {
 	h := newHarness(t, testSeed, balance.Options{}, withoutZones(3)...)
 	h.AddRegions(20, 3)

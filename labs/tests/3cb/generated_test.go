@@ -1,8 +1,11 @@
 // Tests with generated clusters. The model in model_test.go checks each operator that starts
-// against the contracts. It also checks that a region without an operator needs none.
+// against the contracts. It also checks that a region without an operator needs none. An operator
+// is a list of steps that changes one region, and a patrol is the balancer's round that starts
+// operators.
 //
-// A few of the generated cases are "large". Only in those cases do explain.Grows and Case.Scale add
-// something. An alternative that explain.Pick lists several times is more likely.
+// A few of the generated cases are "large". explain.Grows and Case.Scale increase a count in a
+// large case, and add 0 in any other case. An alternative that explain.Pick lists several times is
+// more likely.
 
 package stage3cb_test
 
@@ -150,7 +153,7 @@ type flaw int
 
 const (
 	healthy flaw = iota
-	pending      // for a leader: the region is in term 0
+	pending      // the peer lags; as the leader's flaw, it gives the region term 0 (no leader has reported)
 	down
 	learner
 	pendingLearner
@@ -173,8 +176,8 @@ func (m *model) drawStores(c *explain.Case, mayBeDead bool) (stores []uint64) {
 	return stores
 }
 
-// addRegions adds regions that are all alike. If odd is set, they may be on dead stores, and have
-// peers that aren't healthy voters.
+// addRegions adds regions that are all alike. If the argument odd is true, they may be on dead
+// stores, and have peers that aren't healthy voters.
 func (m *model) addRegions(c *explain.Case, odd bool) {
 	stores := m.drawStores(c, odd)
 	if len(stores) == 0 {

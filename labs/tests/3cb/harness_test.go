@@ -68,7 +68,7 @@ func (r reporter) Broken(invariant, want, got string) {
 	r.Check(false, want, "%s", got)
 }
 
-// require ends the test unless ok, and cites the rule. got is a format for args.
+// require ends the test unless ok, and cites the rule. The argument got is a format for args.
 func (h harness) require(rule explain.Rule, ok bool, want, got string, args ...any) {
 	h.T.Helper()
 	h.Rule = rule

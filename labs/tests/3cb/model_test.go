@@ -1,4 +1,5 @@
-// A model of what the contracts demand of an operator. The tests in generated_test.go use it.
+// A model of what the contracts demand of an operator, which is a list of steps that changes one
+// region. The tests in generated_test.go use it.
 //
 // Correct balancers may differ in how they weigh loads. So the model doesn't predict an operator.
 // It lists what an operator must not do (see forbid), and counts only a clear difference between
@@ -18,8 +19,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// clearly is the factor between two loads, or two numbers of leaders, that every balancer must
-// notice.
+// Every balancer must notice if two loads, or two numbers of leaders, differ by more than the
+// factor in the constant clearly.
 const clearly = 1.1
 
 // silentMillis is the time without a heartbeat after which a store doesn't count as responding.
@@ -131,8 +132,8 @@ func (m *model) plan(o balance.Operator) {
 	}
 }
 
-// patrol runs a patrol and checks its operators. With thorough it also checks the regions that get
-// none.
+// patrol runs a patrol and checks its operators. If the argument thorough is true, it also checks
+// the regions that get no operator.
 func (m *model) patrol(thorough bool) {
 	started := m.Balancer.Patrol(m.View, m.Now)
 	if len(started) == 0 && !thorough {
@@ -217,8 +218,8 @@ func (m *model) placement(id uint64) *placement {
 	return p
 }
 
-// forbid fails the test if broken is true. want describes the correct behaviour, so it says the
-// opposite of broken. It is a format with one %d for each of the stores.
+// forbid fails the test if the argument broken is true. The argument want describes the correct
+// behaviour, not the broken one. It is a format with one %d for each of the stores.
 func (p *placement) forbid(rule explain.Rule, broken bool, want string, stores ...*store) {
 	if !broken {
 		return
@@ -239,8 +240,8 @@ func (p *placement) forbid(rule explain.Rule, broken bool, want string, stores .
 }
 
 // crowding measures how close the region's replicas are to the store s. Each replica in the same
-// zone adds 100, and 1 more if it is also in the same rack. Replicas on lost stores and on the
-// store ignored don't count.
+// zone adds 100, and 1 more if it is also in the same rack. Replicas on lost stores don't count,
+// nor does the replica on the store in the argument ignored.
 func (p *placement) crowding(s, ignored *store) (n int) {
 	weights := []int{100, 1} // for the same zone, and for the same rack
 	for _, other := range p.peers {
@@ -261,7 +262,7 @@ func (p *placement) crowding(s, ignored *store) (n int) {
 type move struct {
 	from, to *store
 	apart    int     // by how much the move lowers the replica's crowding; negative if it raises it
-	ratio    float64 // the ratio of the loads of from and to afterwards
+	ratio    float64 // the source's load divided by the target's load, after the move
 }
 
 func (p *placement) move(from, to *store) move {
@@ -276,8 +277,8 @@ func (p *placement) move(from, to *store) move {
 }
 
 // useful reports whether a move improves the placement: it leaves a lost store, separates the
-// replicas, or evens out the loads. It evens out the loads if the source's load afterwards is still
-// more than ratio times the target's load.
+// replicas, or evens out the loads. It evens out the loads if the source is still the fuller store
+// afterwards: v.ratio exceeds the argument ratio.
 func (v move) useful(ratio float64) bool {
 	evensLoads := v.apart == 0 && v.from.responds && v.ratio > ratio
 	return v.from.lost || v.apart > 0 || evensLoads
@@ -357,8 +358,9 @@ func (p *placement) checkOperator(steps []balance.Step) {
 	}
 }
 
-// checkLearner checks the operator of a region that has a learner. It must either promote the
-// learner on the store to, or remove the learner on the store from.
+// checkLearner checks the operator of a region that has a learner. The operator must either promote
+// the learner (the argument to is the learner's store), or remove it (the argument from is that
+// store).
 func (p *placement) checkLearner(from, to, next *store) {
 	const want = "a learner is promoted, or removed if its store is lost"
 	s := cmp.Or(to, from)
@@ -372,8 +374,8 @@ func (p *placement) checkLearner(from, to, next *store) {
 	p.forbid(complete, !s.lost && s.responds && removed, want)
 }
 
-// checkRemoval checks that from is the best store to lose an extra replica. A lost store comes
-// first, then the store with the highest crowding, and then the fullest store.
+// checkRemoval checks that the argument from is the best store to lose an extra replica. A lost
+// store comes first, then the store with the highest crowding, and then the fullest store.
 func (p *placement) checkRemoval(from *store) {
 	for _, s := range p.peers {
 		p.forbid(complete, s.lost && !from.lost, "the replica on the lost store %d is removed", s)
@@ -386,8 +388,8 @@ func (p *placement) checkRemoval(from *store) {
 	}
 }
 
-// checkTarget checks that to is the best store for a missing replica: the store with the lowest
-// crowding, and among such stores the emptiest.
+// checkTarget checks that the argument to is the best store for a missing replica: the store with
+// the lowest crowding, and among such stores the emptiest.
 func (p *placement) checkTarget(to *store) {
 	for _, s := range p.targets {
 		savedCrowding := p.crowding(to, nil) - p.crowding(s, nil)
@@ -398,9 +400,9 @@ func (p *placement) checkTarget(to *store) {
 	}
 }
 
-// checkMove checks that the balancer's move got is useful, and that no other move is clearly
-// better. A move away from a lost store comes first, then the move that separates the replicas
-// most, and then the move between the most different loads.
+// checkMove checks that the balancer's move (the argument got) is useful, and that no other move is
+// clearly better. A move away from a lost store comes first, then the move that separates the
+// replicas most, and then the move between the most different loads.
 func (p *placement) checkMove(got move) {
 	p.forbid(apart, !got.useful(1) && got.apart < 0, "no move that brings replicas closer together")
 	p.forbid(rests, !got.useful(1), "a move for balance leaves a store that responds, and that stays the fuller one")
@@ -410,7 +412,8 @@ func (p *placement) checkMove(got move) {
 		if other.from.lost == got.from.lost {
 			p.forbid(apart, other.apart > got.apart,
 				"a move from store %d to store %d: it separates the replicas better", other.from, other.to)
-			// gain says by how much the loads of the other move differ more than the loads of got.
+			// Each move has a difference between its source's and its target's load. The variable
+			// gain is the other move's difference minus the difference of the balancer's move.
 			gain := other.from.load() - other.to.load() - got.from.load() + got.to.load()
 			clearGain := (clearly - 1) * max(other.from.load(), got.to.load())
 			p.forbid(even, other.apart == got.apart && gain > clearGain,
@@ -419,8 +422,8 @@ func (p *placement) checkMove(got move) {
 	}
 }
 
-// checkNoNeed checks that a region without an operator needs none. Uneven loads count only if
-// atRest is true, which means that no operator runs, because each operator changes the loads.
+// checkNoNeed checks that a region without an operator needs none. The argument atRest says that no
+// operator runs. Only then do uneven loads count, because a running operator changes the loads.
 func (p *placement) checkNoNeed(atRest bool) {
 	if p.r.Term == 0 || !p.leader.responds {
 		return

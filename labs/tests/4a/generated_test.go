@@ -1,8 +1,9 @@
 // Tests with generated keys and histories. They compare each result with a model: for each key, a
 // plain list of its write records.
 //
-// A few of the generated cases are "large". Only in those cases do explain.Grows and Case.Scale add
-// something. An alternative that explain.Pick lists several times is more likely.
+// A few of the generated cases are "large". explain.Grows and Case.Scale increase a count in a
+// large case, and add 0 in any other case. An alternative that explain.Pick lists several times is
+// more likely.
 
 package stage4a_test
 
@@ -160,11 +161,12 @@ func (r record) age() uint64 { return r.CommitTS - r.StartTS }
 
 func (r record) hasLastChange() bool { return r.LastChange.Records > 0 }
 
-// allowsSkip reports whether a reader can go from this record straight to the last change.
+// allowsSkip reports whether a reader can go from this record straight to the last change: the
+// newest put or delete below the record, to which the field LastChange points.
 func (r record) allowsSkip() bool { return r.hasLastChange() && r.LastChange.CommitTS < r.CommitTS }
 
 // drawTimestamp draws a timestamp that is at most 1 away from a record, or from an extreme value.
-// first is the timestamp at which the history begins.
+// The argument first is the timestamp at which the history begins.
 func drawTimestamp(c *explain.Case, records []record, first uint64) uint64 {
 	near := []uint64{first, math.MaxUint64 - 1, 1}
 	for _, r := range records {
@@ -190,7 +192,8 @@ func TestGeneratedHistories(t *testing.T) {
 			keys = []string{long + "a", long + "b", long}
 		}
 
-		// The history begins at first. Some choices make its timestamps cross 2^8, 2^32 or 2^63.
+		// The variable first is the timestamp at which the history begins. Some choices make its
+		// timestamps cross 2^8, 2^32 or 2^63.
 		first := explain.Pick[uint64](c, 10, 1, 250, 1<<32-9, 1<<63-9)
 		model := map[string][]record{} // the newest first
 		for range c.Steps(c.IntN(12) + explain.Grows(c, 6)) {
@@ -229,8 +232,9 @@ func TestGeneratedHistories(t *testing.T) {
 }
 
 // addRecords stores a record above the existing records of the key, or a run of similar records.
-// records is the model of the key, newest first, and addRecords returns the new model. The last
-// transaction of a run has begun as early as it can.
+// The argument records is the model of the key, newest first, and addRecords returns the new model.
+// Except in a run of rollbacks, the last record of a run gets the lowest unused start timestamp, so
+// many records lie between its start and its commit.
 func (h *harness) addRecords(c *explain.Case, key string, records []record, first uint64) []record {
 	// Draw what all records of the run have in common.
 	kind := explain.Pick(c, mvcc.KindPut, mvcc.KindPut, mvcc.KindDelete, mvcc.KindLock, mvcc.KindLock,
@@ -311,9 +315,10 @@ func (r record) ended(startTS uint64) bool {
 	return r.StartTS == startTS || r.OverlappedRollback && r.CommitTS == startTS
 }
 
-// checkRead calls the reader's method with the name call for the key user, and compares the result
-// with records, the model of that key. Sometimes it lets the disk fail during the call. It returns
-// the value if the method is Get.
+// checkRead calls one method of the reader, and compares the result with the model. The argument
+// call names the method, the argument user is the key, and the argument records is the model of
+// that key. Sometimes it lets the disk fail during the call. It returns the value if the method is
+// Get.
 func (h *harness) checkRead(c *explain.Case, call, user string, records []record, ts uint64) (value []byte) {
 	key := inputKey(user)
 	reader := h.read()
@@ -416,8 +421,8 @@ func compareGet(reader *mvcc.Reader, key mvcc.Key, records []record, ts uint64) 
 // versionRead is Reader.Newest or Reader.Change.
 type versionRead func(mvcc.Key, uint64) (mvcc.Version, bool, error)
 
-// compareVersion calls read, and compares the result with the newest record at or below ts for
-// which matches is true.
+// compareVersion calls the function read, and compares the result with the newest record at or
+// below ts that the function matches accepts.
 func compareVersion(read versionRead, key mvcc.Key, records []record, ts uint64, matches func(record) bool) comparison {
 	text := func(v mvcc.Version, found bool) string {
 		if !found {
@@ -439,8 +444,9 @@ func compareLastChange(reader *mvcc.Reader, key mvcc.Key, records []record, ts u
 	want := fmt.Sprintf(text, r.CommitTS, true)
 	got := fmt.Sprintf(text, last.CommitTS, last.Records > 0)
 
-	// The reader may return an invalid LastChange of a record as it is, because that LastChange
-	// leads readers to the same version.
+	// A LastChange that is not below its own record is invalid. The reader may return it as it is.
+	// A later read that follows it lands at or above that record, and searches down to the same
+	// version from there.
 	passedOn := slices.ContainsFunc(needed, func(r record) bool {
 		return r.LastChange.CommitTS == last.CommitTS && last.CommitTS >= r.CommitTS
 	})

@@ -61,8 +61,8 @@ func newHarness(t testing.TB, rule explain.Rule) *harness {
 	return &harness{History: explain.History{T: t, Rule: rule}, engine: e}
 }
 
-// store lets add fill a batch, and writes the batch. It closes the reader, so that the next call of
-// read returns a new reader that sees the batch.
+// store writes a batch that the function add fills. It closes the reader, so that the next call of
+// h.read returns a new reader that sees the batch.
 func (h *harness) store(add func(*engine.Batch)) {
 	h.T.Helper()
 	batch := new(engine.Batch)

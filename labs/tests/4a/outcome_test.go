@@ -1,4 +1,4 @@
-// How transactions have ended on a key, and where its last change is.
+// How transactions have ended on a key, and where its last change (the newest put or delete) is.
 //
 // h.put("a", 10, 12, "v") stores a put that started at 10 and committed at 12. h.write takes the
 // commit timestamp. Reader.Outcome looks a transaction up by its start timestamp.
@@ -80,8 +80,8 @@ func TestOutcomeIsFoundNearTheStart(t *testing.T) {
 	h.requireMoves(4)
 }
 
-// requireLastChange checks the commit timestamp of the last put or delete at or below ts. A want of
-// 0 means that there is none.
+// requireLastChange checks the commit timestamp of the last put or delete at or below ts. The value
+// 0 in the argument want means that there is none.
 func (h *harness) requireLastChange(key string, ts, want uint64) {
 	h.T.Helper()
 	h.Logf("LastChange(%s, %d)", key, ts)

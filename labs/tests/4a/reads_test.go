@@ -140,7 +140,8 @@ func TestNewerVersionsCostNoSteps(t *testing.T) {
 	h.requireMoves(4)
 }
 
-// Each rollback record has a LastChange, so a read skips all 1,000 of them.
+// Each rollback record has a LastChange, which points to the newest put or delete below it. So a
+// read skips all 1,000 rollbacks.
 func TestRollbacksCostNoSteps(t *testing.T) {
 	h := newHarness(t, cheap)
 	h.put("a", 10, 12, "old")
@@ -179,7 +180,8 @@ func TestLastChangeAboveItsRecordIsIgnored(t *testing.T) {
 	}
 }
 
-// calls are reads of the key a, which return whether they have found something.
+// calls holds one read of the key "a" for each of five methods of the reader. Each function reports
+// whether it has found something.
 var calls = map[string]func(*mvcc.Reader, mvcc.Key) (bool, error){
 	"Get(a, 40)": func(r *mvcc.Reader, a mvcc.Key) (bool, error) {
 		_, found, err := r.Get(a, 40)

@@ -5,7 +5,8 @@
 // =a only locks it, +a=1 inserts it, and !a checks that it doesn't exist. "records a" lists the
 // lock and the write records of a, newest first: 15:put@10 is a put that started at 10 and
 // committed at 15. "long-values" counts the values that are too long for a lock or a write record,
-// and are stored separately.
+// and are stored separately; the word "long" stands for such a value. "lock 20 25 a" takes a
+// pessimistic lock for transaction 20, with the for-update timestamp 25.
 
 package stage4b_test
 
@@ -95,7 +96,7 @@ func TestCommitTimestampIsAboveTheStart(t *testing.T) {
 }
 
 // A client has locked a key pessimistically, and commits without a prewrite of that key. The commit
-// leaves a lock record, and the value stays.
+// leaves a write record of the kind lock, which changes no value.
 func TestPessimisticLockIsCommittedAsALock(t *testing.T) {
 	script.Play(t, visible, `
 		prewrite 10 a=1                -> ok
@@ -160,7 +161,8 @@ func TestNewerVersionIsAConflict(t *testing.T) {
 		prewrite 26 a=2                -> ok`)
 }
 
-// A version at the start timestamp was visible to the transaction.
+// A transaction sees a version that was committed exactly at its start timestamp, so that version
+// is no conflict.
 func TestVersionAtTheStartIsNoConflict(t *testing.T) {
 	script.Play(t, conflicts, `
 		prewrite 10 a=1                -> ok

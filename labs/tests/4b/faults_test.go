@@ -87,7 +87,8 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 		}
 	}
 
-	// prewrite and commit return a call of that command on a snapshot. 100 is the commit timestamp.
+	// The helpers prewrite and commit each return a function that runs the command on a snapshot.
+	// 100 is the commit timestamp.
 	a, b := []byte("a"), []byte("b")
 	prewrite := func(startTS uint64, op txn.Op, key []byte) func(engine.Snapshot) error {
 		return func(snap engine.Snapshot) error {

@@ -57,8 +57,8 @@ func TestPrewriteArrivesAfterTheRollback(t *testing.T) {
 		prewrite 10 a=1                -> WriteConflict(SelfRolledBack, 10)`)
 }
 
-// The rollback of transaction 20 is part of the record at 20, which another transaction has
-// committed.
+// Transaction 10 commits at 20, and transaction 20 is rolled back. Both records belong at timestamp
+// 20, so the commit record carries the rollback as a flag ("+rollback").
 func TestRollbackInTheRecordOfACommitCounts(t *testing.T) {
 	script.Play(t, stays, `
 		prewrite 10 a=1                -> ok

@@ -100,8 +100,9 @@ func TestCommittedLockIsRead(t *testing.T) {
 		get 20 b --committed=9         -> KeyIsLocked(10)`)
 }
 
-// A read of the latest version isn't bound to a timestamp: if the primary is still locked, the read
-// can be ordered before the commit.
+// A read of the latest version isn't bound to a timestamp. If it finds the lock of the primary, the
+// transaction has not committed yet, so the read may return the old value. The lock of another key
+// proves nothing: the primary may be committed already.
 func TestLatestReadPassesThePrimary(t *testing.T) {
 	script.Play(t, passes, `
 		prewrite 10 a=1 b=2            -> ok

@@ -32,7 +32,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	b := []byte("b")
 	c := []byte("c")
 
-	// rollback and status return a call of that command on a snapshot.
+	// The helpers rollback and status each return a function that runs the command on a snapshot.
 	rollback := func(key []byte, startTS uint64) func(engine.Snapshot) error {
 		return func(snap engine.Snapshot) error {
 			batch, err := txn.Rollback(snap, [][]byte{key}, startTS)

@@ -61,7 +61,7 @@ func TestRollbackLeavesOthersAlone(t *testing.T) {
 }
 
 // Transaction 20 began when transaction 10 committed. The rollback record and the commit record
-// have the same key.
+// both belong at timestamp 20, so one record must hold both.
 func TestRollbackKeepsACommitAtItsStart(t *testing.T) {
 	script.Play(t, others, `
 		prewrite 10 a=1                -> ok
@@ -89,8 +89,9 @@ func TestReadersPassRollbacks(t *testing.T) {
 		scan 40 --reverse              -> b=1 a=1`)
 }
 
-// The rollback record of a points to the put at 15. The key b has no put or delete, which its
-// record says with CommitTS 0.
+// The field LastChange of a rollback record points to the newest put or delete below it. For the
+// key "a" that is the put at 15. The key "b" has no put or delete, which its record says with
+// CommitTS 0.
 func TestRollbackSaysWhereTheLastChangeIs(t *testing.T) {
 	h := explain.History{T: t, Rule: quick}
 	s := scripttest.New(t)

@@ -71,8 +71,8 @@ func TestReaderPushesTheCommit(t *testing.T) {
 		status 50 c --caller=60        -> locked, min-commit 61 MinCommitTSPushed`)
 }
 
-// A lock without a MinCommitTS comes from a client that doesn't know the field, and that would
-// commit below it. So a reader doesn't raise it.
+// A lock without a MinCommitTS comes from a client that doesn't know the field, and so wouldn't
+// respect a minimum. So a reader sets no MinCommitTS in such a lock.
 func TestCommitWithoutAMinimumIsNotPushed(t *testing.T) {
 	script.Play(t, pushed, `
 		prewrite 10 a=1                -> ok
@@ -80,7 +80,8 @@ func TestCommitWithoutAMinimumIsNotPushed(t *testing.T) {
 		commit 10 15 a                 -> ok`)
 }
 
-// A writer passes no CallerStartTS, so MinCommitTS stays as it is.
+// A client that checks the lock in order to write sends no CallerStartTS, so MinCommitTS stays as
+// it is.
 func TestWriterPushesNothing(t *testing.T) {
 	script.Play(t, pushed, `
 		prewrite 10 a=1 --min-commit=11 -> ok

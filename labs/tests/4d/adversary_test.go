@@ -3,8 +3,10 @@
 // tests that use it are in generated_test.go.
 //
 // A few of the generated cases are "large": they have many keys or many attempts (see size). An
-// attempt is one read or prewrite of the keys that are left. checkWait is the client's method that
-// decides whether a commit may wait for the locks that it has met.
+// attempt is one read or prewrite of the keys that are left. A fast commit is an async commit or a
+// commit in one phase: its prewrite alone commits the transaction. So a request that got no answer
+// matters, because a late copy may still arrive. checkWait is the client's method that decides
+// whether a commit may wait for the locks that it has met.
 
 package stage4d_test
 
@@ -84,19 +86,19 @@ type adversary struct {
 	async         bool     // an async commit is still possible
 	onePhase      bool     // a commit in one phase is still possible
 	unanswered    bool     // a prewrite got no answer, and may still arrive
-	mustFence     bool     // checkWait has to stop the copy of an unanswered prewrite
+	mustFence     bool     // checkWait must now call CheckSecondaryLocks, to stop a late copy of the prewrite
 	firstTS       uint64   // the first timestamp of a fast commit
 	minCommitTS   uint64   // the lowest commit timestamp that the answers so far allow
 	commitTS      uint64   // 0 until the transaction is committed
-	prewritten    bool     // at least one part is prewritten
+	prewritten    bool     // the keys of at least one region are prewritten
 	allPrewritten bool
 	primaryFailed bool   // CommitPrimary has returned an error that ends the commit
 	tooEarly      int    // how many commits of the primary got CommitTSExpiredError
 	outcome       string // after Commit: "committed", "rolled back" or "undetermined"
 }
 
-// newAdversary returns an adversary whose first timestamp is 10, or 10000 in a large case. So the
-// other transactions, whose locks the client meets, can be older.
+// newAdversary returns an adversary whose first timestamp is 10, or 10000 in a large case. That
+// leaves lower timestamps for older transactions, whose locks the client meets.
 func newAdversary(c *explain.Case) *adversary {
 	a := &adversary{History: explain.History{T: c, Rule: reported}, c: c, now: 9, attempt: -1}
 	a.size = explain.Grows(c, sizes...)
@@ -248,9 +250,9 @@ func (a *adversary) checkResolved() {
 }
 
 // lock draws a lock of another transaction on a key, and adds it to a.met. In a small case the
-// transaction's start timestamp is one of starts. lock returns nil if the client's read already
-// passes that transaction. The second byte of the lock's primary is the lock's kind, so that
-// CheckStatus can tell which lock a request is about.
+// transaction's start timestamp is drawn from the argument starts. The result is nil if that
+// transaction is in a.passed, so that the client's read ignores its locks. The second byte of the
+// lock's primary is the lock's kind, so that CheckStatus can tell which lock a request is about.
 func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
 	start := explain.Pick(a.c, starts...)
 	if a.c.Large() { // few transactions with many locks each, or many with few
@@ -301,7 +303,8 @@ func (a *adversary) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.S
 		return txn.Status{}, err
 	}
 
-	// With these answers the transaction is still running. Only a read can push its commit.
+	// With these answers the transaction is still running. Only a read can push that transaction:
+	// make it commit above the read's timestamp.
 	answer := explain.Pick(a.c, "rolled back", "committed", "committed late", "expired", "alive", "unknown", "pushed")
 	switch {
 	case answer == "unknown":
@@ -610,8 +613,9 @@ func (a *adversary) checkOutcome(commitTS uint64, err error) {
 	commitRefused := errors.As(a.failure, new(*txn.TxnLockNotFoundError))
 	lostCommit := a.primaryFailed && !commitRefused
 
-	// After a part was prewritten for two phases, the client need not notice that a commit in one
-	// phase has become impossible. So in that case both branches accept the client's error.
+	// Once one region has prewritten its keys, a commit in one phase has become impossible, but the
+	// client need not notice that. So in that case the client may return ErrUndetermined or a plain
+	// error.
 	if errors.Is(err, percolator.ErrUndetermined) {
 		isFast := a.async || a.onePhase
 		a.require(honest, lostCommit || (mayArrive && isFast),

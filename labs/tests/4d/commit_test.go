@@ -98,7 +98,8 @@ func TestAsyncCommitTakesTheGreatestTimestampOfTheStores(t *testing.T) {
 	}
 }
 
-// A reader has passed the lock of the primary at 2, so the transaction must become visible later.
+// A reader with the timestamp 2 has read past the lock of the primary, so the transaction must
+// commit above 2.
 func TestCommitTakesALaterTimestampAfterAReader(t *testing.T) {
 	r := newRecorder(t, later)
 	r.commitPrimary = func(commitTS uint64) error {
@@ -118,10 +119,10 @@ func TestCommitTakesALaterTimestampAfterAReader(t *testing.T) {
 		Commit returns`)
 }
 
-// Another client has read b at 3, before the scheduler has allocated that timestamp. So the lock of
-// b can't be committed below 4. The store of a refuses the async commit, so the client needs a
-// commit timestamp, and waits until it gets 4. Then the primary demands at least 6, and the client
-// waits again.
+// Another client has read b at 3, although the scheduler has allocated only the timestamps up to 2.
+// So the lock of b can't be committed below 4. The store of a refuses the async commit, so the
+// client needs a commit timestamp, and waits until it gets 4. Then the primary demands at least 6,
+// and the client waits again.
 func TestCommitWaitsForTheMinimumOfItsLocks(t *testing.T) {
 	r := newRecorder(t, later)
 	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
@@ -153,7 +154,7 @@ func TestCommitWaitsForTheMinimumOfItsLocks(t *testing.T) {
 		commit b at 6`)
 }
 
-// The prewrite locks a, and meets a conflict on b. So only a is rolled back.
+// The prewrite locks "a", and meets a conflict on "b". So only "a" is rolled back.
 func TestConflictRollsBackTheKeysThatAreLocked(t *testing.T) {
 	r := newRecorder(t, cleansUp)
 	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
@@ -226,8 +227,8 @@ func (r *recorder) requireUndetermined(err error) {
 }
 
 func TestLostCommitOfThePrimaryIsUndetermined(t *testing.T) {
-	// Each of these errors may be the answer to a repetition, after the first request has committed
-	// the primary.
+	// A cluster repeats a request that got no answer. The first request may have committed the
+	// primary, and the repetition may then fail with any of these errors.
 	for _, err := range []error{errCluster, context.DeadlineExceeded, &txn.TooOldError{}, percolator.ErrUndetermined} {
 		r := newRecorder(t, honest)
 		r.commitPrimary = func(uint64) error { return err }
@@ -295,8 +296,9 @@ func TestCommitWithoutATimestampIsRolledBack(t *testing.T) {
 		roll back b`)
 }
 
-// The first attempt of the prewrite got no answer, and the retry was refused. So the first attempt
-// can't have succeeded either.
+// The first attempt of the prewrite got no answer, and the retry met a write conflict. If the first
+// attempt had locked that key, the retry would have succeeded, and a late copy meets the same
+// conflict. So the transaction can't commit.
 func TestRefusedPrewriteIsNotUndetermined(t *testing.T) {
 	r := newRecorder(t, honest)
 	r.prewritten = func(txn.PrewriteRequest) (percolator.Prewritten, error) {
