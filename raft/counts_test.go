@@ -14,8 +14,8 @@ import (
 // The cost of an entry and of a read in messages and allocations. These numbers don't depend on the
 // machine, so tests can check them.
 
-// propose proposes batch entries at the leader, and then runs the group until it is idle. The type
-// trio is in bench_test.go.
+// propose proposes the given number of entries at the leader, and then runs the group until it is
+// idle. The type trio is in bench_test.go.
 func (c *trio) propose(tb testing.TB, batch int, data []byte) {
 	for range batch {
 		require.NoError(tb, c.nodes[0].Propose(data))
@@ -119,8 +119,8 @@ func TestIdleGroup(t *testing.T) {
 	assert.Equal(t, 50*4, c.messages) // 50 rounds, each with two heartbeats and two responses
 }
 
-// Fail-over takes little more than one election timeout, because the priority among pre-candidates
-// prevents most split votes.
+// Fail-over takes little more than one election timeout, because split votes are rare: of two
+// simultaneous pre-candidates with equal logs, the one with the larger id has priority.
 func TestFailOverTicks(t *testing.T) {
 	var ticks []int
 	for seed := range uint64(300) {

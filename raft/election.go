@@ -8,11 +8,14 @@ import (
 // Elections (§5.2, §5.4.1), pre-votes (dissertation §9.6) and leader stickiness (§6 last paragraph;
 // dissertation §4.2.3).
 //
-//	           timeout           pre-vote quorum           vote quorum
-//	follower ---------> pre-candidate ------> candidate ------------------> leader
-//	    ^                    |                    |                            |
-//	    +--------------------+--------------------+----------------------------+
-//	        a higher term, the leader of this term, or rejections by a quorum
+//	          timeout                 pre-vote quorum             vote quorum
+//	follower --------> pre-candidate ----------------> candidate ------------> leader
+//	    ^                    |                             |                     |
+//	    |                    v                             v                     v
+//	    +<-------------------+<----------------------------+<--------------------+
+//
+// A node becomes a follower again when it learns of a higher term. A pre-candidate or candidate
+// also does so when it hears from the leader of its term, or when it has lost the election.
 
 // candidate is the state of one campaign. Only a candidate or pre-candidate has it.
 type candidate struct {
@@ -32,7 +35,7 @@ func (r *raft) resetElectionTimer() {
 }
 
 // promotable reports whether this node may campaign. All these conditions must hold:
-//   - The node is a voter, or a removed voter that is still needed.
+//   - The node is a voter, or it is a removed voter whose last entries other nodes may lack.
 //   - The node has no committed configuration change to apply. Otherwise its configuration would be
 //     outdated.
 //   - The node has no snapshot to install.
@@ -42,7 +45,7 @@ func (r *raft) promotable() bool {
 	return eligible && !confPending && r.log.snapshot == nil
 }
 
-// neededAfterRemoval reports whether this node must campaign although it has lost its vote
+// neededAfterRemoval reports whether this node must campaign although it is no longer a voter
 // (dissertation §4.2.2).
 //
 // The node has applied the change that removed it. Other nodes may not know that the change is
@@ -125,9 +128,9 @@ func (r *raft) heardFromLeader() bool { return r.role == StateLeader || r.now < 
 // Otherwise a node that was partitioned or removed could depose a working leader (dissertation
 // §4.2.3).
 //
-// A leader ignores vote requests too, and relies on the quorum check to step down when its quorum
-// is gone. Without that check, a leader that can't commit anything could stay in office forever. So
-// DisableCheckQuorum turns stickiness off too.
+// A leader that has lost its quorum must step down by itself, through the quorum check. Without
+// that check, it would stay in office although it can't commit anything, and it and its remaining
+// followers would ignore all candidates. So DisableCheckQuorum turns stickiness off too.
 func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.heardFromLeader() }
 
 // handleVote decides whether this node grants a request for a vote, and answers the request. A
@@ -192,8 +195,8 @@ func (l *raftLog) upToDate(lastIndex, lastTerm uint64) bool {
 }
 
 // hasPriority reports whether this pre-candidate has priority over m's sender: both ask for the
-// same term with equal logs, and this node has the larger id. Otherwise both would win the pre-vote
-// and split the vote.
+// same term with equal logs, and this node has the larger id. Without a priority, both would win
+// the pre-vote and then split the vote.
 //
 // The priority ends HeartbeatTicks after the campaign began, which is time enough for a round trip.
 // If it lasted, a node that can't win would keep others from winning: in a network where some links

@@ -47,7 +47,7 @@ func (r *raft) learnCommit(m *Message) error {
 // LastConfIndex returns an upper bound for the index of the last configuration change in the log.
 //
 // It tells an application when to sync the commit index. Ready.MustSync is false if only the commit
-// index has changed. But an application that deletes removed members must still sync a commit index
-// that passes a configuration change. Otherwise a restart brings back a configuration whose members
-// no longer exist.
+// index has changed. But an application that deletes the state of removed members must still sync a
+// commit index that reaches a configuration change. Otherwise a node may restart with the earlier
+// configuration, some of whose members no longer exist.
 func (rn *RawNode) LastConfIndex() uint64 { return rn.r.log.lastConfIndex }

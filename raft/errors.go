@@ -68,7 +68,7 @@ var (
 	// returned.
 	ErrAckOutOfRange = errors.New("raft: Persisted or Applied acknowledges more than Ready has returned")
 
-	// ErrAckInSyncMode means that Persisted or Applied was called without Config.AsyncStorage,
-	// where Advance implies both.
+	// ErrAckInSyncMode means that Persisted or Applied was called without Config.AsyncStorage.
+	// Without that option, Advance implies both.
 	ErrAckInSyncMode = errors.New("raft: Persisted and Applied need AsyncStorage")
 )

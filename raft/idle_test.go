@@ -28,8 +28,8 @@ func TestLeaderSkipsTicks(t *testing.T) {
 	assert.Equal(t, raft.StateFollower, p.role())
 }
 
-// A follower that got no ticks keeps its promise not to vote for an election timeout, and no
-// longer. Then it campaigns.
+// After a follower has heard from its leader, it grants no vote until an election timeout has
+// passed. Skipped ticks count towards that time, and towards the follower's own campaign.
 func TestFollowerSkipsTicks(t *testing.T) {
 	c := newCluster(t, 3)
 	c.elect(1)

@@ -14,7 +14,8 @@ type inflights struct {
 	maxBytes uint64 // Config.MaxInflightBytes
 }
 
-// inflight is one append. The member has acknowledged it when it has the entry at index last.
+// inflight is one append. It is acknowledged once the follower has its last entry, whose index is
+// in the field last.
 type inflight struct {
 	last  uint64
 	bytes uint64

@@ -194,7 +194,8 @@ func TestUnstableEntriesAreImmutable(t *testing.T) {
 
 func sameEntry(a, b Entry) bool { return a.Index == b.Index && a.Term == b.Term }
 
-// checkUnstable checks the bounds of u, and that u has the end of the whole log plain.
+// checkUnstable checks the bounds of u, and that u has the last entries of the whole log, which is
+// the argument plain.
 func checkUnstable(t *testing.T, u *unstable, plain []Entry) {
 	t.Helper()
 	require.Equal(t, uint64(len(plain)), u.last())
@@ -205,7 +206,7 @@ func checkUnstable(t *testing.T, u *unstable, plain []Entry) {
 }
 
 // findConflictByTerm finds the last index up to which two logs can match (end of §5.3). In each
-// row, the fields from and term are its arguments, and the other two fields are its results.
+// row, the first two fields are its arguments, and the other two fields are its results.
 func TestFindConflictByTerm(t *testing.T) {
 	s := NewMemoryStorage()
 	terms := []uint64{1, 1, 2, 2, 5, 5, 7} // the entries 1 to 7

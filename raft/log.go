@@ -2,7 +2,8 @@ package raft
 
 import "fmt"
 
-// raftLog is this node's log: a durable part, which it reads through Storage, and an unstable tail.
+// raftLog is this node's log: a durable part, which it reads through Storage, and a tail that is
+// not durable yet (unstable). Its indexes always have this order:
 //
 //	applied <= applying <= committed <= last
 //

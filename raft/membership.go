@@ -191,8 +191,8 @@ func (c *membership) applyOne(change ConfChangeSingle) error {
 	return nil
 }
 
-// enterJoint returns the joint configuration between this one and next, and an error if it is not
-// valid.
+// enterJoint returns the joint configuration between c and the argument next, and an error if it is
+// not valid.
 func (c *membership) enterJoint(next membership, autoLeave bool) (membership, error) {
 	next.outgoing = c.voters
 	next.autoLeave = autoLeave
@@ -283,8 +283,8 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 	return nil
 }
 
-// switchToConfig changes the configuration of this node to next. First call noteRemoval with next,
-// while r.members is still the old configuration. Then set r.members = next.
+// switchToConfig makes the argument next the configuration of this node. First call noteRemoval
+// with next, while r.members is still the old configuration. Then set r.members = next.
 //
 // The rest depends on the node's role. The responses that have already arrived can be enough for a
 // quorum of the new configuration. The node must check that now, because perhaps no further message
@@ -325,7 +325,7 @@ func (r *raft) switchToConfig(next membership) {
 }
 
 // noteRemoval updates r.removed before the node switches to the configuration next. The field
-// becomes true when this node loses its vote, and false when the node is a voter in next.
+// becomes true when this node ceases to be a voter, and false when the node is a voter in next.
 func (r *raft) noteRemoval(next *membership) {
 	if next.isVoter(r.id) {
 		r.removed = false

@@ -60,9 +60,9 @@ func (r *raft) persisted() {
 	}
 }
 
-// clipWrites runs when the log is truncated: the entries up to the index last stay, and all later
-// entries are replaced. u.writes has one record for each pending write, with the index at which
-// that write ends.
+// clipWrites runs when the log is truncated: the argument last is the index of the last entry that
+// stays, and all later entries are replaced. u.writes has one record for each pending write, with
+// the index at which that write ends.
 //
 // Each record that ends at an index > last must now end at the index last. The other records don't
 // change. The reason is that a pending write contains the old entries. When that write is done, the

@@ -4,11 +4,11 @@ import "slices"
 
 // ProgressState is the way in which a leader replicates its log to one follower.
 //
-//	           ack                      needs compacted entries
-//	probe ------------> replicate     probe, replicate -------------> snapshot
-//	  ^                     |           ^                                |
-//	  +---------------------+           +--------------------------------+
-//	   rejection, unreachable            acknowledged or reported
+//	probe ---------------> replicate   the follower acknowledges the probe
+//	replicate -----------> probe       the follower rejects an append, or is reported as unreachable
+//	probe or replicate --> snapshot    the follower needs compacted entries, or asks for a snapshot
+//	snapshot ------------> replicate   the follower acknowledges the snapshot
+//	snapshot ------------> probe       the caller reports that the snapshot has arrived or failed
 type ProgressState uint8
 
 const (
@@ -79,8 +79,8 @@ func (p *progress) paused() bool {
 	return true
 }
 
-// due reports whether an append or a requested snapshot must be sent now. last is the last index of
-// the leader's log.
+// due reports whether an append or a requested snapshot must be sent now. The argument is the last
+// index of the leader's log.
 func (p *progress) due(last uint64) bool {
 	if p.snapshotRequested {
 		return true

@@ -8,9 +8,9 @@ import "slices"
 // majority returns the size of the smallest majority of n voters.
 func majority(n int) int { return n/2 + 1 }
 
-// majorityValue returns the largest value that a majority of voters has reached. values is scratch
-// space. Without voters it returns the maximum, so that an empty half of a joint configuration
-// never limits the other.
+// majorityValue returns the largest value that a majority of voters has reached. The first argument
+// is scratch space. Without voters the result is the largest uint64, so that an empty half of a
+// joint configuration never limits the other.
 func majorityValue(values, voters []uint64, value func(id uint64) uint64) uint64 {
 	if len(voters) == 0 {
 		return ^uint64(0)

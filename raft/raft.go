@@ -29,7 +29,7 @@ type raft struct {
 
 	members membership
 
-	// removed means that this node has lost its vote, and may still have to campaign: see
+	// removed means that this node is no longer a voter, but may still have to campaign: see
 	// neededAfterRemoval.
 	removed bool
 
@@ -116,7 +116,7 @@ func newRaft(cfg Config) (*raft, error) {
 	if r.term > hard.Term {
 		r.vote = None
 	}
-	r.forwarded.batch = cfg.Rand.Uint64() // so that no response from before a restart matches
+	r.forwarded.batch = cfg.Rand.Uint64() // random, so that no response to reads from before a restart matches
 	r.becomeFollower(r.term, None)
 	return r, nil
 }
@@ -182,8 +182,8 @@ func (r *raft) tickLeader() {
 }
 
 // maxTermJump limits by how much the term of a message may exceed the current one. An election
-// raises the term by one, so a higher term is corrupt. Accepting it would leave no terms for
-// further elections.
+// raises the term by one, so a term beyond this limit is corrupt. Accepting it could leave no terms
+// for further elections.
 const maxTermJump = 1 << 32
 
 // maxIndexJump limits by how much the index of a snapshot may exceed the end of the log. A higher
@@ -234,8 +234,8 @@ func (r *raft) validate(m *Message) error {
 		return fmt.Errorf("%w: snapshot at %d, but the log ends at %d",
 			ErrBadMessage, m.Snapshot.Metadata.Index, r.log.last())
 	case m.Type == MsgHeartbeat && m.Term >= r.term && m.Commit > r.log.last():
-		// A heartbeat commits only what this node has acknowledged, so its disk has lost a synced
-		// write.
+		// A heartbeat commits only entries that this node has acknowledged. The log lacks such an
+		// entry, so this node's disk has lost a synced write.
 		return fmt.Errorf("%w: heartbeat commits %d, but the log ends at %d", ErrBadMessage, m.Commit, r.log.last())
 	}
 
@@ -289,8 +289,8 @@ func (r *raft) stepInTerm(m *Message) error {
 	case MsgVote:
 		// enterLaterTerm applies stickiness only to requests of a later term. But another message,
 		// such as a response, may already have taken this node to the candidate's term. This node
-		// must still keep its promise not to vote, because the lease of the last term's leader
-		// depends on that promise.
+		// must still grant no vote before r.noVoteBefore, because the lease of the last term's
+		// leader depends on that.
 		if m.Force || !r.sticksToLeader() {
 			r.handleVote(m)
 		}

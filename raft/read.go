@@ -14,11 +14,12 @@ import "fmt"
 //	ReadIndex ---> asked ---> (Ready: a new round begins) ---> waiting ---> (a quorum has responded) ---> ReadState
 //
 // With ReadLease, a confirmed round also grants a lease, counted from the tick at which it began.
-// During the lease no other leader can be elected, because a quorum sticks to this one
-// (election.go), so reads need no round (dissertation §6.4.1). Three cases need care:
+// During the lease no other leader can be elected, because the voters of a quorum have just heard
+// from this leader and ignore candidates ("stickiness", election.go). So reads need no round
+// (dissertation §6.4.1). Three cases need care:
 //   - A leadership transfer overrides stickiness, so transfer.go revokes the lease.
-//   - A restarted voter doesn't remember its leader, so it grants no vote for ElectionTicks
-//     (raft.noVoteBefore).
+//   - A restarted voter doesn't remember its leader, so it grants no vote until ElectionTicks
+//     have passed (raft.noVoteBefore).
 //   - Clocks drift, so LeaseTicks is less than ElectionTicks.
 
 // readRequest is a read that waits until the leader has confirmed its leadership.
@@ -175,8 +176,8 @@ func (r *raft) answerRead(req readRequest) {
 
 // forwardedReads is a follower's state for reads. It forwards requests to the leader in batches,
 // one at a time: requests that arrive while a batch is in flight form the next one. Reads survive a
-// change of leader, because the batch is sent again to the new one. The caller may still fail them,
-// as the store does.
+// change of leader, because the batch is sent again to the new one. The caller of this package may
+// still give up on such reads and return an error to its clients, as kv/raftstore does.
 type forwardedReads struct {
 	collected []uint64 // ids that aren't sent yet
 	sent      []uint64 // the ids of the batch in flight

@@ -132,8 +132,8 @@ func TestReadOfSingleNode(t *testing.T) {
 	assert.Equal(t, uint64(1), p.reads[0].Index)
 }
 
-// A restarted voter may have heard from a leader just before, so it grants no vote for an election
-// timeout.
+// A restarted voter may have heard from a leader just before, so it grants no vote until an
+// election timeout has passed.
 func TestRestartedVoterRespectsLease(t *testing.T) {
 	disk := logOf(voters(1, 2, 3), 1)
 	p := startPeer(t, 1, disk, leaseReads)
@@ -145,8 +145,8 @@ func TestRestartedVoterRespectsLease(t *testing.T) {
 	assert.False(t, one(t, p.step(vote), raft.MsgVoteResp).Reject, "the vote is rejected after an election timeout")
 }
 
-// A voter that has heard from a leader grants no vote for an election timeout, even if a response
-// takes it to a later term meanwhile.
+// A voter that has heard from a leader grants no vote until an election timeout has passed, even if
+// a response takes it to a later term meanwhile.
 func TestVoterRespectsLeaseInLaterTerm(t *testing.T) {
 	c := newCluster(t, 3, leaseReads)
 	c.elect(1)

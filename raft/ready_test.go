@@ -92,6 +92,7 @@ func TestAsyncStorageRewrittenEntry(t *testing.T) {
 	}
 
 	// The arguments of app are: sender, term, previous index, previous term, commit index.
+	// The arguments of entries are the previous index, and then the term of each entry.
 	receive(app(2, 2, 0, 0, 0, entries(0, 2)...)) // entry 1 has term 2
 	first := take()
 	receive(app(3, 3, 0, 0, 0, entries(0, 3)...)) // an entry of term 3 replaces it

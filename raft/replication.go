@@ -215,8 +215,8 @@ func (l *raftLog) matches(index, term uint64) (bool, error) {
 	return t == term, err
 }
 
-// maybeAppend makes the log hold entries, which follow a matching entry (steps 3 and 4 of figure
-// 2). It replaces the log from the first conflict on, and without one removes nothing.
+// maybeAppend puts the given entries into the log (steps 3 and 4 of figure 2). The entry before
+// them must match. It replaces the log from the first conflict on, and without one removes nothing.
 func (l *raftLog) maybeAppend(entries []Entry) error {
 	n, err := l.countMatching(entries)
 	if err != nil {
@@ -246,10 +246,12 @@ func (l *raftLog) countMatching(entries []Entry) (int, error) {
 	return len(entries), nil
 }
 
-// findConflictByTerm returns the last entry whose index is at most from and whose term is at most
-// term. Terms never fall along a log, so another log that holds the entry (from, term) can match
-// this log only up to the returned entry. The index from may be after the end of this log. A
-// compacted entry ends the search, with term 0.
+// findConflictByTerm returns the index and the term of the last entry e with e.Index <= from and
+// e.Term <= term. A compacted entry ends the search, with term 0.
+//
+// The two arguments name an entry x of another log, which may be longer than this log. Terms never
+// fall along a log, so the other log has no term above x's before x. This log's entries between e
+// and x have such a higher term, so none of them can match the other log.
 func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64, err error) {
 	for index = min(from, l.last()); ; index-- {
 		termThere, err = l.term(index)
@@ -340,8 +342,8 @@ func (r *raft) handleRejection(p *progress, m *Message) error {
 	return nil
 }
 
-// rejected records that the member lacks the entry prev, and that the logs match at most up to
-// hint. A stale rejection changes nothing.
+// rejected records that the member lacks the entry at the index prev, and that the logs match at
+// most up to the index hint. A stale rejection changes nothing.
 func (p *progress) rejected(prev, hint uint64) {
 	answersOtherProbe := p.state == ProgressProbe && prev != p.next-1
 	stale := prev <= p.match || answersOtherProbe || p.state == ProgressSnapshot

@@ -10,7 +10,7 @@ import (
 	"tinykv/raft"
 )
 
-// entries returns one entry for each of the terms. The first entry has the index index+1.
+// entries returns one entry for each of the terms. They follow the entry at the given index.
 func entries(index uint64, terms ...uint64) []raft.Entry {
 	var out []raft.Entry
 	for i, term := range terms {

@@ -10,12 +10,12 @@ import (
 // A snapshot replaces the whole log, and the follower must not lose an entry that it has
 // acknowledged. So the follower takes only a snapshot that covers its last entry. The leader can
 // make such a snapshot only after it has applied that entry. If the follower kept appending, its
-// last entry might always be too new. So it appends only once in an election timeout. It can't stop
-// altogether, because the leader may need its acknowledgements in order to make a snapshot.
+// last entry might always be too new. So after each append it pauses for an election timeout. It
+// can't stop altogether, because the leader may need its acknowledgements to make a snapshot.
 
 // RequestSnapshot says whether the application needs a snapshot although the log is complete. While
-// wanted is true, a follower asks for a snapshot after each heartbeat. A leader gets none: it
-// should transfer its leadership. The request ends when a Ready has a snapshot.
+// one is wanted, a follower asks for a snapshot after each heartbeat. A leader gets none: it should
+// transfer its leadership. The request ends when a Ready has a snapshot.
 func (rn *RawNode) RequestSnapshot(wanted bool) { rn.r.wantsSnapshot = wanted }
 
 // stepWhileWantingSnapshot processes a message from the leader of the term.
@@ -52,8 +52,9 @@ func (r *raft) takeRequestedSnapshot(snap Snapshot) {
 	r.wantsSnapshot = false
 }
 
-// handleSnapshotRequest makes a snapshot due for a follower whose log ends at last, if the snapshot
-// would cover that log. Otherwise the follower asks again after the next heartbeat.
+// handleSnapshotRequest makes a snapshot due for a follower, if the snapshot would cover the
+// follower's log. The argument last is the last index of that log. If the snapshot would not cover
+// it, the follower asks again after the next heartbeat.
 func (r *raft) handleSnapshotRequest(p *progress, last uint64) {
 	coversLog := p.match <= last && last <= r.log.applied
 	p.snapshotRequested = p.state != ProgressSnapshot && coversLog

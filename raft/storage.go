@@ -5,7 +5,7 @@ package raft
 // returned slices are immutable (see doc.go, "Ownership"). Errors not named here are returned to
 // the caller of NewRawNode, Step or Ready, and leave the node's state unchanged.
 type Storage interface {
-	// InitialState returns the hard state and the configuration at the applied index. If the
+	// InitialState returns the hard state, and the configuration as of the applied index. If the
 	// application stores no configuration, InitialState returns the snapshot's configuration.
 	InitialState() (HardState, ConfState, error)
 

@@ -63,7 +63,7 @@ func (r *raft) beginTransfer(to uint64) {
 }
 
 // transferring reports whether leadership is about to move: a transfer is in progress, or this
-// leader has lost its vote and waits for a successor. The leader then accepts no proposals;
+// leader is no longer a voter and waits for a successor. The leader then accepts no proposals;
 // otherwise the target might never have the whole log.
 func (r *raft) transferring() bool {
 	return r.leader.transferee != None || !r.members.isVoter(r.id)
@@ -102,14 +102,14 @@ func (r *raft) tickTransfer() {
 	}
 }
 
-// maybeTransferAfterRemoval lets a leader that has lost its vote transfer its leadership
+// maybeTransferAfterRemoval lets a leader that is no longer a voter transfer its leadership
 // (dissertation §4.2.2).
 //
 // The other nodes may not know that the change which removed the leader is committed, and then
 // might elect no leader. So the leader stays in office, without counting itself, until an active
 // voter has the leader's whole log (match). The first such voter becomes the transferee.
 //
-// On a leader with a vote, and while a transfer is in progress, the function does nothing.
+// The function does nothing if the leader is a voter, or if a transfer is in progress.
 func (r *raft) maybeTransferAfterRemoval() {
 	if r.members.isVoter(r.id) || r.leader.transferee != None {
 		return
@@ -149,8 +149,8 @@ func (r *raft) handleTimeoutNow(m *Message) {
 //   - This node is a follower and a voter.
 //   - This node is [raft.promotable].
 //
-// force is needed because the other nodes still trust the old leader, and would ignore normal vote
-// requests.
+// The campaign needs force = true because the other nodes still trust the old leader, and would
+// ignore normal vote requests.
 //
 // Given code also calls this function whenever entries have been applied. A node that is not
 // promotable now can become promotable when it applies a configuration change.

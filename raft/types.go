@@ -98,7 +98,8 @@ func (s StateType) String() string {
 // ConfState is a configuration as snapshots and Storage keep it. The ids of each list are sorted
 // and distinct.
 //
-//	Voters          the voters; while VotersOutgoing is not empty, decisions need a majority of each list (§6)
+//	Voters          the voters; in a joint configuration, the new voters
+//	VotersOutgoing  only in a joint configuration: the old voters; a quorum then has a majority of each list (§6)
 //	Learners        receive the log and count in no quorum (dissertation §4.2.1)
 //	LearnersNext    still vote in VotersOutgoing, and become learners when the joint configuration ends
 //	AutoLeave       the leader ends the joint configuration by itself once it is applied

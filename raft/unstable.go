@@ -3,9 +3,9 @@ package raft
 // unstable is the part of the log that isn't known to be durable: a received snapshot, and the
 // entries that follow the durable ones.
 //
-//	          Storage            |  unstable.entries
-//	1 2 3 ... stable             |  offset ... inProgress | ... last
-//	                                being written         | not in a Ready yet
+//	index:   ... offset-1 | offset ... inProgress | inProgress+1 ... last
+//	state:   durable      | being written         | not in a Ready yet
+//	held in: Storage      | unstable.entries      | unstable.entries
 //
 // Invariants:
 //

@@ -222,7 +222,7 @@ var libraries = []struct {
 }
 
 // run proposes b.N entries, and reports the messages for each entry and the entries per second.
-// Each call of step must propose batch entries.
+// The argument batch is the number of entries that each call of the function step proposes.
 func run(b *testing.B, g group, batch int, step func()) {
 	appliedBefore, messagesBefore, _ := g.counts()
 	b.ReportAllocs()
@@ -274,7 +274,8 @@ func BenchmarkPropose(b *testing.B) {
 	}
 }
 
-// BenchmarkReadIndex measures reads on the leader. batch is the number of reads that share a Ready.
+// BenchmarkReadIndex measures reads on the leader. The variable batch is the number of reads that
+// share a Ready.
 func BenchmarkReadIndex(b *testing.B) {
 	for _, batch := range []int{1, 64} {
 		for _, lib := range libraries {

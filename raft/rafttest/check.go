@@ -15,7 +15,7 @@ func (c *Cluster) fail(invariant, format string, args ...any) {
 	panic(simkit.Failure{Invariant: invariant, Text: fmt.Sprintf(format, args...)})
 }
 
-// served marks a read that has its answer.
+// served is the value in checker.reads for a read that has its answer.
 const served = math.MaxUint64
 
 // entryID identifies an entry.
@@ -34,7 +34,7 @@ type checker struct {
 
 	acknowledged uint64   // highest index that a client knows to be applied, from a write or a read
 	acks         int      // number of acknowledged writes
-	reads        []uint64 // by request id: the value of acknowledged when the read began, or served
+	reads        []uint64 // by request id: checker.acknowledged when the read began, or the constant served
 	readsDone    int      // number of served reads
 }
 
@@ -65,9 +65,9 @@ func (c *Cluster) registerEntries(n *node, entries []raft.Entry) {
 	}
 }
 
-// checkChain checks state-machine-safety. chain is the hash of all entries that the node has
-// applied up to index. The first node that reaches an index records its hash, and all later nodes
-// must have the same.
+// checkChain checks state-machine-safety. The argument chain is the hash of all entries that the
+// node has applied up to index. The first node that reaches an index records its hash, and all
+// later nodes must have the same.
 func (c *Cluster) checkChain(n *node, index, chain uint64) {
 	for uint64(len(c.chain)) <= index {
 		c.chain = append(c.chain, 0)
@@ -126,8 +126,8 @@ func (c *Cluster) noteCommit(term, index uint64) {
 // that was committed in an earlier term, because log-matching covers the entries before it.
 //
 // What counts is the term in which an entry was committed, not the entry's own term. For example,
-// the leader of term 5 may commit an entry of term 2. A candidate of term 4 may win its election
-// only after that, and needn't have the entry.
+// the leader of term 5 may commit an entry of term 2. A candidate of term 4 may get delayed votes
+// and win even after that commit. It needn't have the entry.
 func (c *Cluster) checkLeaderComplete(n *node) {
 	last := min(len(c.terms), len(c.commits)) - 1
 	for last > 0 && c.commits[last] >= n.rn.Term() {
@@ -210,8 +210,8 @@ func (c *Cluster) checkSent(n *node, m *raft.Message) {
 	}
 }
 
-// checkRead checks linearizable-read: the state includes all writes that were acknowledged, or
-// read, before the request began.
+// checkRead checks linearizable-read: the node's state includes every write that was acknowledged
+// to a client, or seen by another read, before this read began.
 func (c *Cluster) checkRead(n *node, id uint64) {
 	atStart := c.reads[id]
 	if atStart == served {

@@ -27,7 +27,7 @@ const (
 	VerbTransfer                    // a client asks Node to transfer leadership to To
 	VerbChange                      // a client proposes Change at Node
 	VerbFlush                       // Node's application becomes durable; its log is compacted except for Count entries
-	VerbReport                      // the transport reports Node's snapshot for To; Value 1: it failed
+	VerbReport                      // the transport tells Node whether its snapshot reached To; Value 1: no
 	VerbUnreachable                 // the transport reports to Node that To is unreachable
 	VerbCut                         // the link Node -> To is cut; each message that gets lost is a decision of its own
 	VerbHeal                        // all links work again
@@ -57,7 +57,8 @@ type Decision struct {
 	msg *raft.Message // the message, if it is known already
 }
 
-// Crash interrupts a node between two effects.
+// Crash interrupts a node between two effects. An effect is an action of the node, such as a write
+// to its disk or the sending of a message.
 type Crash struct {
 	Effect int  // it happens at the nth point between two effects, counted from 1
 	Keep   int  // number of unsynced writes that survive, oldest first
@@ -65,7 +66,7 @@ type Crash struct {
 }
 
 // do carries out a decision and checks the node that it concerns. It reports whether the decision
-// applies; for example, a node that is down can't tick.
+// was possible; for example, a node that is down can't tick.
 func (c *Cluster) do(d *Decision) bool {
 	c.current = d
 	c.effects = 0
@@ -144,7 +145,7 @@ func (c *Cluster) node(id uint64) *node {
 	return c.nodes[id-1]
 }
 
-// perform carries out a decision at its node. It reports whether the decision applies.
+// perform carries out a decision at its node. It reports whether the decision was possible.
 func (c *Cluster) perform(n *node, d *Decision) bool {
 	switch d.Verb {
 	case VerbStart:
