@@ -18,7 +18,7 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// read reads keys at 20, and checks the values.
+// read reads the keys at timestamp 20, and checks the values.
 func (r *recorder) read(want map[string]string, keys ...string) {
 	r.t.Helper()
 	values, err := percolator.Snapshot{Cluster: r, TS: 20}.BatchGet(r.t.Context(), bytesOf(keys))

@@ -61,7 +61,7 @@ type recorder struct {
 
 	values  map[string]string // what reads return
 	damaged string            // a key whose read fails
-	// prewritten answers each prewrite. If it is nil, prewriteAll does.
+	// The function prewritten answers each prewrite. If it is nil, prewriteAll does.
 	prewritten func(txn.PrewriteRequest) (percolator.Prewritten, error)
 	// commitPrimary answers each commit of the primary. If it is nil, the commit succeeds.
 	commitPrimary func(commitTS uint64) error
@@ -106,7 +106,8 @@ func (r *recorder) Prewrite(_ context.Context, req txn.PrewriteRequest) (result 
 }
 
 // prewriteAll returns the result of a prewrite that has locked all keys, or committed them in one
-// phase. It reports the locks of other transactions only once.
+// phase. A region with a lock in r.locks reports that lock instead. The call clears r.locks, so a
+// retry succeeds.
 func (r *recorder) prewriteAll(req txn.PrewriteRequest) (result percolator.Prewritten) {
 	left := req.Mutations
 	for len(left) > 0 { // each round takes the mutations of one region

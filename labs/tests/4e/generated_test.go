@@ -1,7 +1,8 @@
 // Generated commands and calls of a queue, each compared with a model of its contract.
 //
-// A few of the generated cases are "large". Only in those cases do explain.Grows and Case.Scale add
-// something. The notation of the queue's commands is in harness_test.go.
+// A few of the generated cases are "large". explain.Grows and Case.Scale enlarge only those cases.
+// When a lock is released, the queue wakes one request and reserves the key for it. The notation of
+// the queue's commands is in harness_test.go.
 
 package stage4e_test
 
@@ -40,8 +41,8 @@ func (m *model) waits() (waits []lockwait.Wait) {
 	return waits
 }
 
-// cycles returns all deadlocks that a new request would close. path begins with that request, and
-// each further wait belongs to the transaction that the wait before it waits for. cycles extends
+// cycles returns all deadlocks that a new request would close. The argument path is a chain of
+// waits: path[0] is the new request, and path[i].LockedBy equals path[i+1].StartTS. cycles extends
 // the path in all possible ways. Each cycle ends with the new request, as in a DeadlockError.
 func (m *model) cycles(path ...lockwait.Wait) (all [][]lockwait.Wait) {
 	next := path[len(path)-1].LockedBy
@@ -59,7 +60,8 @@ func (m *model) cycles(path ...lockwait.Wait) (all [][]lockwait.Wait) {
 	return all
 }
 
-// release reserves a key for its oldest request, and returns the result of Released.
+// release reserves a key for the request of the oldest transaction that waits for it, and returns
+// the result of Released.
 func (m *model) release(key string) string {
 	m.woken[key] = 0
 	for _, w := range m.requests {

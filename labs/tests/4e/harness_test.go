@@ -1,11 +1,12 @@
 // The harness that runs scripts on a lockwait.Queue. A transaction is named by its start timestamp.
-// The commands are:
+// When a lock is released, the queue wakes one request, and reserves the key for that request's
+// transaction. The commands are:
 //
 //	add 1 20 a 10    request 1, of transaction 20, waits for the key a, which transaction 10 has
 //	locked a 30      transaction 30 has locked a
-//	released a       the lock of a is free
+//	released a       the lock on the key a is released
 //	remove 1         request 1 leaves
-//	reserved a       for which transaction is a reserved?
+//	reserved a       for which transaction is the key a reserved? 0 means none
 //	waits            which requests wait? "20>10:a" says that transaction 20 waits for 10 on the key a
 
 package stage4e_test

@@ -57,7 +57,8 @@ func (s *counters) execute(x *increment, command func(engine.Snapshot) (*engine.
 
 // lock sends the request for the transaction's next key. The transaction then has the lock, waits
 // in the queue, or has a new for-update timestamp for another try. lock reports whether the request
-// has met a deadlock, so that the transaction must roll back. force is LockRequest.Force.
+// has met a deadlock, so that the transaction must roll back. The argument force sets
+// LockRequest.Force.
 func (s *counters) lock(x *increment, force bool) (deadlock bool) {
 	key := []byte(x.wants[0])
 	primary := key

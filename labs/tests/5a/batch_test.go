@@ -1,4 +1,5 @@
-// What a batch must preserve. A program that doesn't batch passes these tests.
+// What a node must preserve when it batches, that is, combines several messages into one. A node
+// that doesn't batch passes these tests too.
 //
 // The tests build messages with these functions of package raftharness:
 //

@@ -16,7 +16,8 @@ import (
 )
 
 // One proposal needs an append and an acknowledgement for each of the two followers, and no further
-// message with the commit index. The earlier configuration change must not alter that.
+// message with the commit index. Only a committed configuration change justifies such a message.
+// The test commits one first, to check that the leader then stops sending them.
 func TestBudgetOfOneProposal(t *testing.T) {
 	c, leader := elected(t, noDelay, raft.Config{})
 	leader.MustChange(raftharness.AddLearner(4))
@@ -33,7 +34,8 @@ func TestBudgetOfOneProposal(t *testing.T) {
 		Advice:    "The next append or heartbeat can carry the commit index: see maybeBroadcastCommit.",
 	}.Count(t, len(c.Sent))
 
-	// Node 2 acknowledges b, but not the change after it. That is no reason for a broadcast either.
+	// Node 2 acknowledges the command "b", but not the configuration change after it. So only "b"
+	// is committed, and the leader must not broadcast its commit index.
 	c.Rule = commits
 	leader.MustPropose("b")
 	leader.MustChange(raftharness.AddLearner(5))
@@ -100,7 +102,8 @@ func TestBudgetOfSyncs(t *testing.T) {
 	}.Count(t, syncs()-before)
 }
 
-// The leader must use its whole window, whether the number of appends or the bytes limit it.
+// The window limits the unacknowledged appends to a follower, in number and in bytes. The leader
+// must fill the window, whichever of the two limits it reaches first.
 func TestBudgetOfWindow(t *testing.T) {
 	budget.Budget{
 		What:      "steps with room and unsent entries",

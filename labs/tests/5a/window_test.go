@@ -1,4 +1,5 @@
-// The limits of the pipeline. A program with one append in flight passes these tests.
+// The window: the limit on the appends to a follower that are in flight, which means not yet
+// acknowledged. A leader that never has more than one append in flight passes these tests too.
 
 package stage5a_test
 
@@ -17,7 +18,8 @@ import (
 // entryOverhead is the number of bytes that limits count for each entry, in addition to its data.
 const entryOverhead = 16
 
-// Limits of a window that the tests never fill, so that only the other limit matters.
+// A window has two limits. A test sets one of them to one of these constants, which it never
+// reaches, so that only the other limit matters.
 const (
 	manyAppends = 256
 	manyBytes   = 1 << 20
@@ -36,7 +38,8 @@ func driveWindow(t *testing.T, maxCount int, maxBytes uint64) (waits int) {
 		MaxMessageBytes:     300,
 	})
 
-	// flying is the test's own list of the appends to node 2 that are not acknowledged yet.
+	// The variable flying is the test's own list of the appends to node 2 that are not acknowledged
+	// yet.
 	var flying []raft.Message
 	lastIndexOf := func(m raft.Message) uint64 { return m.Index + uint64(len(m.Entries)) }
 	bytesInFlight := func() (sum uint64) {

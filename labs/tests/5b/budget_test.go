@@ -15,8 +15,9 @@ import (
 
 const sendEarly = "Messages that promise nothing can leave while the log is written: see send, Immediate and Deferred."
 
-// The test counts the deferred messages in one Ready of a leader and one Ready of a follower. Only
-// the response to the vote request has to wait for a write.
+// The test counts the deferred messages in one Ready of a leader and one Ready of a follower. A
+// deferred message waits until the Ready is written to the disk. Only one of the messages has to:
+// the leader's response to the vote request that mixedReady delivers.
 func TestBudgetOfDeferredMessages(t *testing.T) {
 	_, n := leader(t, once)
 	n.Tick()
@@ -84,7 +85,8 @@ func TestBudgetOfOverlappingWrites(t *testing.T) {
 	}.Count(t, int(n.LastIndex()-n.Commit()))
 }
 
-// The entries that a new leader has not replaced must be applied as soon as their write ends.
+// A new leader replaces the end of a node's log while that node is writing it to the disk. The
+// entries that stay must be applied as soon as their write ends.
 func TestBudgetOfReplacedEntries(t *testing.T) {
 	applied := replaceWhileWriting(t)
 	// The log is durable up to entry 4 after the first write, and up to entry 7 after the second.

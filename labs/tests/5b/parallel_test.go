@@ -1,5 +1,5 @@
-// Which messages may be sent before a write ends, and what counts as durable. A program that writes
-// first passes these tests.
+// Which messages may be sent before the write of a Ready to the disk ends, and what counts as
+// durable. A node that sends nothing until the write has ended passes these tests too.
 //
 // The tests build messages with these functions of package raftharness:
 //
@@ -60,7 +60,7 @@ func leader(t *testing.T, rule explain.Rule) (*raftharness.Cluster, *raftharness
 	return c, n
 }
 
-// propose lets the leader append count entries, and begins their write.
+// propose lets the leader append the given number of entries, and begins their write.
 func propose(leader *raftharness.Node, count int) raft.Ready {
 	leader.Cluster.T.Helper()
 	for range count {

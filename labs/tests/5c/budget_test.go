@@ -15,8 +15,8 @@ import (
 	"tinykv/raft"
 )
 
-// messagesOfReads returns the messages that 64 reads at a node cost. id is the node: 1 is the
-// leader, and 2 a follower.
+// messagesOfReads returns the number of messages that are sent for 64 reads at one node. The
+// argument id is the node: 1 is the leader, and 2 a follower.
 func messagesOfReads(t *testing.T, id uint64, mode raft.ReadMode) int {
 	t.Helper()
 	c, _ := elected(t, oneAnswer, raftharness.With(raft.Config{ReadMode: mode}))

@@ -101,8 +101,9 @@ func TestReadFailsWithoutLeader(t *testing.T) {
 	checkFails[*region.NotLeaderError](c, follower.ReplicaRead("k"))
 }
 
-// A pending read must fail when the term changes. Here a second read arrives in the same turn as
-// the new leader's first message. That second read must not keep the first one pending.
+// A pending read must fail when the term changes. Here a second read arrives in the same turn of
+// the store's loop as the new leader's first message. That second read must not keep the first one
+// pending.
 func TestReadFailsInNewTerm(t *testing.T) {
 	c, _, follower := stores(t, ends)
 	read := pendingRead(follower)
@@ -164,8 +165,9 @@ func TestLeaseIsNeverBehindFollower(t *testing.T) {
 	c.Check(leader.View().LeaseUntil > 0, "a lease: the leader has applied all entries", "no lease")
 }
 
-// A follower read of an earlier term doesn't cost the leader its lease. The two transfers make
-// store 1 the leader of a new term.
+// The leader gives up its lease, as in the previous test, only in a term with follower reads. A
+// follower read of an earlier term doesn't count. The two transfers make store 1 the leader of a
+// new term.
 func TestLeaseStaysWithoutFollowerReads(t *testing.T) {
 	c, leader, follower := stores(t, lease)
 	follower.ReplicaRead("k")

@@ -1,4 +1,4 @@
-// Read indexes in package raft. A program with one round for each read passes these tests.
+// Read indexes in package raft. A node that confirms each read alone passes these tests too.
 //
 // A round is the exchange of heartbeats with which a leader confirms that it still leads. A batch
 // is the reads that a follower forwards in one MsgReadIndex. ask(n, 1, 3) requests the reads 1 to 3
@@ -26,7 +26,7 @@ func elected(t *testing.T, rule explain.Rule, options ...raftharness.Option) (*r
 	return c, leader
 }
 
-// ask requests a read index for the ids from first to last.
+// ask requests a read index for each id in the range [first, last].
 func ask(n *raftharness.Node, first, last uint64) {
 	n.Cluster.T.Helper()
 	for id := first; id <= last; id++ {
@@ -34,8 +34,8 @@ func ask(n *raftharness.Node, first, last uint64) {
 	}
 }
 
-// checkAnswered checks that a node has returned one ReadState for each id from 1 to last, and no
-// others.
+// checkAnswered checks that a node has returned one ReadState for each id in the range [1, last],
+// and no others.
 func checkAnswered(n *raftharness.Node, last uint64) {
 	n.Cluster.T.Helper()
 	var want, got []uint64
@@ -164,7 +164,8 @@ func TestReadJoinsNoBatchInFlight(t *testing.T) {
 	checkAnswered(n, 2)
 }
 
-// Node 3 is removed while the leader confirms its read. The leader must still answer its own read.
+// Node 3 is removed while the leader is confirming a read that node 3 has forwarded. The leader
+// must still answer a read of its own.
 func TestFollowerLeavesBeforeItsAnswer(t *testing.T) {
 	c, leader := elected(t, oneAnswer)
 	ask(c.Node(3), 1, 1)

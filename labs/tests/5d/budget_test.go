@@ -88,8 +88,8 @@ func TestBudgetOfBatches(t *testing.T) {
 	}.Count(t, *inLoop+*inJobs)
 }
 
-// In one turn the leader learns that a put is committed, and appends the next put. It must start to
-// apply the first put before it syncs the second.
+// In one turn of its loop, the leader learns that a put is committed, and appends the next put. It
+// must start to apply the first put before it syncs the second.
 func TestBudgetOfSyncsBeforeApply(t *testing.T) {
 	c, s := newLeader(t, ordered, 1)
 	c.Network = storetest.HoldTypes(raft.MsgAppResp)

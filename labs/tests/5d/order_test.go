@@ -41,9 +41,10 @@ func TestFollowerReadWaitsForJob(t *testing.T) {
 	c.Check(read.Values[0] == "1", "the read returns the acknowledged value 1", "%q", read.Values[0])
 }
 
-// The put stale is proposed before the split is applied, so it has an old epoch and must fail. The
-// put fresh must succeed, although it is in the same task. The put other, to region 2, keeps a job
-// running meanwhile, so that stale and fresh wait together.
+// The test has three puts, in the variables "stale", "fresh" and "other". The put "stale" follows
+// the split in the log with the old epoch, so it must fail. The put "fresh" has the new epoch and
+// must succeed, although it is in the same task. The put "other", to region 2, keeps a job running
+// meanwhile, so that the first two wait together.
 func TestEachProposerGetsItsOwnResult(t *testing.T) {
 	c, s := newLeader(t, reported, 2)
 	other := s.Put("b", "0")
@@ -100,9 +101,9 @@ func TestSplitWaitsForEarlierWrites(t *testing.T) {
 	c.MustSucceed(request, split)
 }
 
-// The loop applies the CompactLog entry, and a job applies the put after it. The job is as fast as
-// it can be: it ends before the next effect of its turn. The loop's older applied position must not
-// overwrite the job's.
+// The store's own loop applies the CompactLog entry, and a job applies the put after it. The job is
+// as fast as it can be: it ends before the loop carries out its next effect. The loop's older
+// applied position must not overwrite the job's.
 func TestJobDoesNotOvertakeLoop(t *testing.T) {
 	c, s := newFollower(t, ordered, 1)
 	c.After = func(*storetest.Store, store.Effect) {

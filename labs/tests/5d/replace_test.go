@@ -1,10 +1,10 @@
 // Snapshots, merges and removals that replace a region's data while a job is applying entries. The
 // job must not write afterwards.
 //
-// The test plays the leaders, in term 7, and holds the jobs of store 2 until finishJobs. The first
-// commit starts a job, and so has the value "running". Later entries wait, and have the value
-// "queued". The keys "a", "b" and "c" belong to the regions 1, 2 and 3. The helpers are in
-// rules_test.go.
+// The test plays the leaders, in term 7, and holds the jobs of store 2 until finishJobs. The value
+// of a put says where its entry is. The first committed put starts a job, and writes "running".
+// Later puts wait for the next job, and write "queued". The keys "a", "b" and "c" belong to the
+// regions 1, 2 and 3. The helpers are in rules_test.go.
 
 package stage5d_test
 
@@ -22,7 +22,8 @@ import (
 	"tinykv/kv/sim/simstore"
 )
 
-// receiveSnapshot gives a follower a snapshot of region 1 with the pair a=value.
+// receiveSnapshot gives a follower a snapshot of region 1, in which the key "a" has the given
+// value.
 func receiveSnapshot(s *storetest.Store, index uint64, value string) {
 	s.Cluster.T.Helper()
 	s.ReceiveSnapshot(s.Cluster.SnapshotHeader(1, s.ID, raftlog.Position{Index: index, Term: 7}),
@@ -120,8 +121,8 @@ func TestRemovedPeersLeaveNoData(t *testing.T) {
 	c.Check(s.Get("a") == storetest.NoValue && s.Get("b") == storetest.NoValue, "store 2 has no pairs", "%s", s.Pairs())
 }
 
-// takeOver returns the command by which region 2 takes over region 1, whose PrepareMerge is at
-// index.
+// takeOver returns the command by which region 2 takes over region 1, whose PrepareMerge has the
+// given index.
 func takeOver(index uint64) command.CommitMerge {
 	return command.CommitMerge{Epoch: first, Source: 1, Index: index, Term: 7}
 }

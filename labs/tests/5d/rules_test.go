@@ -1,8 +1,9 @@
 // Package stage5d_test grades exercise 5d: asynchronous apply.
 //
 // This file contains the rules of the handout and shared helpers. Package storetest drives the
-// stores. The tests hold apply jobs back, as a slow engine would. Only the budgets require that
-// there are any jobs.
+// stores. An apply job writes committed entries to the data store in the background. The tests hold
+// such jobs back, as a slow engine would. A store that starts no jobs fails only the tests in
+// budget_test.go.
 package stage5d_test
 
 import (

@@ -1,6 +1,7 @@
 // The budgets of hibernation. Each test measures one cost, and fails if the cost exceeds Max.
 // Reference is the cost of the reference solution, and no solution can get below Limit. The helpers
-// are in hibernate_test.go: the number that elected and idle get is the number of regions.
+// are in hibernate_test.go: the number that the functions elected and idle get is the number of
+// regions.
 
 package stage5e_test
 

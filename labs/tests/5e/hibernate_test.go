@@ -44,7 +44,7 @@ func elected(
 	return c, c.Elect(1)
 }
 
-// idle calls elected, and then ticks long enough for all regions to hibernate.
+// idle calls the function elected, and then ticks long enough for all regions to hibernate.
 func idle(
 	t *testing.T, rule explain.Rule, regions int, changes ...func(*store.Config),
 ) (*storetest.Cluster, *storetest.Store) {
@@ -64,7 +64,7 @@ func awake(stores ...*storetest.Store) (n int) {
 }
 
 // checkAwake checks that all peers of a store are awake, now and after each of the next ticks. With
-// 0 ticks it checks only now. why is the reason that the failure message gives.
+// 0 ticks it checks only now. The argument why is the reason that the failure message gives.
 func checkAwake(s *storetest.Store, ticks int, why string) {
 	c := s.Cluster
 	c.T.Helper()
@@ -79,7 +79,8 @@ func checkAwake(s *storetest.Store, ticks int, why string) {
 	}
 }
 
-// deliver hands a message to its store, which handles it without a turn.
+// deliver hands a message to its store, which handles it but doesn't run a turn of its loop, so it
+// sends nothing yet.
 func deliver(c *storetest.Cluster, m replica.Message) {
 	c.Logf("store %d receives %s, incarnation %d", m.To.StoreID, storetest.FormatMessage(&m), m.Incarnation)
 	c.Deliver(m)
@@ -166,7 +167,7 @@ func TestLeaderWaitsForLaggingLearner(t *testing.T) {
 }
 
 // Store 3 misses more than 20 entries, so it catches up by a snapshot. The leader must not
-// hibernate while its view still lists that peer as pending.
+// hibernate while its view still lists that peer as pending (lacking entries).
 func TestMemberIsNoLongerPendingAfterSnapshot(t *testing.T) {
 	c, leader := catchUp(t, 20)
 	c.Check(len(leader.View().Pending) == 0, "no pending peer in the leader's view: store 3 has caught up", "%v",

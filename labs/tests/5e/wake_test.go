@@ -1,9 +1,13 @@
 // What wakes a region, and what it knows of the time that has passed. A program that never
 // hibernates passes these tests.
 //
-// elected and idle (see hibernate_test.go) start a cluster with the given number of regions, all
-// led by store 1. After idle, the regions hibernate. checkAwake(s, 0, why) checks that all peers of
-// a store are awake now.
+// The functions elected and idle (see hibernate_test.go) start a cluster with the given number of
+// regions, all led by store 1. When idle returns, the regions hibernate. checkAwake(s, 0, why)
+// checks that all peers of a store are awake now.
+//
+// An incarnation is the number that a store chooses at its start. A "last append" is the message
+// with which a leader begins a hibernation. It carries the incarnation, as does a heartbeat between
+// stores.
 
 package stage5e_test
 

@@ -2,7 +2,8 @@
 // or a certain message.
 //
 // The host of each node is in host_test.go, and the story that a failure prints is in
-// story_test.go. Time passes and messages arrive only when a step says so.
+// story_test.go. Time passes and messages arrive only when a step says so. The type group is a list
+// of nodes: all nodes of the Raft group, or the part of them that takes part in a step.
 
 package stage6a_test
 
@@ -38,7 +39,7 @@ type cluster struct {
 	padding   string         // is appended to each snapshot, to make it large
 
 	trace   []event                    // everything that has happened, for the report
-	isProbe bool                       // the cluster is a copy that probe has made
+	isProbe bool                       // the cluster is a copy on which the method probe tries a crash
 	probed  map[[sha256.Size]byte]bool // the fingerprints of the probes that have passed
 }
 
@@ -99,8 +100,8 @@ func (c *cluster) deliver(m message) {
 	h.call(func() { h.node.Step(m.from, []byte(m.data)) })
 }
 
-// take empties the network. It returns the messages whose sender and receiver are in the same one
-// of the groups. All other messages are lost.
+// take empties the network. It returns the messages whose sender and receiver are both in one of
+// the given groups. All other messages are lost.
 func (c *cluster) take(groups ...group) []message {
 	all := c.flying
 	c.flying = nil
@@ -180,16 +181,17 @@ func (c *cluster) replicate(g group, rounds int) {
 	}
 }
 
-// elect tries to make the first node of a group the leader, with the votes of the others. Its first
-// messages as the leader are then still in flight.
+// elect tries to make the first node of a group the leader, with the votes of the others. When
+// elect returns, the new leader's first messages are still in flight.
 func (c *cluster) elect(g group) bool {
 	c.say("node %d campaigns, and reaches only %v", g[0].id, g[1:])
 	c.campaign(g, func() bool { return g[0].leader })
 	return g[0].leader
 }
 
-// mustElect is elect for a majority in which no log is ahead of the first node's. A scenario that
-// needs this leader fails without one: nodes that do nothing would break no rule of safety in it.
+// mustElect calls elect, and fails the test if the first node doesn't win. The caller passes a
+// majority in which no log is ahead of that node's log, so the node can win. Without this check,
+// nodes that do nothing would pass a scenario, because they break no rule of safety.
 func (c *cluster) mustElect(g group) {
 	if !c.elect(g) {
 		c.fail(progress, fmt.Sprintf("node %d wins an election", g[0].id), "it is no leader, in term %d", g[0].term)
@@ -208,8 +210,8 @@ func (c *cluster) stand(g group) {
 	c.flying = nil
 }
 
-// campaign lets the first node of a group time out and talk to the others, until done reports true.
-// It gives up after five attempts.
+// campaign lets the first node of a group time out and talk to the others, until the function done
+// reports true. It gives up after five attempts.
 func (c *cluster) campaign(g group, done func() bool) {
 	const attempts, maxRounds = 5, 12
 	for attempt := range attempts {
@@ -284,9 +286,9 @@ func (c *cluster) agree(g group) *host {
 	return c.await(g, len(g))
 }
 
-// await lets time pass until at least enough nodes of a group have applied a new command, and
-// returns the leader. It proposes a new command to each new leader, because an earlier command may
-// be lost.
+// await lets time pass until nodes of a group have applied a new command, and returns the leader.
+// The argument enough says how many nodes must have applied it. It proposes a new command to each
+// new leader, because an earlier command may be lost.
 func (c *cluster) await(g group, enough int) *host {
 	// Time for twenty elections, and for a follower that finds its place in the log and catches up
 	// one entry at a time.
@@ -359,8 +361,9 @@ func (g group) fingerprint(facts ...any) [sha256.Size]byte {
 }
 
 // probe checks that a majority can continue alone, and has all committed commands. It works on a
-// copy of the cluster, in which all nodes have crashed. So a premature commit fails at once, and
-// not only if the right nodes happen to crash next. The first node of the majority campaigns first.
+// copy of the cluster, in which all nodes have crashed. So a command that was committed too early
+// fails the test at once, even if the real run never crashes the nodes that have it. The first node
+// of the majority campaigns first.
 func (c *cluster) probe(majority group) {
 	id := majority.fingerprint(len(c.committed), strings.Join(c.committed, " "))
 	if len(c.committed) == 0 || c.probed[id] {

@@ -27,10 +27,10 @@ func TestGeneratedFaultsWithSnapshots(t *testing.T) {
 	run(t, 600, func(t *explain.Case) { simulate(t, explain.Pick(t, 3, 3, 3, 5), withSnapshots) })
 }
 
-// simulate runs 24 random steps on a group of size nodes, and then checks that the group recovers.
-// If compacts is true, nodes also take snapshots. The steps are large, such as a whole election,
-// because ten such steps reach states that need thousands of single messages. Messages that a step
-// doesn't deliver are lost, or arrive in a later step.
+// simulate runs 24 random steps on a group of the given size, and then checks that the group
+// recovers. If the argument compacts is true, nodes also take snapshots. The steps are large, such
+// as a whole election, because ten such steps reach states that need thousands of single messages.
+// Messages that a step doesn't deliver are lost, or arrive in a later step.
 func simulate(t *explain.Case, size int, compacts bool) {
 	c := newCluster(t, size)
 	for range t.Steps(24) {
@@ -78,8 +78,10 @@ func (k stepKind) needsLeader() bool { return k <= stepRestartLeader }
 
 // takeStep draws a step and takes it. It returns the node that the step is about.
 func (c *cluster) takeStep() *host {
-	// Each step draws the same choices, so that shrinking one of them leaves the others alone.
-	// Each kind of step derives its own parameters from amount and variant.
+	// After a failure, the framework shrinks the case: it replays it with smaller random choices.
+	// Each step draws the same number of choices, so a change to one step doesn't shift the choices
+	// of later steps. Each kind of step derives its parameters from the variables amount and
+	// variant.
 	size := len(c.hosts)
 	kind := explain.Pick(c.t, stepKinds...)
 	h := explain.Pick(c.t, c.hosts...)
@@ -188,7 +190,8 @@ func TestGeneratedElections(t *testing.T) {
 			c.replicate(c.nodes(2, 1), 2)
 		}
 
-		// Nodes 1 and 2 go on. A step that needs a leader becomes a replication unless g[0] leads.
+		// Nodes 1 and 2 go on. The kinds 5 and 6 need g[0] to be the leader. If it isn't, they only
+		// let messages pass, like kind 7.
 		for range t.Steps(6) {
 			kind := t.IntN(8)
 			first := t.IntN(2)
@@ -244,8 +247,8 @@ func (c *cluster) arm(h *host, n int) {
 }
 
 // repeatSome delivers a part of the messages that were ever sent to a node, forwards or backwards.
-// position selects the first of them. kind, from 0 to 11, selects the direction and whether 1, 3 or
-// 30 messages arrive.
+// The argument position selects the first of them. The argument kind, from 0 to 11, selects the
+// direction and whether 1, 3 or 30 messages arrive.
 func (c *cluster) repeatSome(h *host, position, kind int) {
 	old := slices.Clone(c.sent[h.id])
 	if kind%2 == 1 {
@@ -259,8 +262,8 @@ func (c *cluster) repeatSome(h *host, position, kind int) {
 	}
 }
 
-// disturb loses one of the messages in flight, and reverses the others. It also repeats the second
-// newest message that was ever sent to the receiver of the lost one.
+// disturb loses one of the messages in flight, and reverses the order of the others. It also
+// repeats the second newest message that was ever sent to the receiver of the lost one.
 func (c *cluster) disturb(choice int) {
 	if len(c.flying) == 0 {
 		return
@@ -279,10 +282,10 @@ func TestSmallWorlds(t *testing.T) { search(t, 4, withoutSnapshots) }
 func TestSmallWorldsWithSnapshots(t *testing.T) { search(t, 3, withSnapshots) }
 
 // search tries all histories of three nodes with the given number of leaders in a row, breadth
-// first. Each leader is elected by one other node, gets a command or none, and exchanges any
-// number of messages with its voter. Then all nodes crash. So a state is just the three disks, and
-// the search needs no knowledge of a node's types. Three leaders and a probe are enough for figure
-// 8 of the Raft paper.
+// first. Each leader is elected by one other node, gets a command or none, and exchanges any number
+// of messages with its voter. Then all nodes crash. So a state is just the three disks, and the
+// search needs no knowledge of a node's types. Three leaders, and a check that each majority can
+// continue (probeAll), are enough for figure 8 of the Raft paper.
 func search(t *testing.T, leaders int, compacts bool) {
 	maxStates := explain.Cases(500) // another design may have far more states than the reference
 	var states, continued int       // count the states that were found, and the states that were expanded

@@ -81,7 +81,7 @@ func (h *host) call(method func()) {
 	h.term, h.leader = term, leader
 }
 
-// Save stores the state on the disk, unless the fuse makes the node crash first.
+// Save stores the state on the disk, unless the countdown in h.fuse makes the node crash first.
 func (h *host) Save(state []byte) {
 	h.fuse--
 	if h.fuse == 0 {

@@ -146,16 +146,18 @@ func TestFollowerCatchesUp(t *testing.T) {
 	})
 }
 
-// logs has the numbers of entries that two leaders have in common, and that only one of them has.
+// logs counts the entries that an old and a new leader have in common, that only the old leader
+// has, and that only the new leader has.
 type logs struct{ common, old, new int }
 
 // An isolated leader appends entries that are never committed. The next leaders must replace them.
 func TestEntriesOfADeposedLeaderAreReplaced(t *testing.T) {
 	run(t, 30, func(t *explain.Case) {
 		c := newCluster(t, 3)
-		// Large cases have long logs. A leader that goes back by a whole term sends entries that
-		// the follower already has. If one message can't hold them all, that message ends before
-		// the first entry that differs.
+		// Large cases have long logs. After a rejection, some leaders go back by a whole term, and
+		// so send entries that the follower already has. If one message can't hold them all, that
+		// message ends before the first entry that differs. The follower then still has its wrong
+		// entries, and must not take them for committed.
 		more := explain.Grows(t, logs{common: 1100, old: 4, new: 4}, logs{common: 20, old: 270, new: 270})
 		old := c.agree(c.hosts)
 		if more.common > 0 {
@@ -198,8 +200,9 @@ func TestCommandsSurviveARestartOfAllNodes(t *testing.T) {
 // node 2. It must not commit these old entries before an entry of its own term, because node 3
 // could still be elected and replace them.
 //
-// The long backlog is for a design that appends a no-op in each term, but limits the size of a
-// message. Its first messages then have only old entries.
+// A design that appends a no-op in each term would send that entry together with a short backlog,
+// and so hide the mistake. With the long backlog, a limit on the size of a message makes the first
+// messages contain only old entries.
 func TestFigure8(t *testing.T) {
 	run(t, 1, func(t *explain.Case) {
 		for _, backlog := range []int{1, 130} {
@@ -362,8 +365,8 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 	})
 }
 
-// A follower misses some entries, and the leader compacts them and sends a snapshot, which is
-// delayed too. The follower then gets the entries after all, so the snapshot is out of date when it
+// The appends to a follower are delayed. The leader compacts those entries and sends a snapshot,
+// which is delayed even longer. The appends arrive first, so the snapshot is out of date when it
 // arrives.
 func TestLateSnapshotDoesNoHarm(t *testing.T) {
 	run(t, 20, func(t *explain.Case) {
@@ -372,8 +375,8 @@ func TestLateSnapshotDoesNoHarm(t *testing.T) {
 		behind := c.hosts.without(leader)[0]
 		rest := c.hosts.without(behind)
 
-		// Collect the messages that the follower misses: entries[first:] are from before the
-		// compaction, and late are from after it.
+		// Collect the messages that the follower misses. The slice entries[first:] has the messages
+		// from before the compaction, and the variable late has the ones from after it.
 		first := len(c.sent[behind.id])
 		c.agree(rest)
 		entries := slices.Clone(c.sent[behind.id])

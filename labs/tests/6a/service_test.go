@@ -104,8 +104,8 @@ func (p *processes) kill(ids ...int) {
 	}
 }
 
-// work lets three clients get and put the key, eight times each. Each client begins with a get,
-// because a put would hide that the previous put was lost.
+// work lets three clients each run eight operations on the key, gets and puts in turn. Each client
+// begins with a get, because a put would hide that the previous put was lost.
 func (p *processes) work() {
 	p.Logf("three clients get and put one key")
 	ctx, cancel := context.WithTimeout(p.t.Context(), 45*time.Second)
@@ -130,8 +130,8 @@ func (p *processes) work() {
 	}
 }
 
-// access runs one put or get, and records it for the checker. A put writes its own call time, so
-// each value is unique.
+// access runs one put or get, and records it for the checker. A put writes the clock's value at its
+// call, so each value is unique.
 func (p *processes) access(ctx context.Context, put bool) {
 	call := p.clock.Add(1)
 	value := fmt.Sprint(call)

@@ -102,8 +102,8 @@ func (c *cluster) file() string {
 	return filepath.Join(os.TempDir(), "tinykv-traces", "6a-"+c.t.Name()+".txt")
 }
 
-// fail ends the test, because a rule is broken. want says what should hold, and format and args say
-// what holds instead.
+// fail ends the test, because a rule is broken. The argument want says what should hold, and the
+// arguments format and args say what holds instead.
 func (c *cluster) fail(rule explain.Rule, want, format string, args ...any) {
 	rule.Broken(c.t, c.report(), want, fmt.Sprintf(format, args...),
 		"details: every message and every Save is in "+c.file())

@@ -1,7 +1,7 @@
 // Two stores, and clients that a test can stop before each request.
 //
-// c is the cluster and k a client, which runs one transaction. The story is the list of steps that
-// a failed test prints.
+// The variable c is the cluster, and k is a client, which runs one transaction. The story is the
+// list of steps that a failed test prints.
 
 package stage6b_test
 
@@ -22,10 +22,11 @@ import (
 )
 
 const (
-	// hour is a difference of timestamps. The milliseconds of a timestamp begin at bit 18.
+	// hour is one hour, in the unit of timestamps. A timestamp is milliseconds shifted left by 18
+	// bits.
 	hour = 3_600_000 << 18
-	// maxCalls is more than any transaction of these tests needs, with callsPerKey more for each
-	// key that it reads or writes.
+	// A transaction may call its cluster fewer than maxCalls times, plus callsPerKey times for each
+	// key that it reads or writes. No correct transaction of these tests needs more.
 	maxCalls    = 300
 	callsPerKey = 10
 	// patience is how often a client's Wait succeeds. After that it returns errPatience.
@@ -55,12 +56,12 @@ type cluster struct {
 	wrap func(engine.Snapshot) engine.Snapshot
 }
 
-// request is what a client has passed to Send. client is the name of its transaction.
+// request is what a client has passed to Send. The field client is the name of its transaction.
 type request struct{ client, key, data string }
 
 func newCluster(t *explain.Case) *cluster {
-	// From 5 the timestamps soon need another digit, and from 250 another byte. That tests whether
-	// a design keeps versions in order.
+	// The clock starts at 5 or at 250. So the timestamps soon need another decimal digit, or
+	// another byte. That tests whether a design keeps versions in order.
 	c := &cluster{History: explain.History{T: t, Rule: progress}, t: t, clock: explain.Pick[uint64](t, 5, 250)}
 	for i := range c.stores {
 		var err error
@@ -211,7 +212,8 @@ func (k *client) Send(key string, data []byte) (reply []byte, err error) {
 	return reply, nil
 }
 
-// nextFault returns what happens to a request for a key. An outage concerns only its first key.
+// nextFault returns what happens to a request for a key. A fault may last for several requests
+// (k.outage). It then hits only requests for the same key as the first one.
 func (k *client) nextFault(key string) fault {
 	otherKey := k.faultyKey != "" && k.faultyKey != key
 	if k.fault == none || otherKey {
@@ -227,13 +229,14 @@ func (k *client) nextFault(key string) fault {
 	return f
 }
 
-// background runs work as a coroutine, which pauses before each request and each timestamp. It runs
-// work up to the first pause at once. Each call of step continues to the next pause, and reports
-// whether work is still unfinished. A test lets the client die by not calling step again.
+// background runs the function work as a coroutine, which pauses before each request and each
+// timestamp. It returns at the first pause. Each call of the returned function step continues to
+// the next pause, and reports whether the coroutine is still unfinished. A test lets the client die
+// by not calling step again.
 func (k *client) background(work func()) (step func() bool) {
 	type death struct{}
-	// At the end of the test, stop makes yield return false. The panic then unwinds work, and the
-	// deferred function recovers from it.
+	// At the end of the test, the function stop makes yield return false. A panic then unwinds the
+	// coroutine, and the deferred function recovers from it.
 	next, stop := iter.Pull(func(yield func(bool) bool) {
 		dead := false
 		defer func() {
@@ -267,8 +270,8 @@ const absent = "(none)"
 // pairs are values by key.
 type pairs map[string]string
 
-// write calls Set for keys and values, which alternate: write("a", "1", "b", "2"). For the value
-// absent it calls Delete.
+// write calls Set for keys and values, which alternate: write("a", "1", "b", "2"). If a value is
+// the constant absent, it calls Delete.
 func (k *client) write(words ...string) *client {
 	var calls []string
 	for pair := range slices.Chunk(words, 2) {
@@ -285,7 +288,7 @@ func (k *client) write(words ...string) *client {
 	return k
 }
 
-// get calls Get, and returns absent for a key without a value.
+// get calls Get, and returns the constant absent for a key without a value.
 func (k *client) get(key string) (string, error) {
 	k.keys++
 	value, found, err := k.txn.Get(key)
@@ -310,7 +313,7 @@ func quote(value string) string {
 	return fmt.Sprintf("%q", value)
 }
 
-// read is a get that has no reason to fail.
+// read calls k.get, and ends the test if that fails.
 func (k *client) read(key string) string {
 	value, err := k.get(key)
 	k.c.require(progress, err == nil, "Get succeeds: no transaction that is alive has a lock", "%s", explain.Error(err))
@@ -354,9 +357,9 @@ func (c *cluster) load(words ...string) {
 	k.write(words...).mustCommit()
 }
 
-// crowd runs n transactions on a key, and summarizes them in one line of the story. If commit is
-// true, they commit the values 1 to n. Otherwise each one dies before it has a commit timestamp,
-// and a reader rolls it back.
+// crowd runs n transactions on a key, and summarizes them in one line of the story. If the argument
+// commit is true, they commit the values 1 to n. Otherwise each one dies before it has a commit
+// timestamp, and a reader rolls it back.
 func (c *cluster) crowd(key string, n int, commit bool) {
 	steps := c.Steps()
 	for i := range n {

@@ -1,7 +1,7 @@
 // Generated runs: random transactions, and all orders of two transactions.
 //
 // The cluster and its clients are in cluster_test.go. A few of the generated cases are "large".
-// Only in those cases do explain.Grows and Case.Scale add something.
+// explain.Grows and Case.Scale enlarge only those cases.
 
 package stage6b_test
 
@@ -155,7 +155,8 @@ func (m *model) writeMoreKeys(k *open) {
 }
 
 // commit commits a transaction. The commit must fail if another transaction has committed one of
-// the written keys since this one started. It may fail if another transaction has only tried to.
+// the written keys since this one started. It may also fail if another transaction has tried to
+// commit one of those keys, without success.
 func (m *model) commit(k *open) {
 	c := m.c
 	_, err := k.commit()
@@ -179,9 +180,9 @@ type history struct {
 	now     int64 // a logical clock for the begin and the end of transactions
 }
 
-// transact runs a transaction that reads some of the keys a, b and c, writes some, and commits.
-// reads and writes are sets of keys: bit 0 stands for a, bit 1 for b, and bit 2 for c. The record's
-// outcome stays isolation.Unknown if the client dies or can't tell.
+// transact runs a transaction that reads some of the keys a, b and c, writes some, and commits. The
+// arguments reads and writes are sets of keys: bit 0 stands for a, bit 1 for b, and bit 2 for c.
+// The record's outcome stays isolation.Unknown if the client dies or can't tell.
 func (h *history) transact(k *client, reads, writes int) {
 	h.now++
 	record := &isolation.Transaction{Name: k.name, Begin: h.now}
@@ -387,7 +388,8 @@ func (n *network) Send(key string, data []byte) ([]byte, error) {
 			Writes:  true,
 			Execute: execute,
 		})
-		// After ErrRetry the loop repeats the request, so that each design meets two copies.
+		// After ErrRetry the loop repeats the request, so that a store gets two copies even if the
+		// learner's client never retries.
 		if !errors.Is(err, smallworld.ErrRetry) {
 			return []byte(reply.ID), err
 		}

@@ -1,8 +1,8 @@
 // One scenario for each part of the protocol. A scenario with a fault tries the fault at each
 // request of a commit, however many requests a design has.
 //
-// The cluster and its clients are in cluster_test.go. write, load and expect take keys and values
-// in turn, and the value absent stands for a delete or a missing key.
+// The cluster and its clients are in cluster_test.go. The helpers write, load and expect take
+// alternating keys and values. The constant absent stands for a delete or a missing key.
 
 package stage6b_test
 
@@ -69,7 +69,8 @@ func TestFirstCommitterWins(t *testing.T) {
 	})
 }
 
-// transfer is a transaction whose commit the test runs step by step.
+// transfer is a transaction that changes three keys, and whose commit the test runs step by step.
+// Below, "the transfer" is this transaction.
 type transfer struct {
 	*client
 	step     func() bool // runs the commit up to its next request or timestamp; see client.background
@@ -78,7 +79,7 @@ type transfer struct {
 	err      error
 }
 
-// The keys and values before and after the transfer of atEachStep, in turn.
+// The data before and after the transfer of atEachStep, as alternating keys and values.
 var (
 	before = []string{"a", "old", "b", "old", "c", "old"}
 	after  = []string{"a", "new", "b", absent, "c", ""}
@@ -88,8 +89,8 @@ var (
 func transferKey(i int) string { return before[2*i] }
 
 // atEachStep runs a test for each point within a commit of three keys, and for each variant from 0
-// to n-1. Each run gets a new cluster with the values of before, and a transfer w that writes the
-// values of after and is stopped at that point.
+// to n-1. Each run gets a new cluster with the data in the variable "before". It also gets a
+// transfer w, which writes the data in the variable "after" and is stopped at that point.
 func atEachStep(t *testing.T, n int, test func(c *cluster, w *transfer, variant int)) {
 	t.Helper()
 	ended := false // the commit has ended within this number of steps
@@ -119,8 +120,8 @@ func (w *transfer) finish() {
 	}
 }
 
-// outcome reads the three keys of the transfer, beginning with key number first. It checks that the
-// values are all from before or all from after the transfer, and reports whether they are from
+// outcome reads the three keys of the transfer, beginning with transferKey(first). It checks that
+// the values are all from before or all from after the transfer, and reports whether they are from
 // after it.
 func (c *cluster) outcome(k *client, first int) (committed bool) {
 	for i := range 3 {
@@ -175,7 +176,8 @@ func TestReaderDoesNotEndALiveTransaction(t *testing.T) {
 // writers may commit.
 func TestWriterDoesNotEndALiveTransaction(t *testing.T) {
 	// Just before it gets its commit timestamp, the transfer has all of its locks. So at some step
-	// the other writer must fail. lost records for each variant whether that has happened.
+	// the other writer must fail, while the transfer still commits. The array lost records for each
+	// variant whether that has happened.
 	var lost [6]bool
 	atEachStep(t, len(lost), func(c *cluster, w *transfer, variant int) {
 		// The variants cover each key, with an older and with a younger writer.
@@ -218,7 +220,8 @@ func TestWriterFinishesForADeadClient(t *testing.T) {
 		c.Logf("the client of %s dies", w.name)
 		c.expire()
 		reader := c.begin()
-		// A writer may give up after it has removed a lock.
+		// A design may fail the first commit after removing the dead client's lock. The second
+		// commit must then succeed.
 		if _, err := c.begin().write(transferKey(key), "other").commit(); err != nil {
 			c.begin().write(transferKey(key), "other").mustCommit()
 		}
@@ -311,9 +314,9 @@ func TestLateRequestsChangeNothing(t *testing.T) {
 }
 
 // outliveCrowd checks that a store remembers how a transaction has ended, however many later
-// transactions (the crowd) use its keys. It stops one transaction at each step of a commit. These
-// transactions share the keys a and c, one of which is the primary in most designs. Each also has a
-// key of its own between a and c.
+// transactions (the crowd) use its keys. For each step of a commit, it starts one transaction and
+// stops it at that step. The stopped transactions all write the keys "a" and "c", one of which is
+// the primary in most designs. Each also writes a key of its own, which sorts between the two.
 func outliveCrowd(c *cluster) {
 	n := c.t.IntN(3)             // the size of the crowd
 	commit := c.t.OneIn(2)       // whether the crowd commits, or is rolled back
@@ -339,7 +342,8 @@ func outliveCrowd(c *cluster) {
 		w.step = w.background(func() { w.commitTS, w.err = w.commit() })
 		return stopped{transfer: w, own: own}
 	}
-	// resolve reads the own key of w, which must agree with what the reader has seen of a.
+	// resolve reads w.own. The reader must see the write of w there if and only if it has seen the
+	// write of w to the key "a".
 	resolve := func(w stopped) {
 		got := w.reader.read(w.own)
 		wroteOwnKey := got == w.name
