@@ -62,6 +62,7 @@ func TestReturningNodeWithoutPreVote(t *testing.T) {
 	for _, p := range c.peers {
 		if p.role() == raft.StateLeader {
 			leaders++
+			assert.Greater(t, p.Term(), uint64(1), "the term of the leader")
 		}
 	}
 	assert.Equal(t, 1, leaders)
