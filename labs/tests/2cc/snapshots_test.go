@@ -356,7 +356,7 @@ func (f *fixture) install(e *simstore.Engine, h snapshot.Header, file []byte) (b
 	f.t.Helper()
 	in := f.startInstall(e, h, file)
 	for batches = 0; batches < 10_000; batches++ {
-		if more, err := in.step(); !more {
+		if more, err := in.step(); !more || err != nil {
 			return batches, err
 		}
 	}
