@@ -101,8 +101,8 @@ func (d *Disk) sync(n int) error {
 	return nil
 }
 
-// crash keeps the oldest crash.Keep unsynced writes, and loses the rest. It returns the number of
-// lost writes.
+// crash keeps the oldest crash.Keep unsynced writes, and loses the rest. With crash.Torn, a part of
+// the next write survives too. It returns the number of lost writes, which includes a torn one.
 func (d *Disk) crash(crash *Crash) (lost int, err error) {
 	kept := min(crash.Keep, len(d.unsynced))
 	lost = len(d.unsynced) - kept
@@ -119,17 +119,18 @@ func (d *Disk) crash(crash *Crash) (lost int, err error) {
 	return lost, nil
 }
 
-// tear keeps the oldest lost write without its hard state. A store that can't write atomically
-// writes the snapshot, the entries and the hard state in this order, and package raft tolerates
-// losing the last parts.
+// tear makes the oldest unsynced write durable without its hard state. A store that can't write
+// atomically writes the snapshot, the entries and the hard state in this order, and package raft
+// tolerates losing the last parts.
 func (d *Disk) tear() error {
 	half := raft.Ready{Snapshot: d.unsynced[0].Snapshot, Entries: d.unsynced[0].Entries}
 	d.unsynced[0] = half
 	return d.sync(1)
 }
 
-// flushApp saves a as the application's durable state, creates a snapshot of it, and compacts
-// the log. The last keep applied entries stay in the log, for followers that lag a little.
+// flushApp saves the argument a as the application's durable state, creates a snapshot of it, and
+// compacts the log. The argument keep says how many applied entries stay in the log, for followers
+// that lag a little.
 func (d *Disk) flushApp(a app, keep uint64) error {
 	d.app = a
 	for _, s := range []*raft.MemoryStorage{d.live, d.durable} {

@@ -2,7 +2,7 @@
 // all randomness. After every step the simulator checks the invariants of Raft.
 //
 //	seed ----> decisions: which node ticks, which messages are delayed, lost or duplicated, which links are cut,
-//	           which writes a crash loses, which effects it interrupts, what clients propose and read
+//	           which writes a crash loses, at which point a node crashes, what clients propose and read
 //	                |
 //	                v
 //	   node 1 ... node n, each with a raft.RawNode, a Disk that loses unsynced writes, and an application

@@ -14,7 +14,7 @@ func (c *Cluster) nemesis() {
 	if !c.faults {
 		return
 	}
-	c.horizons = nil // the horizons of changeRole last only until the next fault
+	c.horizons = nil // lift the limits that changeRole may have put on the leader's messages
 	n := c.nodes[c.rnd.IntN(len(c.nodes))]
 	maxPause := int64(30 * tickMicros)
 	switch c.opts.Bias {
@@ -69,9 +69,9 @@ func (c *Cluster) disruptLeader() {
 
 // stressLease carries out the next of three phases, and returns the time until the phase after it.
 //
-// In phase 1 a follower can't hear the leader, and so wants to campaign. In phase 2 the leader is
-// isolated from all nodes, and some of them restart, so that they forget the leader. In phase 0 all
-// links heal. c.leasePhase is the phase that the previous call began.
+// In phase 0 all links heal. In phase 1 a follower can't hear the leader, and so wants to campaign.
+// In phase 2 the leader is isolated from all nodes, and some of them restart, so that they forget
+// the leader. Then phase 0 follows again. c.leasePhase is the phase that the previous call began.
 func (c *Cluster) stressLease() int64 {
 	leader := slices.IndexFunc(c.nodes, (*node).leads)
 	if leader < 0 || c.leasePhase == 2 {
@@ -173,9 +173,9 @@ func (c *Cluster) changeConf(n *node) {
 
 // changeRole asks the leader to promote n if n is a learner, and otherwise to make n a learner.
 //
-// In half of the calls, a write follows before the change is committed, and each node gets a random
-// horizon. Then the logs and the commit indexes of the nodes end at different points around the
-// change.
+// In half of the calls, a client's write follows before the change is committed, and each node gets
+// a random horizon: a limit on the entries and the commit index that reach it. Then the logs and
+// the commit indexes of the nodes end at different points around the change.
 func (c *Cluster) changeRole(n *node) {
 	at := slices.IndexFunc(c.nodes, (*node).leads)
 	if at < 0 || c.nodes[at] == n {
@@ -236,8 +236,8 @@ func (c *Cluster) propose() {
 	n := c.nodes[c.rnd.IntN(len(c.nodes))]
 	count := 1 + c.rnd.IntN(3)
 	if c.leasePhase == 1 {
-		// stressLease has cut a follower off from the leader. The follower would miss new entries,
-		// and with a shorter log it would get no vote.
+		// stressLease has cut a follower off from the leader, so that it campaigns. Propose
+		// nothing: the follower would miss the entries, and with a shorter log it gets no vote.
 		count = 0
 	}
 	c.do(&Decision{At: c.now, Verb: VerbPropose, Node: n.id, Value: c.nextID + 1, Count: count})

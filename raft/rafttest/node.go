@@ -298,8 +298,8 @@ func (n *node) applyConf(e *raft.Entry) {
 	if err == nil {
 		n.app.conf = conf
 	}
-	// With BiasChanges, the faults end when a follower applies a change, and the follower's leader
-	// then stays down (see faultPhase).
+	// With BiasChanges, the faults go on after Options.Ticks until a follower applies a change.
+	// That follower's leader then stays down (see faultPhase).
 	choosesFailedLeader := n.c.faults && n.c.opts.Bias == BiasChanges
 	if choosesFailedLeader && !n.rn.IsLeader() {
 		n.c.failedLeader = n.rn.Lead()

@@ -70,10 +70,10 @@ func (c *Cluster) messageDecision(verb Verb, m *raft.Message) Decision {
 	return Decision{At: c.now, Verb: verb, Node: m.From, To: m.To, Type: m.Type, msg: m}
 }
 
-// takeMessage removes from inTransit the message that the decision concerns. If d.msg is set, that
-// is the message. Otherwise it is the d.Nth newest message of its type on its link, or the oldest
-// if there are fewer. takeMessage returns the message, and stores its position in d.Nth for the
-// trace. It returns nil if there is no such message.
+// takeMessage removes from inTransit the message that the decision concerns, and returns it. The
+// messages that match d's type and link are numbered from the newest, which is 0. If d.msg is set,
+// takeMessage takes that message. Otherwise it takes number d.Nth, or the oldest if there are too
+// few. It stores the message's number in d.Nth, for the trace. It returns nil if none matches.
 func (c *Cluster) takeMessage(d *Decision) *raft.Message {
 	at := -1  // the index, in inTransit, of the last message that matched
 	nth := -1 // how many matching messages are newer than that message

@@ -232,8 +232,9 @@ func (n *node) logState() {
 }
 
 // FormatState returns the state of a node for the event log, such as "is leader t3 commit 5 log
-// from 2: t2*1 t3*4". The node's log has the indexes first to last. The HTML page of a run
-// (simkit.Timeline) draws the log from this text, and marks the entries up to committed.
+// from 2: t2*1 t3*4". That log begins at index 2, with one entry of term 2 and then four of term 3.
+// The arguments first and last are the log's first and last index. The HTML page of a run
+// (simkit.Timeline) draws the log from this text, and marks the committed entries.
 func FormatState(role string, term, committed, first, last uint64, termOf func(index uint64) (uint64, error)) string {
 	return fmt.Sprintf("is %s t%d commit %d log %s", role, term, committed, formatTerms(first, last, termOf))
 }
@@ -246,10 +247,10 @@ func formatLog(s raft.Storage) string {
 	return formatTerms(first, last, s.Term)
 }
 
-// formatTerms returns the terms of the entries first to last, in the form of formatLog.
+// formatTerms returns the terms of the entries in [first, last], in the form of formatLog.
 func formatTerms(first, last uint64, termOf func(index uint64) (uint64, error)) string {
 	out := fmt.Sprintf("from %d:", first)
-	var term, count uint64 // the last count entries have this term, and are not in out yet
+	var term, count uint64 // the group of equal terms that isn't written yet: its term and its length
 	for index := first; index <= last; index++ {
 		next, _ := termOf(index)
 		if count > 0 && next != term {

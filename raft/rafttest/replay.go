@@ -13,8 +13,8 @@ type replayed struct {
 
 // replay carries out a list of decisions in a new cluster. On unchanged code this is the same run.
 // On changed code, decisions that no longer apply are skipped: the message is not in transit, or
-// the node is down. If the list ends after the faults and before clients have made progress, the
-// run continues with a schedule from the seed, to find out whether they do.
+// the node is down. The list may end when the faults are over, but clients have not yet made
+// progress. Then the run continues with a schedule from the seed, to find out whether they do.
 func replay(seed uint64, decisions []Decision, opts Options) (res replayed) {
 	opts.Record = false
 	c := emptyCluster(seed, opts)
@@ -47,7 +47,7 @@ func (c *Cluster) replayOne(d Decision) bool {
 	d.msg = nil
 	d.Log = nil
 	c.events++
-	// Record d before it is carried out. If d breaks an invariant, do panics, and the result must
+	// Record d before it is carried out. If d breaks an invariant, c.do panics, and the result must
 	// still contain d.
 	c.decisions = append(c.decisions, d)
 	if applied := c.do(&d); !applied {

@@ -27,8 +27,8 @@ import (
 //	join ID                      start a node with an empty log and no configuration
 //	log ID TERM ...              restart a node whose log has entries of these terms
 //	campaign ID | tick ID|all N | propose ID TEXT ... | read ID REQUEST | transfer ID TO
-//	change ID [explicit] [+N ~N -N ...]        add a voter, add a learner, remove; no change: leave the joint
-//	                                           configuration
+//	change ID [explicit] [+N ~N -N ...]        +N adds a voter, ~N adds a learner, -N removes a node; with none
+//	                                           of these, the group leaves the joint configuration
 //	settle                       deliver messages until none is left
 //	deliver [FROM->TO] [TYPE]    deliver the matching messages that wait now
 //	drop [FROM->TO] [TYPE]       lose them

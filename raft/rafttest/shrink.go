@@ -24,9 +24,10 @@ func isDelivery(d Decision) bool { return d.Verb == VerbDeliver }
 // shrinkTrace removes decisions from a trace whose replay fails, as long as the same invariant
 // still breaks.
 //
-// Correct code must pass the shrunk trace. But even correct code serves a stale read from a lease
-// if a clock stops, and makes no progress if too many nodes stay down. So shrinking keeps the
-// clocks running for a failed lease read, and keeps the nodes running for a failure of liveness.
+// Correct code must pass the shrunk trace. But removing ticks stops a node's clock, and then even
+// correct code can serve a stale read from a lease. Removing a start leaves a node down, and then
+// even correct code may make no progress. So if a lease read failed, the clocks must keep running.
+// If liveness failed, each node that ran at the end of the original trace must still run.
 func shrinkTrace(trace simkit.Trace, opts Options, stop func() bool) simkit.Shrunk {
 	decisions, _ := simkit.ParseDecisions(trace, parseDecision) // an earlier replay has parsed them without error
 	original := replay(trace.Seed, decisions, opts)

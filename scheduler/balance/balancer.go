@@ -75,8 +75,8 @@ type seen struct {
 	split   int64        // when the region last lost keys, or was first seen
 }
 
-// New returns a balancer without operators. A store whose last heartbeat came before now counts as
-// silent only since now.
+// New returns a balancer without operators. The argument now is the balancer's start time. A
+// store's silence before that time doesn't count.
 func New(opts Options, now int64) *Balancer {
 	b := &Balancer{
 		started:  now,
@@ -198,8 +198,8 @@ func (b *Balancer) choose(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 	return b.checkMerge(c, all, r, now)
 }
 
-// start makes o the running operator of r, and returns started with o appended. If o is nil or has
-// nothing to do, start returns started unchanged.
+// start makes o the running operator of r, appends o to the list in the argument started, and
+// returns that list. If o is nil or has nothing to do, start returns the list unchanged.
 func (b *Balancer) start(started []Operator, all *stores, r *cluster.RegionInfo, o *Operator, now int64) []Operator {
 	if o == nil {
 		return started
@@ -221,8 +221,9 @@ func (b *Balancer) isBusy(regionID uint64) bool {
 }
 
 // isSettled reports whether a region has had no unexpected election and no change by hand for the
-// time handsOff. An election is unexpected if the balancer has not ordered it. During a pause no
-// region is settled. As a side effect, isSettled updates the region's record in b.seen.
+// time handsOff. An election is unexpected if the balancer has not ordered it. While an
+// administrator has paused the balancer, no region is settled. As a side effect, isSettled updates
+// the region's record in b.seen.
 func (b *Balancer) isSettled(r *cluster.RegionInfo, now int64) bool {
 	if r.Term == 0 {
 		return false // its leader has not reported since it was split
@@ -302,7 +303,7 @@ func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, 
 // now. The caller repeats these orders, because the next heartbeat may be ten seconds away. An
 // order may have been lost, or the leader could not execute it yet.
 //
-// The pause doubles with each repetition, because each transfer to a dead store stops the region's
+// The wait doubles with each repetition, because each transfer to a dead store stops the region's
 // writes for an election timeout.
 func (b *Balancer) Overdue(now int64) (regions []uint64) {
 	for id, o := range b.running {

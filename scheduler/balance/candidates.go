@@ -7,9 +7,10 @@
 //
 // Take a store whose zone has rank 2. Two other zones have an emptier store. If the region had no
 // replica in one of these zones, that zone's emptiest store would be a better target. So our store
-// can only be the best if the region has a replica in both zones. The same holds for each rack and
-// each store that ranks before its own, and each needs a different replica. So a store is a
-// candidate only if the sum of its ranks is at most the number of replicas.
+// can only be the best if the region has a replica in both zones. Likewise, the region needs a
+// replica in each rack of our store's zone that has a lower rank, and on each store of its rack
+// that has a lower rank. These are all different replicas, and their number is the sum of the three
+// ranks. So a store is a candidate only if that sum is at most the number of replicas.
 
 package balance
 

@@ -37,16 +37,17 @@
 //	B2  a region has at most one operator. It ends when the region is changed by anyone else, when a step takes too
 //	    long, or when the store that should get a replica or the leadership fails
 //	B3  a store receives at most AddLimit replicas at a time
-//	B4  a replica is added before another one is removed, unless it replaces one on the same store that two leaders
-//	    couldn't reach
+//	B4  a new replica is added before the old one is removed. The exception is a broken replica that only its own
+//	    store can replace (repair.go)
 //	B5  the same events lead to the same decisions
 //
 // Operators need not be durable. An operator that ends early, for example because the scheduler
 // restarts, may leave a learner behind. A later patrol promotes that learner. The region then has a
 // replica too many, and another patrol removes the worst replica.
 //
-// A single replica is treated as if its store were lost if that store is out of space, if it has
-// not responded to its leader for DownAfter, or if it is a learner that can't catch up (repair.go).
+// A replica may have to leave a store that is not lost (repair.go): the store is out of space, the
+// replica has not responded to its leader for DownAfter, the store reports that the replica will
+// never work again, or the replica is a learner that can't catch up.
 // [Balancer.Health] says what is wrong with the cluster, and what the balancer does about it.
 //
 // An administrator who moves a replica or a leader also starts an operator (manual.go). Stores take

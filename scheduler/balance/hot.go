@@ -18,10 +18,10 @@ const (
 	patrolHotRegions = 20
 )
 
-// relieves reports whether it is worth moving a region with the heat moved from a store with the
-// heat from to a store with the heat to. The target's heat after the move must be clearly below the
-// source's heat before the move. So a region that alone makes its store hot stays: it would make
-// any other store just as hot.
+// relieves reports whether it is worth moving a region. The arguments are, in order, the heat of
+// the source store, of the target store and of the region. The target's heat after the move must be
+// clearly below the source's heat before the move. So a region that alone makes its store hot
+// stays: it would make any other store just as hot.
 func relieves(from, to, moved int64) bool {
 	return moved > 0 && float64(to+moved)*(1+hotTolerance) < float64(from)
 }

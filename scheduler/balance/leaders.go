@@ -98,8 +98,8 @@ func transfer(r *cluster.RegionInfo, reason string, to *store) *Operator {
 
 // ScatterLeaders spreads the leaders of the regions in a range evenly over the stores of their
 // replicas, and returns the new operators. It copies no data. Regions that have an operator are
-// skipped. The others count as changed by hand, so the balancer uses regions outside the range to
-// even out the stores' leader counts.
+// skipped. The others count as changed by hand, so patrols leave them alone for a minute. In that
+// time, the patrols even out the stores' leader counts with regions outside the range.
 func (b *Balancer) ScatterLeaders(c *cluster.Cluster, keys region.Range, now int64) (started []Operator) {
 	all := b.survey(c, now)
 	regions := c.ScanRegions(keys, math.MaxInt)

@@ -52,8 +52,9 @@ func TestOperatorEndsWhenTheRegionSplits(t *testing.T) {
 }
 
 // A heartbeat may bring the result of an order together with a split, which ends the operator. A
-// new operator must then complete the move at once. If the region were left alone for a minute, it
-// would keep a replica too many, and could not be scattered.
+// new operator must then complete the move at once. The balancer must not leave the region alone
+// for a minute, as it does after a change by hand: the region would keep a replica too many, and
+// could not be scattered.
 func TestMoveThatASplitInterruptsIsCompletedAtOnce(t *testing.T) {
 	for seed := range uint64(50) {
 		s := balancetest.New(test{t}, seed, balance.Options{}, storesWithoutZone(3)...)

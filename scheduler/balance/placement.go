@@ -196,9 +196,9 @@ func (g gain) compare(o gain) int {
 		cmp.Compare(g.balanced, o.balanced))
 }
 
-// bestMove returns the move to a better place with the greatest gain, and a reason for the log. to
-// is nil if there is none. peers are the stores of the region's replicas. Each replica may move to
-// each possible target, not only to the best one.
+// bestMove returns the move to a better place with the greatest gain, and a reason for the log. If
+// there is no such move, both stores are nil. peers are the stores of the region's replicas. Each
+// replica may move to each possible target, not only to the best one.
 func (all *stores) bestMove(r *cluster.RegionInfo, peers []*store) (from, to *store, reason string) {
 	var best gain
 	// Try the move from each store f of the region to each store t that accepts replicas.
@@ -228,9 +228,9 @@ func (all *stores) bestMove(r *cluster.RegionInfo, peers []*store) (from, to *st
 	return from, to, reason
 }
 
-// staysFuller reports whether the store from still has a greater load than the store to after a
-// replica has moved between them. cost is the region's [cost]. Then the move makes the sum of
-// bytes² / capacity smaller.
+// staysFuller reports whether the source store (from) still has a greater load than the target
+// store (to) after a replica has moved between them. If so, the move makes the sum of
+// bytes² / capacity smaller. The argument cost is the region's [cost].
 func staysFuller(from, to *store, cost int64) bool {
 	return float64(from.bytes-cost)/float64(from.capacity) > float64(to.bytes+cost)/float64(to.capacity)*(1+tolerance)
 }

@@ -56,8 +56,9 @@ func (b *Balancer) isHopeless(c *cluster.Cluster, r *cluster.RegionInfo, storeID
 	return isRetired(c, peer) || downFor(r, peer, now) >= disconnectedAfter
 }
 
-// hasEnded reports whether an operator is void, or can't succeed (B2 in doc.go). If the operator's
-// step has missed its deadline, hasEnded also records that in b.timeouts.
+// hasEnded reports whether an operator must end (B2 in doc.go): something else has changed its
+// region, its step takes too long, or it can't succeed. If the step has missed its deadline,
+// hasEnded also records that in b.timeouts.
 func (b *Balancer) hasEnded(c *cluster.Cluster, o *Operator, now int64) bool {
 	r, known := c.RegionByID(o.RegionID)
 	if !known {

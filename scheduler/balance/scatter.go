@@ -14,7 +14,7 @@ import (
 const scatterReason = "scatter-region"
 
 // Scatter adds regions to the group and spreads them over the stores. It returns the new operators,
-// and in left the regions that can't be scattered at present. Such a region has no leader, lacks
+// and the ids of the regions that can't be scattered at present. Such a region has no leader, lacks
 // replicas or is changing, or its target store has reached its limit of incoming replicas.
 func (b *Balancer) Scatter(
 	c *cluster.Cluster, group string, ids []uint64, now int64,
@@ -92,11 +92,12 @@ func (all *stores) scatter(r *cluster.RegionInfo, g *groupLoad) (steps []Step, o
 	return append(steps, removals...), true
 }
 
-// scatterTarget returns the store with the fewest replicas of the group that can take over the
-// replica on the store from, or nil. peers are the region's stores after the moves so far.
+// scatterTarget returns a target for r's replica on the source store (from), or nil. Of the stores
+// that can take the replica, it chooses the store with the fewest replicas of the group. peers are
+// the region's stores after the moves so far.
 func (all *stores) scatterTarget(r *cluster.RegionInfo, from *store, peers []*store, g *groupLoad) (to *store) {
 	for _, s := range all.accepting {
-		// A store that an earlier move leaves still has its replica, which is removed at the end.
+		// The source of an earlier move is no longer in peers, but keeps its replica until the end.
 		if _, has := r.Region.PeerOn(s.id); has || slices.Contains(peers, s) {
 			continue
 		}

@@ -154,8 +154,9 @@ func (all *stores) get(id uint64) *store {
 	return s
 }
 
-// fullestFirst sorts regions by the load of the fullest store that has a replica. If they are
-// checked in this order, no store gives away more than its share.
+// fullestFirst sorts regions by the load of the fullest store that has a replica. A store receives
+// only a few replicas at a time, and the regions that a patrol checks first get these places. So in
+// this order the fullest stores give their replicas away first.
 func (all *stores) fullestFirst(regions []cluster.RegionInfo) []*cluster.RegionInfo {
 	order := make([]int, len(regions))     // indexes of regions
 	loads := make([]float64, len(regions)) // loads[i] is the load of the fullest store of regions[i]

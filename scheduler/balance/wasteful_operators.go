@@ -12,8 +12,9 @@ import (
 // isWasteful reports whether an operator from stores.check should not start, for one of two
 // reasons:
 //
-//   - Its replica would soon move on to a better store, which is at its limit of incoming replicas
-//     now. A repair waits for a better location, but not for an emptier disk.
+//   - A better target exists, which is at its limit of incoming replicas now. The new replica would
+//     soon move on to that store. A target is better if it is farther from the other replicas, or
+//     equally far and emptier. An operator that repairs the region doesn't wait for an emptier one.
 //   - It only evens out bytes or leaders, at the cost of something more important: even heat, or a
 //     leader policy.
 func (all *stores) isWasteful(r *cluster.RegionInfo, o *Operator) bool {

@@ -208,8 +208,8 @@ func (c *Client) Region(ctx context.Context, key []byte) (RegionInfo, bool, erro
 		})
 }
 
-// PrevRegion returns the region before the one that contains key. It returns false at the start of
-// the key space, too.
+// PrevRegion returns the region before the one that contains key. It returns false if the scheduler
+// doesn't know that region, or if key is in the first region.
 func (c *Client) PrevRegion(ctx context.Context, key []byte) (RegionInfo, bool, error) {
 	return c.lookup(ctx, fmt.Sprintf("look up the region before the region of key %s", quoteKey(key)),
 		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) (*pdpb.GetRegionResponse, error) {
@@ -225,8 +225,8 @@ func (c *Client) RegionByID(ctx context.Context, id uint64) (RegionInfo, bool, e
 		})
 }
 
-// lookup makes a call that returns one region. get sends the request. ok is false if the response
-// has no region.
+// lookup makes a call that returns one region. The function get sends the request. The result ok is
+// false if the response has no region.
 func (c *Client) lookup(
 	ctx context.Context, what string,
 	get func(context.Context, pdpb.PDClient, *pdpb.RequestHeader) (*pdpb.GetRegionResponse, error),
@@ -285,7 +285,7 @@ func (c *Client) AskBatchSplit(ctx context.Context, r region.Region, count int) 
 	return ids, err
 }
 
-// ReportBatchSplit reports all regions that a split has left, in key order.
+// ReportBatchSplit reports all regions that result from a split, in key order.
 func (c *Client) ReportBatchSplit(ctx context.Context, parts []region.Region) error {
 	return c.call(ctx, "report a split", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		req := &pdpb.ReportBatchSplitRequest{Header: h}
@@ -297,9 +297,9 @@ func (c *Client) ReportBatchSplit(ctx context.Context, parts []region.Region) er
 	})
 }
 
-// SplitRegions makes each key the start of a region, and returns the ids of the new regions. done
-// is the percentage of the keys that are region boundaries afterwards. It is an error if no key has
-// become a boundary.
+// SplitRegions makes each key the start of a region, and returns the ids of the new regions. The
+// result done is the percentage of the keys that are region boundaries afterwards. It is an error
+// if no key has become a boundary.
 func (c *Client) SplitRegions(ctx context.Context, keys [][]byte) (created []uint64, done int, err error) {
 	err = c.call(ctx, "split regions", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		res, err := pd.SplitRegions(ctx, &pdpb.SplitRegionsRequest{Header: h, SplitKeys: keys})
@@ -331,9 +331,9 @@ func (c *Client) AdvanceSafePoint(ctx context.Context, to uint64) error {
 	})
 }
 
-// HoldSafePoint holds the safe point back for some seconds, so that a service can read at the
-// timestamp at and later. It returns the earliest timestamp at which any service reads. If the
-// result is greater than at, versions that the service needs may be deleted already.
+// HoldSafePoint holds the safe point back for some seconds, so that a service can read at the given
+// timestamp and later. It returns the earliest timestamp at which any service reads. If the result
+// is greater than the given timestamp, versions that the service needs may be deleted already.
 func (c *Client) HoldSafePoint(
 	ctx context.Context, service string, at uint64, seconds int64,
 ) (least uint64, err error) {

@@ -85,7 +85,7 @@ func (s *Simulation) NewID() uint64 {
 }
 
 // Join adds a store with a capacity in bytes, and returns its id. The store has the label "zone"
-// with the given value, and the labels in more.
+// with the given value, and any further labels that the caller passes.
 func (s *Simulation) Join(zone string, capacity uint64, more ...cluster.Label) (id uint64) {
 	id = s.NewID()
 	s.Logf("store %d joins, in zone %q", id, zone)
