@@ -121,8 +121,8 @@ func (c *Client) ClusterID() uint64 {
 // request.
 type attempt func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error
 
-// call repeats the attempt try until it succeeds, until it returns a permanent error, or until ctx
-// ends. what says in an error what the call was for, such as "allocate an id".
+// call repeats an attempt until it succeeds, until it returns a permanent error, or until ctx ends.
+// The argument what is the purpose of the call, such as "allocate an id", for error messages.
 func (c *Client) call(ctx context.Context, what string, try attempt) error {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
@@ -317,7 +317,8 @@ func (c *Client) connect(addr string) (*grpc.ClientConn, error) {
 		return conn, nil
 	}
 	opts := append([]grpc.DialOption{
-		// Without fixed windows, gRPC answers each timestamp with a ping to measure the bandwidth.
+		// Fix the sizes of the flow-control windows. Otherwise gRPC answers each timestamp with a
+		// ping, to measure the bandwidth.
 		grpc.WithStaticStreamWindowSize(1 << 20), grpc.WithStaticConnWindowSize(1 << 20),
 		// Region heartbeats get no response, so their sender can't notice that the scheduler hangs
 		// or is cut off. An unanswered keepalive ping ends their stream.

@@ -281,7 +281,7 @@ func TestConcurrentTimestampsAreUnique(t *testing.T) {
 }
 
 // slowTSO is a fake scheduler that counts requests for timestamps. It holds its responses back
-// until the test closes let.
+// until the test closes the channel let.
 type slowTSO struct {
 	leads
 	requests atomic.Int32
@@ -384,7 +384,7 @@ func (deposed) AllocID(context.Context, *pdpb.AllocIDRequest) (*pdpb.AllocIDResp
 }
 
 // moving is a deposed scheduler whose first GetMembers response still names itself as the leader.
-// Later responses name second.
+// Later responses name the scheduler in the field second.
 type moving struct {
 	deposed
 	second leads

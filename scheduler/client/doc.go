@@ -5,12 +5,12 @@
 // looks for the leader again when a call fails:
 //
 //	call ──► leader known? ──no──► GetMembers at each address ──► leader
-//	             │ yes                                              │
-//	             ▼                                                  │
-//	         one attempt ◄──────────────────────────────────────────┘
-//	             │ unavailable, timeout, or not leader: pause, look for the leader, retry until the context ends
-//	             ▼
-//	         response, or a permanent error
+//	  ▲          │ yes                                              │
+//	  │          ▼                                                  │
+//	  │      one attempt ◄──────────────────────────────────────────┘
+//	  │          ├──► a response, or a permanent error: return it
+//	  │          ▼
+//	  └───── unavailable, timeout, or not leader: forget the leader, pause, and retry until the context ends
 //
 // It also asks for the members every few seconds, so all schedulers can be replaced while it runs.
 // While an attempt takes long, the Client asks twice a second. If the leader hangs, the Client thus

@@ -73,7 +73,7 @@ type serverError struct {
 func (t serverError) Error() string { return t.text }
 func (t serverError) Unwrap() error { return t.kind }
 
-// wrap puts what, the purpose of a call, in front of the text of err. It returns nil if err is nil.
+// wrap puts the purpose of a call in front of the text of err. It returns nil if err is nil.
 func wrap(what string, err error) error {
 	if err == nil {
 		return nil
@@ -100,7 +100,8 @@ func isExplanation(err error) bool {
 		strings.Contains(text, cluster.ErrNoScheduler.Error())
 }
 
-// moreTelling chooses which of two attempts' errors the caller should see. earlier may be nil.
+// moreTelling chooses which of two attempts' errors the caller should see. The earlier error
+// may be nil.
 //
 // A later error wins if it is permanent, or if it is a scheduler's explanation. Otherwise an
 // earlier explanation stays, and a mere timeout never replaces an earlier error. In all other cases
@@ -121,8 +122,9 @@ func moreTelling(earlier, later error) error {
 // most of a deadline that they shared with this call.
 const blameAfter = 500 * time.Millisecond
 
-// timeoutError returns the error of a call whose context ended before an attempt succeeded. begun
-// is when the call began, and last is the most telling error of its attempts.
+// timeoutError returns the error of a call whose context ended before an attempt succeeded. The
+// argument begun is when the call began. The argument last is the error that moreTelling has chosen
+// from the errors of all attempts.
 func (c *Client) timeoutError(what string, ctx context.Context, begun time.Time, last error) error {
 	if cause := context.Cause(ctx); errors.Is(cause, ErrClosed) {
 		return fmt.Errorf("%s: %w", what, ErrClosed)

@@ -19,8 +19,8 @@ import (
 )
 
 // member is one of two fake schedulers, pd1 and pd2. pd1 leads at first, and stops responding at
-// the time hangs. pd2 goes on naming pd1 as the leader until the time elected, and then names
-// itself.
+// the time in the field hangs. pd2 goes on naming pd1 as the leader until the time in the field
+// elected, and then names itself.
 type member struct {
 	pdpb.UnimplementedPDServer
 	url            string
@@ -81,8 +81,8 @@ func TestClientLeavesAHangingScheduler(t *testing.T) {
 }
 
 // checkFailover lets the leader hang, and repeats a call with a deadline until the call succeeds.
-// election is how long after the hang the next leader is elected. The call must succeed within a
-// second after that election.
+// The argument election is the time from the hang to the election of the next leader. The call must
+// succeed within a second after that election.
 func checkFailover(t *testing.T, call func(context.Context, *client.Client) error, deadline, election time.Duration) {
 	n := newNetwork()
 	hangs := time.Now().Add(time.Second)

@@ -34,9 +34,9 @@ func (c *Client) followMembers() {
 // time between two checks.
 const checkInterval = 500 * time.Millisecond
 
-// watch supervises an attempt at the scheduler whose address is leader. It calls giveUp when the
-// members name another leader, or after attemptTimeout. The caller calls stop when the attempt has
-// ended.
+// watch supervises an attempt at the leader with the given address. It calls giveUp when the
+// members name another leader, or after attemptTimeout. The caller calls the returned function when
+// the attempt has ended.
 //
 // So an attempt at a scheduler that hangs ends soon after a new leader is elected. An attempt at a
 // scheduler that is only slow gets its full time.
@@ -66,8 +66,8 @@ func (c *Client) sharedReplaced(leader string) bool {
 	return replaced.(bool)
 }
 
-// replaced reports whether the members name a leader with another address than leader. If they
-// don't, replaced returns only after checkInterval, so that watch can call it in a loop.
+// replaced reports whether the members name another leader than the scheduler at the given address.
+// If they don't, it returns only after checkInterval, so that watch can call it in a loop.
 func (c *Client) replaced(leader string) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, checkInterval)
 	defer cancel()

@@ -34,7 +34,7 @@ type Cluster struct {
 
 // New restores the cluster from saved state. If saved regions contradict each other, the newer
 // region wins, as with heartbeats. Later heartbeats correct whatever is outdated. Error: ErrInvalid
-// if this program can't have saved meta.
+// if the saved state breaks a rule, such as a cluster id of 0 or an invalid region.
 func New(meta Meta, saved []region.Region) (*Cluster, error) {
 	if meta.ClusterID == 0 {
 		return nil, fmt.Errorf("%w: cluster id 0", ErrInvalid)

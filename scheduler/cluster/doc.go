@@ -6,9 +6,10 @@
 // scheduler learns of it from the heartbeats of region leaders, which arrive late, twice or out of
 // order. The region's epoch tells which one is newer:
 //
-//	            version 1                     version 2                              version 3
-//	key space   [       region 1        ]   [ region 1  ][   region 2    ]      [ region 1  ][ region 2 ][ region 3 ]
-//	                                    split                                 split
+//	                  first key                                                    last key
+//	at first          [                        region 1, version 1                        ]
+//	region 1 splits   [ region 1, version 2 ][            region 2, version 2             ]
+//	region 2 splits   [ region 1, version 2 ][ region 2, version 3 ][ region 3, version 3 ]
 //
 // For each key, the versions of the regions that contained it strictly increase: a split gives both
 // parts the old version plus one, a merge gives the result the greater of both versions plus one.

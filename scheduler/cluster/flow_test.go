@@ -11,8 +11,8 @@ import (
 )
 
 // Each case is a series of heartbeats of one region, and the number of hot regions afterwards. Each
-// letter is a heartbeat: h is hot, c is cold, and u has no measured flow. s comes after a split. m
-// comes from another region, which has taken over all keys by merges.
+// letter is a heartbeat: "h" is hot, "c" is cold, and "u" has no measured flow. "s" is the first
+// heartbeat after a split. "m" comes from another region, which has taken over all keys by merges.
 func TestRegionIsHotInTwoOfThreeHeartbeats(t *testing.T) {
 	for heartbeats, want := range map[string]int{
 		"h":     0,

@@ -19,8 +19,8 @@ type IDs struct {
 	step  uint64 // how far a new bound is beyond the last id that is needed
 }
 
-// NewIDs continues after the ids that were allocated before a restart. saved is the greatest bound
-// that may be durable, or 0 if there is none. A step of 0 means DefaultIDStep.
+// NewIDs continues after the ids that were allocated before a restart. The argument saved is the
+// greatest bound that may be durable, or 0 if there is none. A step of 0 means DefaultIDStep.
 func NewIDs(saved, step uint64) *IDs {
 	if step == 0 {
 		step = DefaultIDStep
@@ -68,9 +68,9 @@ func (a *IDs) NeedSkip(last uint64) (bound uint64, save bool, err error) {
 	return last + a.step, true, nil
 }
 
-// Skip prevents the allocation of all ids up to last. It is for ids that were not allocated here:
-// the first stores of a cluster, for example, choose their own ids. First call NeedSkip and save
-// its bound.
+// Skip prevents the allocation of all ids <= last. It is for ids that were not allocated here: the
+// first stores of a cluster, for example, choose their own ids. First call NeedSkip and save its
+// bound.
 func (a *IDs) Skip(last uint64) {
 	if last >= a.bound {
 		panic("cluster: C6: ids skipped beyond the durable bound")

@@ -135,7 +135,7 @@ type StoreReport struct {
 	HighestMillis int64 `json:",omitempty"`
 }
 
-// ErrNoScheduler begins the error of a scheduler that runs, but knows no leader.
+// ErrNoScheduler is the start of the error text of a scheduler that runs, but knows no leader.
 var ErrNoScheduler = errors.New("no scheduler leads")
 
 // ErrRecovering is why a scheduler that has lost its records grants no timestamp or id yet.

@@ -49,12 +49,12 @@ func (p SafePoints) Least(now int64) (service string, least ServiceSafePoint) {
 	return service, least
 }
 
-// Hold returns the safe points after a service has asked to keep the versions that it needs for ttl
+// Hold returns the safe points after a service has asked to hold the safe point back for ttl
 // seconds. The argument at is the earliest timestamp at which the service reads. A ttl of 0 or less
 // ends an earlier request, except for GCWorker.
 //
-// If at is below the result of Least, some of the versions that the service needs may be deleted
-// already. Then Hold ignores the request.
+// If that timestamp is below the result of Least, some of the versions that the service needs may
+// be deleted already. Then Hold ignores the request.
 func (p SafePoints) Hold(service string, at uint64, ttl, now int64) SafePoints {
 	p = p.WithoutExpired(now)
 	if ttl <= 0 {

@@ -9,8 +9,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// Each step is a call of Hold. After the step, the service named in least must hold the safe point
-// back the furthest, at leastAt.
+// Each step is a call of Hold. The fields least and leastAt say what Least must return after the
+// step: the service that holds the safe point back the furthest, and its timestamp.
 func TestServicesHoldTheSafePointBack(t *testing.T) {
 	const start = 1000 // the time of all steps, in seconds
 	var p cluster.SafePoints

@@ -77,8 +77,8 @@ type Split struct {
 	Keys [][]byte
 }
 
-// SplitsAt returns the splits that make each key the start of a region. It returns in left the keys
-// that these splits don't cover: the key's region is unknown, or the region's split has
+// SplitsAt returns the splits that make each key the start of a region. Its second result has the
+// keys that these splits don't cover: the key's region is unknown, or the region's split has
 // MaxNewRegions keys already. A key that already starts a region appears in neither result.
 func (c *Cluster) SplitsAt(keys [][]byte) (splits []Split, left [][]byte) {
 	keys = slices.SortedFunc(slices.Values(keys), bytes.Compare)

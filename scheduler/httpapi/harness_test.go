@@ -26,7 +26,7 @@ import (
 
 // harness is a scheduler with the stores 1 to 4, and the regions 10, 20 and 30. The regions begin
 // at "", "g" and "p q", and have their replicas on the stores 1 to 3. Balancing is paused, and the
-// clock stands still.
+// wall clock stands still.
 type harness struct {
 	*testing.T
 	member  server.Member
@@ -82,8 +82,8 @@ func (h *harness) start() {
 	h.server = s
 }
 
-// heartbeat reports region 10, 20 or 30, with the statistics of info. The region's peer on store n
-// has the id id+n, and store 1 leads.
+// heartbeat reports region 10, 20 or 30, with the statistics of info. A peer's id is the region's
+// id plus its store's id. Store 1 leads.
 func (h *harness) heartbeat(id uint64, info cluster.RegionInfo) {
 	bounds := [][]byte{nil, []byte("g"), []byte("p q"), nil}
 	position := id/10 - 1 // 0, 1 or 2

@@ -75,7 +75,8 @@ func lockDir(dir string) (*os.File, error) {
 		return nil, err
 	}
 
-	// Write the FORMAT file only at the first start. On a full disk, that write would fail.
+	// Write the FORMAT file only at the first start. If each start wrote it, a restart on a full
+	// disk would fail here.
 	if _, err := os.Stat(filepath.Join(dir, formatName)); err == nil {
 		return lock, nil
 	}

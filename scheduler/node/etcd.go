@@ -73,8 +73,8 @@ func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 		return e, nil // the caller serves while this member waits for a majority
 	}
 
-	// The scheduler was started without peers. If its data name other members, it could never reach
-	// a majority, unless it is recovering and etcd forgets them.
+	// The scheduler was started without peers. If etcd's data directory lists other members, the
+	// scheduler could never reach a majority. The exception is a recovery: then etcd forgets them.
 	if others := e.others(); len(others) > 0 && !c.ForceNewCluster {
 		err = fmt.Errorf("%s belongs to a group with the schedulers %s: set --peers%s",
 			cfg.DataDir, strings.Join(others, ", "), recoveryAdvice(e.Server))
@@ -120,7 +120,7 @@ func startConfig(ctx context.Context, cfg *Config) (*embed.Config, error) {
 }
 
 // checkSurvivor returns an error unless this scheduler may recover the cluster from its own data.
-// It reports whether those data name other members, which etcd must then forget.
+// It reports whether the data directory lists other members, which etcd must then forget.
 func checkSurvivor(ctx context.Context, cfg *Config) (hadOthers bool, err error) {
 	// Start etcd only to read its members and the cluster's record.
 	e, err := launchEtcd(cfg, etcdConfig(cfg))

@@ -5,7 +5,7 @@
 //	is empty        don't answer              waits
 //	is empty        have never had a leader   founds the group, if it and they are a majority
 //	is empty        have a group              joins it, in the place of members that are gone
-//	either          are lost, with Recover    becomes a group of one, which others can join
+//	either          are lost                  if Config.Recover is set: becomes a group of one, which others can join
 //
 // So one command line serves for the first start, for restarts and for a replacement.
 
@@ -170,9 +170,10 @@ func (c *Config) answerAsEmpty() (stop func(), err error) {
 	}, nil
 }
 
-// joinThrough asks the scheduler at the peer address addr to make this scheduler a member. known
-// are the members that the scheduler at addr has listed. joinThrough first removes the members that
-// this scheduler replaces. It returns the peer addresses of all members after the change.
+// joinThrough asks the scheduler at the peer address addr to make this scheduler a member. The
+// argument known has the members that the scheduler at addr has listed. joinThrough first removes
+// the members that this scheduler replaces. It returns the peer addresses of all members after the
+// change.
 func (c *Config) joinThrough(ctx context.Context, addr string, known []groupMember) (members []string, err error) {
 	at := slices.IndexFunc(known, func(m groupMember) bool { return m.addr() == addr && m.hasServed() })
 	if at < 0 {

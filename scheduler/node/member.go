@@ -218,7 +218,7 @@ func (m *member) Campaign(ctx context.Context) (server.Leadership, error) {
 	}
 }
 
-// awaitDeletion returns when the leader key is deleted at or after the revision from. It returns
+// awaitDeletion returns when the leader key is deleted at or after the given revision. It returns
 // after the duration of a lease at the latest, because the local member of etcd may be cut off from
 // the others, and would then never see the deletion.
 func (m *member) awaitDeletion(ctx context.Context, from int64) {
@@ -280,8 +280,8 @@ type leadership struct {
 	done    chan struct{} // closed by end
 }
 
-// extend lets the lease last for l.ttl after from, the time just before its grant or renewal was
-// requested.
+// extend lets the lease end l.ttl after the given time. That is the time just before the grant or
+// the renewal was requested.
 func (l *leadership) extend(from time.Duration) { l.expires.Store(int64(from + l.ttl)) }
 
 // Valid implements server.Leadership.
@@ -325,8 +325,9 @@ func (l *leadership) renew() {
 	}
 }
 
-// Save implements server.Leadership. If the write fails, the leadership ends. The write may still
-// take effect later, and could then overwrite a newer write of the same leadership.
+// Save implements server.Leadership. If the write fails, the leadership ends, because the failed
+// write may still take effect later. If the leadership went on, that late write could overwrite one
+// of its newer writes.
 func (l *leadership) Save(records map[string][]byte) error {
 	var writes []clientv3.Op
 	for name, value := range records {
