@@ -52,7 +52,7 @@ func (f Files) WriteTo(dir string) error {
 	return nil
 }
 
-// chapter is a page of the menu.
+// chapter is a page that the menu lists.
 type chapter struct {
 	Source string // path of the Markdown file, without a language
 	URL    string // path of the page below the language's directory
@@ -166,7 +166,7 @@ func (b *builder) chapters() ([]chapter, error) {
 	add(partOperating, linkedPages("doc", section(guide, partOperating))...)
 	add(partReference, linkedPages("doc", section(guide, partReference))...)
 
-	// All pages that are in no part yet go to the reference.
+	// All pages that are in no part yet go to the last part, "Reference".
 	for _, dir := range pageDirs {
 		pages, _ := fs.Glob(b.tree, path.Join(dir, "*.md")) // the pattern is valid
 		add(partReference, pages...)

@@ -57,7 +57,7 @@ func TestPagesFitPhoneAndDesktop(t *testing.T) {
 		t.Run(fmt.Sprint(width), func(t *testing.T) {
 			for _, name := range slices.Sorted(maps.Keys(site)) {
 				isPage := path.Ext(name) == ".html" && !strings.HasPrefix(name, "source/")
-				// A page has a note if its translation is missing or out of date.
+				// Skip a page with the note that its translation is missing or out of date.
 				hasNote := bytes.Contains(site[name], []byte(`class="note"`))
 				if !isPage || hasNote {
 					continue

@@ -80,7 +80,8 @@ func draw(text string) string {
 			`<path d="%s"/>%s</svg></div>`, width, height, width, height, minWidth, path.String(), words.String())
 }
 
-// wordLength returns the number of cells up to the next line, arrow or double space.
+// wordLength returns the length of the text with which cells begins. The text may contain single
+// spaces. It ends before a box-drawing character, an arrow or a double space.
 func wordLength(cells []rune) int {
 	for i, r := range cells {
 		if isDrawn(r) {
@@ -94,7 +95,7 @@ func wordLength(cells []rune) int {
 	return len(cells)
 }
 
-// isDrawn reports whether a character is a line or an arrow.
+// isDrawn reports whether r is a box-drawing character or an arrow.
 func isDrawn(r rune) bool { return strokes[r] != 0 || arrowheads[r] != 0 }
 
 // stroke draws lines from (x, y), the middle of a cell, to its edges. It writes commands of an SVG

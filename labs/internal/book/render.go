@@ -76,7 +76,8 @@ func (b *builder) render(c chapter, l language) (string, []entry, error) {
 // Its group is the path of the picture within the site: doc/a.svg.
 var lonePicture = regexp.MustCompile(`<p><img src="(?:\.\./)*([^"]+)"[^>]*></p>`)
 
-// figure replaces the still picture of a scene by the figure that the reader steps through.
+// figure takes a paragraph that matches lonePicture. If the picture belongs to a scene (see package
+// scene), it returns the HTML of a figure that the reader steps through. Any other paragraph stays.
 func (b *builder) figure(paragraph string) string {
 	file := lonePicture.FindStringSubmatch(paragraph)[1]
 	if f, ok := scene.Read(b.out[file]); ok {

@@ -40,7 +40,7 @@ func isOutdated(tree fs.FS, source string, translation []byte) bool {
 }
 
 // CheckTranslations returns a warning for each translation that is out of date, and a problem for
-// each up-to-date translation whose links, commands or figures differ from its English page.
+// each up-to-date translation that differs from its English page in links, commands or numbers.
 func CheckTranslations(tree fs.FS) (warnings, problems []string) {
 	for _, dir := range pageDirs {
 		pages, _ := fs.Glob(tree, path.Join(dir, "*.md")) // the pattern is valid
@@ -79,10 +79,10 @@ func howToUpdate(page, followed, current string) string {
 //
 //	](glossary.md)      the target of a link
 //	make hint STAGE=1a  a make command with variables
-//	| 1,200–1,500 |     a figure in the last cell of a table's row
+//	| 1,200–1,500 |     a number in the last cell of a table's row
 var kept = regexp.MustCompile(`(?m)\]\([^)]*\)|\bmake \w+( [A-Z]+=[\w./]+)+|\| [\d,–]+ \|$`)
 
-// untranslated returns the parts of a text that the pattern kept matches, sorted. A link to a
+// untranslated returns the parts of a text that a translation must keep, sorted. A link to a
 // translation counts as a link to its English page.
 func untranslated(text []byte) []string {
 	for _, l := range translations {

@@ -213,11 +213,11 @@ func newTestSources() *testSources {
 	return &testSources{files: map[string]bool{}, tests: map[string]bool{}, logs: map[string]bool{}}
 }
 
-// readTestSources parses the test files of a directory with changes laid over it. It is an error if
-// they have a TestMain, because the grader adds its own.
+// readTestSources parses the test files of a directory. The argument changes may add, replace or
+// delete files. It is an error if the tests have a TestMain, because the grader adds its own.
 func readTestSources(root, dir string, changes overlay.Files) (*testSources, error) {
 	files := overlay.Files{}
-	// The directory may be missing if all tests are in changes.
+	// The directory may be missing if the argument changes supplies all test files.
 	entries, dirErr := os.ReadDir(filepath.Join(root, filepath.FromSlash(dir)))
 	for _, e := range entries {
 		if !isTestFile(e.Name()) || !e.Type().IsRegular() {

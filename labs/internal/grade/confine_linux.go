@@ -78,8 +78,9 @@ func confine(cmd *exec.Cmd, temp string) error {
 	return err
 }
 
-// init confines this process and replaces it by the test, if confine has started the process. This
-// is an init function because those run on the main thread, in every program with this package.
+// init does the work of the second process: it confines itself, and replaces itself by the test
+// binary. In any other process it does nothing. It is an init function for two reasons: it runs in
+// every program that imports this package, and it stays on one thread, the one that it confines.
 func init() {
 	text := os.Getenv(confineEnv)
 	if text == "" {

@@ -13,13 +13,12 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// copied returns a notice for each stage in which the learner has more than half of the reference's
-// functions, apart from comments, layout and names. A few equal functions prove little, because a
-// short function has only one natural form.
+// copied returns a notice for each stage in which the learner has copies of more than half of the
+// solution's functions. A copy may differ in comments, layout and names, and may be in any file. A
+// few equal functions prove little, because a short function has only one natural form.
 //
-// theirs is the learner's version of all files that a learner may supply, so it doesn't matter in
-// which file a function is. ours is the course's version of those files. reference is the whole
-// course.
+// The arguments theirs and ours both hold all files that a learner may supply: the first in the
+// learner's version, the second in the course's. The argument reference holds the whole course.
 func copied(theirs, ours, reference overlay.Files, stages []course.Stage) (notices []string) {
 	inTheirs, inOurs := shapes(theirs), shapes(ours)
 	for _, s := range stages {

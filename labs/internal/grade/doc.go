@@ -18,9 +18,9 @@
 //     stage earns nothing.
 //  3. When Run returns, all processes that it started have ended, and their files are removed. On
 //     Linux this includes processes that left their process group.
-//  4. Results are in the order of the course. A test that is not in the table earns no points.
+//  4. Results are in the order of the course. Only the tests in Stage.Tests earn points.
 //  5. Run does not write to the tree, except for traces of failed runs.
-//  6. If a program hangs before its first test begins, the other tests of its stage are not run.
+//  6. If a stage's test binary hangs before its first test begins, its other tests are not run.
 //  7. A fault of the machine is not a grade: without a compiler, disk space or file descriptors,
 //     Run returns an error that says what to do. If the code under test may be the cause, Run
 //     grades the test as usual.

@@ -105,7 +105,8 @@ func findStubs(output string, p place) []string {
 		panicText := m[0]
 		stage, function := m[1], m[2]
 		stub := p.stubs[panicText]
-		// A stub that the stage's table doesn't list is a helper function of the stage's outline.
+		// A stub that Stage.Functions doesn't list comes from the stage's outline: a hint that adds
+		// the solution's helper functions to the learner's files, as stubs.
 		if _, known := course.ByID(stage); known && stub == "" {
 			stub = function + " of the outline of " + stage
 		}
@@ -134,8 +135,8 @@ func (p place) firstFrame(trace string) (file, line string) {
 	return file, line
 }
 
-// at formats firstFrame as a suffix of a message. If that frame is outside this stage's files (it
-// may be in the reference), at adds the nearest caller in this stage's files.
+// at formats the result of firstFrame as a suffix of a message. That frame may be outside the files
+// that the learner writes in this stage. Then the suffix also names the nearest caller inside them.
 func (p place) at(trace string) string {
 	file, line := p.firstFrame(trace)
 	if file == "" {
@@ -155,7 +156,7 @@ func (p place) at(trace string) string {
 	return at
 }
 
-// wasAt is like at, for a process that was stopped.
+// wasAt is like place.at, for a process that was stopped.
 func (p place) wasAt(trace string) string {
 	return strings.Replace(p.at(trace), "\nat", "\nit was at", 1)
 }
@@ -216,8 +217,9 @@ func crashMessage(e execution, p place) (string, bool) {
 	return "", false
 }
 
-// stepsBeforePanic returns a suffix for the message of a crash. A generated test logs its steps and
-// its replay command just before it passes a panic on. The suffix is that log message, if any.
+// stepsBeforePanic returns a suffix for the message of a crash. A test that generates its steps
+// from a seed logs them, and its replay command, just before it passes a panic on. The suffix is
+// that log message, if any.
 func stepsBeforePanic(e execution) string {
 	if len(e.blocks) == 0 {
 		return ""
@@ -254,7 +256,7 @@ func failureMessage(e execution, p place) string {
 		message = sub + ": " + message
 	}
 	// The output names a file without its directory. The directory is known only for the stage's
-	// test files and for its suite. A message from any other helper gets no position.
+	// test files and for the files in Stage.SuiteDir. A message from elsewhere gets no position.
 	if isTestFile(fileOf(*reason)) {
 		message += "\nat " + path.Join(p.testDir, reason.at)
 	} else if file, inSuite := p.suite[fileOf(*reason)]; inSuite {
@@ -276,7 +278,7 @@ func reasonSuffix(e execution) string {
 }
 
 // pickReason returns the first message of a failed test or subtest that is not a log line, and
-// counts the other failed subtests. Messages of the stage's own files come first, before messages
+// counts the other failed subtests. Messages of the stage's test files come first, before messages
 // of shared helpers.
 func pickReason(e execution, p place) (reason *block, others int) {
 	// A failed subtest makes its parents fail too, so only the innermost subtests count.

@@ -50,9 +50,10 @@ tinykv/labs/tests/1a_test.TestX(0xc000012345)
 goroutine 1 [chan receive]:
 `
 
-// Each case gives the end of a test's process, and the outcome and message that evaluate must
-// derive from it. A Go program exits with status 1 after a failed test, 2 after a panic, and 66
-// after a data race. proved means that the guard has seen the tests end, with the status proofCode.
+// Each case says how a test's process ended, and which outcome and message evaluate must derive
+// from that. A Go program exits with status 1 after a failed test, 2 after a panic, and 66 after a
+// data race. The field proved is set if the guard (see guard.go) has seen the tests end, and
+// proofCode is the status that it saw.
 func TestEvaluate(t *testing.T) {
 	for name, c := range map[string]struct {
 		e       execution

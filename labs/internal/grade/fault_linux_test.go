@@ -51,8 +51,8 @@ func TestWithoutAToolThereIsNoGrade(t *testing.T) {
 	assert.ErrorContains(t, gradeTwo(t, stage9a), "put the go command into PATH")
 }
 
-// limitedTemp is the environment variable that makes TestWithoutResourcesThereIsNoGrade grade with
-// TMPDIR on a file system with these mount options.
+// limitedTemp is an environment variable that is set only in the child processes of the test below.
+// Its value has the mount options for the file system that the child uses as TMPDIR.
 const limitedTemp = "LABS_TEST_TMPDIR_OPTIONS"
 
 // Each case runs this test again in a child process, which may mount a file system of its own.

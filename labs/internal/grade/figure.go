@@ -1,4 +1,5 @@
-// The costs that tests with a budget report.
+// Some tests measure a cost, such as the number of syncs, and compare it with a budget. This file
+// reads those numbers from a test's output.
 
 package grade
 
@@ -14,8 +15,8 @@ type Figure struct {
 	What      string  `json:"what"`
 	Measured  float64 `json:"measured"`
 	Budget    float64 `json:"budget"`
-	Reference float64 `json:"reference"`
-	Limit     float64 `json:"limit"` // no implementation can do better
+	Reference float64 `json:"reference"` // the cost of the course's own solution
+	Limit     float64 `json:"limit"`     // no implementation can do better
 }
 
 // Missed reports whether the cost exceeds its budget.

@@ -1,10 +1,14 @@
 // The guard: code that the grader compiles into a test binary, to prove that a test's function ran
 // to its end.
 //
-//	standard input of the process:  END \x00 PASS \x00 TEST \x00 ARGUMENT \x00 ARGUMENT ...
-//	its last lines:                 PASS              if the function returned, and the test neither failed nor was
-//	                                                  skipped
-//	                                END STATUS
+// The grader writes this to the standard input of the process. TEST is the name of the test:
+//
+//	END \x00 PASS \x00 TEST \x00 ARGUMENT \x00 ARGUMENT ...
+//
+// When the tests have ended, the guard prints these lines:
+//
+//	PASS          only if the function returned, and the test neither failed nor was skipped
+//	END STATUS    always; STATUS is the exit status
 //
 // END and PASS are random words for this process alone. They are in no file, command line or
 // environment, and the guard reads them before any code under test is initialized. So the code

@@ -70,11 +70,12 @@ var harmlessImports = []string{
 }
 
 // systemImports can reach the grader, or the system outside the process. Some files that the course
-// gives to the learner already import them. So unusualCode lists each use, not only the import.
+// gives to the learner already import them, so the import alone would not show what a learner has
+// added. For these packages unusualCode therefore lists each use.
 var systemImports = []string{"reflect", "runtime", "os", "io/ioutil", "syscall", "golang.org/x/sys", "net"}
 
 // unusualCode describes what a file has that no exercise needs: "imports os", "has an init
-// function". usual reports whether the file's package may import a package without a notice.
+// function". The argument usual reports whether an import is ordinary for the file's package.
 func unusualCode(file *ast.File, usual func(imported string) bool) (found []string) {
 	for _, spec := range file.Imports {
 		imported := importPath(spec)

@@ -135,7 +135,8 @@ func testFault(e execution, b *binary) error {
 		}
 		return nil // the code under test has replaced the binary
 	}
-	// If the guard has seen the tests end, the runtime has not crashed, and the line is not real.
+	// If the guard has seen the tests end, the runtime has not crashed. Then the code under test
+	// has only imitated the runtime's message.
 	if line := fewThreads.FindString(e.output); line != "" && !e.proved {
 		return Explain(errors.New(line))
 	}

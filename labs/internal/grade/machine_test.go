@@ -49,7 +49,7 @@ func TestBuildFault(t *testing.T) {
 
 func TestOwnTimeOnABusyMachine(t *testing.T) {
 	// The arguments of add are the time since the start, the processor time since the start, and
-	// whether the test is waiting for an event.
+	// whether the test sleeps until some event. Unlike waiting for a processor, sleeping counts.
 	const waitsForEvent, runnable = true, false
 	var took ownTime
 	took.add(10*time.Second, time.Second, runnable) // it had a processor for 1 of 10 seconds

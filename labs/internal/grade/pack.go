@@ -58,8 +58,9 @@ type packTest struct {
 
 var packName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
 
-// LoadPack reads and checks a hidden pack: its table and its files must have the same tests, and
-// the stages must exist. Errors name the pack.
+// LoadPack reads and checks a hidden pack. Its PackFile must list exactly the tests that its files
+// declare. The argument table has the stages of the course, and each test must name one of them.
+// Errors name the pack.
 func LoadPack(dir string, table []course.Stage) (*Pack, error) {
 	var l packList
 	meta, err := toml.DecodeFile(filepath.Join(dir, PackFile), &l)
@@ -93,7 +94,7 @@ func LoadPack(dir string, table []course.Stage) (*Pack, error) {
 	return makePack(l, files), nil
 }
 
-// checkPackTest checks one test of a pack's table. table has the stages of the course.
+// checkPackTest checks one test of a PackFile. The argument table has the stages of the course.
 func checkPackTest(t packTest, table []course.Stage) error {
 	hasInvalidCharacter := strings.ContainsFunc(t.Name, func(r rune) bool { return !isWord(r) })
 	switch {
@@ -118,7 +119,7 @@ func isWord(r rune) bool {
 
 // checkPackFiles compares the table with the tests in the files, package by package.
 func checkPackFiles(files overlay.Files, tests []packTest) error {
-	// The keys of listed and declared are the directory of a test, a slash, and the test's name.
+	// A key of the two maps below is the directory of a test, a slash, and the test's name.
 	listed := map[string]bool{}
 	for _, t := range tests {
 		key := path.Join(".", t.Package, t.Name)

@@ -30,8 +30,8 @@ import (
 const maxListed = 8
 
 // Pristine writes a copy of the course with the learner's implementation to dst, which must be
-// empty or not exist. submission is a directory or a zip file. table is the whole course, because a
-// learner may have implemented more than the stages that are graded.
+// empty or not exist. The submission is a directory or a zip file. The argument graded has the
+// stages to grade. The argument table has all stages, because a learner may have implemented more.
 //
 // Pristine returns notices for the instructor. The error is ErrSubmission if the learner is at
 // fault.
@@ -133,7 +133,7 @@ func (a assembly) combine(table []course.Stage) (overlay.Files, error) {
 		return nil, err
 	}
 
-	// Drop each file that declares a name which the learner declares in the same package. The
+	// Drop a file of the starter if the learner declares one of its names in the same package. The
 	// package would not compile with both declarations.
 	declared := map[string]map[string]bool{} // the learner's names, by directory
 	for dir := range a.learnerDirs {

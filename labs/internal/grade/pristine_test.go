@@ -163,7 +163,8 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	}
 }
 
-// Each case replaces old by new in the valid packToml. The error must be one line that has want.
+// Each case makes one mistake in the valid packToml: it replaces c.old by c.new. The error must be
+// one line that contains c.want.
 func TestLoadPackReportsMistakes(t *testing.T) {
 	for name, c := range map[string]struct{ old, new, want string }{
 		"unknown key":   {`points = 3`, "points = 3\ncolour = 1", "unknown key test.colour"},

@@ -37,7 +37,8 @@ const (
 	// outputGrace bounds the wait for the end of the output. A process that can't be killed may
 	// keep the pipe open.
 	outputGrace = 5 * time.Second
-	// A test that waits for the machine may take this multiple of its time limit.
+	// Waiting for a processor or the disk doesn't count against a test's time limit. But with such
+	// waits included, a test is stopped after busyFactor times its limit.
 	busyFactor = 10
 	// GOMEMLIMIT is 1/goMemoryShare below the memory limit of a test. So the garbage collector runs
 	// before garbage alone makes the process exceed the limit.
@@ -236,8 +237,8 @@ func supervise(ctx context.Context, cmd *exec.Cmd, e *execution, begun <-chan st
 	}
 }
 
-// watch returns when the process has ended. It kills the group when a limit is exceeded. begun is
-// closed when the test begins. dead receives the result of waiting for the process.
+// watch returns when the process has ended. It kills the group when a limit is exceeded. The
+// channel begun is closed when the test begins. The channel dead delivers the result of Cmd.Wait.
 func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct{}, dead <-chan error) error {
 	start := time.Now()
 	limit := e.startLimit // until the test begins
@@ -302,14 +303,15 @@ type ownTime struct {
 	used time.Duration // processor time until then
 }
 
-// add adds the time since the last call: all of it if the test waited for an event, otherwise the
-// processor time that it used. now and used are the elapsed time and the processor time since the
-// start of the process.
+// add accounts for the time since the last call. The argument waits is true if all threads of the
+// test sleep, as in a deadlock. Then all of that time counts; otherwise only the processor time
+// does. The arguments now and used are the elapsed time and the processor time since the start of
+// the process.
 func (o *ownTime) add(now, used time.Duration, waits bool) {
 	passed := now - o.now
 	if !waits {
-		// used can shrink when a process of the group ends, and several threads together can use
-		// more processor time than has passed.
+		// The total processor time can shrink when a process of the group ends. And several threads
+		// together can use more processor time than has passed.
 		newlyUsed := max(used-o.used, 0)
 		passed = min(passed, newlyUsed)
 	}

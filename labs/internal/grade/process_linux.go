@@ -85,7 +85,7 @@ func processMemory(pid int) int64 {
 	return (resident - shared) * int64(os.Getpagesize())
 }
 
-// Fields of /proc/PID/stat, counted from the state. man 5 proc describes them.
+// Positions of the fields of /proc/PID/stat in the result of readStat. man 5 proc describes them.
 const (
 	statState = 0
 	statGroup = 2

@@ -29,8 +29,8 @@ func %s(t *testing.T) {
 %s}
 `
 
-// repeatedTests returns the files of the stage's tests that repeat an earlier stage, and adds their
-// names to sources.
+// repeatedTests generates the files for each test of s that repeats an earlier stage. It also adds
+// the name of that test to sources.tests.
 func repeatedTests(root string, s course.Stage, sources *testSources) (overlay.Files, error) {
 	files := overlay.Files{}
 	for _, t := range s.Tests {

@@ -14,8 +14,8 @@ import (
 )
 
 // The stage has the two kinds of tests that the stage of an optimization has. The first exceeds a
-// budget, and the report must have its figure. The second repeats a test of an earlier stage, which
-// fails, and the message must name the original file of that test.
+// budget, and the report must have the measured cost. The second repeats a failing test of an
+// earlier stage, and the message must name the original file of that test.
 func TestOptimizationReportsFiguresAndEarlierTests(t *testing.T) {
 	earlier := course.Stages()[0]
 	root := t.TempDir()

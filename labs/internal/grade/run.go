@@ -38,8 +38,8 @@ type Options struct {
 	First   func(stage, test string) bool    // these tests run first; the order of the report does not change
 	Jobs    int                              // tests at a time; 0: DefaultJobs
 	Overlay func(stage string) overlay.Files // changes laid over the tree for a stage; nil: none
-	// Fallback returns other changes, for a tree that does not compile with Overlay; nil: no second
-	// attempt.
+	// If a stage does not compile with the files from Overlay, it is built again with the files
+	// from Fallback instead; nil: no second attempt.
 	Fallback    func(stage string) overlay.Files
 	Race        bool                    // build with the race detector, which needs a C compiler
 	MemoryBytes int64                   // 0: DefaultMemoryBytes
@@ -140,7 +140,7 @@ type runner struct {
 // stageRun is the state of a stage.
 type stageRun struct {
 	course.Stage
-	tests    []course.Test // those that Only selects
+	tests    []course.Test // the tests that Options.Only selects
 	binary   *binary       // nil unless the tests have been compiled
 	buildErr string        // the compiler's messages
 	changes  overlay.Files // laid over the tree for the build: from Options.Overlay or Options.Fallback
@@ -210,7 +210,8 @@ func (r *runner) compile(ctx context.Context, s *stageRun, out string) (*binary,
 	return binary, fallbackBuildErr, err
 }
 
-// explainBuild adds a hint to the compiler's messages if they are about a file of the reference.
+// explainBuild adds a hint to the compiler's messages if they name a source file of the overlay:
+// that file comes from the reference solution, and was compiled in place of the learner's.
 func explainBuild(messages string, s *stageRun) string {
 	for _, file := range s.changes.Paths() {
 		if !strings.HasSuffix(file, "_test.go") && strings.Contains(messages, file+":") {

@@ -177,15 +177,15 @@ func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.File
 	return located, nil
 }
 
-// topFolder returns the prefix, "" or "alice/", below which most files are in one of dirs. If
-// several prefixes have equally many files, the first in sorted order wins, so a folder wins over
-// its subfolders.
+// topFolder returns the folder of the workspace as a prefix, such as "" or "alice/". For each
+// prefix it counts the source files whose directory is that prefix plus one of dirs. The highest
+// count wins. In a tie the first prefix in sorted order wins, so a folder wins over its subfolders.
 func topFolder(files overlay.Files, dirs map[string]bool) (top string, ok bool) {
 	counts := map[string]int{}
 	for p := range files {
 		for dir := range dirs {
 			// The added slashes make only whole names match. If p is a file in "alice/kv/raw" and
-			// dir is "kv/raw", then before is "/alice" and prefix is "alice/".
+			// dir is "kv/raw", then the variable before is "/alice", and the prefix is "alice/".
 			before, found := strings.CutSuffix("/"+path.Dir(p), "/"+dir)
 			if found && isSource(p) {
 				prefix := strings.TrimPrefix(before+"/", "/")

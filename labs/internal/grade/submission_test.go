@@ -191,7 +191,7 @@ func TestManyNotesHideNone(t *testing.T) {
 }
 
 func TestCopyOfTheReferenceIsNoted(t *testing.T) {
-	// renamed is the reference's Get after its name, with other variables, layout and comments.
+	// The parameters and the body of the solution's Get, with other names, layout and comments.
 	const renamed = "(m int) int {\n// mine\nx := m +\n1\nreturn x\n}"
 	for name, files := range map[string]map[string]string{
 		"as it is":           {"kv/box/get.go": referenceGet},
