@@ -174,7 +174,7 @@ func group(t *testing.T) (configs []Config) {
 	return configs
 }
 
-// inGroup returns cfg for the scheduler at addr, in the group whose addresses are peers.
+// inGroup returns cfg for the scheduler at addr, in a group with the given peer addresses.
 func inGroup(cfg Config, addr string, peers ...string) Config {
 	cfg.PeerAddr = addr
 	cfg.AdvertisePeerAddr = addr

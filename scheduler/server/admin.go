@@ -30,7 +30,7 @@ func (l *leader) state() State {
 	return State{Cluster: l.cluster, Balancer: l.balancer, History: l.history, Now: l.now().UnixMilli()}
 }
 
-// Inspect calls read, which must change nothing, and returns its error.
+// Inspect calls the function read, which must change nothing, and returns its error.
 func (s *Server) Inspect(read func(State) error) error {
 	l, err := s.leading()
 	if err != nil {
@@ -41,8 +41,8 @@ func (s *Server) Inspect(read func(State) error) error {
 	return read(l.state())
 }
 
-// Schedule calls decide, which may change the balancer, and returns its results. It sends the first
-// orders of the new operators.
+// Schedule calls the function decide, which may change the balancer, and returns its results.
+// Schedule also sends the first order of each operator that the function has returned.
 func (s *Server) Schedule(decide func(State) ([]balance.Operator, error)) (started []balance.Operator, err error) {
 	l, err := s.leading()
 	if err != nil {

@@ -44,8 +44,8 @@ func (s *Server) LoadGlobalConfig(
 	return res, nil
 }
 
-// checkAPI returns an error if an existing cluster has an API other than wanted. An empty wanted
-// accepts any API.
+// checkAPI returns an error if the API of an existing cluster differs from the argument wanted. If
+// that argument is empty, any API is accepted.
 func checkAPI(meta cluster.Meta, wanted cluster.API) error {
 	if wanted != "" && wanted != meta.API {
 		return invalidRecords{

@@ -12,7 +12,7 @@ import (
 // steadyClock follows the wall clock, except that it never goes back. Any goroutine may use it.
 type steadyClock struct {
 	wall    func() time.Time
-	started time.Time // the origin of the monotonic time that clock needs
+	started time.Time // the origin of the monotonic times that are passed to tso.Clock
 
 	mu    sync.Mutex
 	clock tso.Clock

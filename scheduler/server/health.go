@@ -87,7 +87,8 @@ func storeReport(ctx context.Context) (report cluster.StoreReport) {
 }
 
 // sendHealth adds a list of problems to the response to a store's heartbeat, as a gRPC trailer.
-// previous describes that store before the heartbeat, and stores are all stores. The list has:
+// The argument previous describes that store before the heartbeat, and the argument stores has all
+// stores of the cluster. The list has:
 //
 //   - the store's own problems, from the last round of watchHealth
 //   - the problem OutOfSpace for each other store that is out of space
@@ -102,7 +103,7 @@ func (s *Server) sendHealth(
 		return p.Store != previous.Store.ID || isSilence || previous.Stats.Problems.Has(p.Kind)
 	})
 	for i, p := range health {
-		if len(p.Regions) > 0 { // the list may be too long for metadata
+		if len(p.Regions) > 0 { // the list of regions may be too long for metadata
 			health[i].What = p.Subject() + ": " + p.What
 			health[i].Regions = nil
 		}

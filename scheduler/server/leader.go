@@ -28,8 +28,8 @@ type leader struct {
 	metrics   *metrics
 	dial      []grpc.DialOption // for calls to stores
 
-	// clock gives the balancer its time. The wall clock would delay the balancer's timeouts after
-	// a jump back.
+	// clock gives the balancer a time that never goes back. If the balancer used the wall clock,
+	// and that clock jumped back, its timeouts would be late.
 	clock *steadyClock
 
 	timestamps *timestamps
@@ -58,7 +58,7 @@ type leader struct {
 	regionsChanged chan struct{}           // has capacity 1; tells flushRegions to save the regions
 	savedRegions   map[uint64]region.Epoch // by region id: the epoch in the region's record
 	stopping       chan struct{}           // closed by stop
-	background     sync.WaitGroup          // flushRegions and patrol
+	background     sync.WaitGroup          // the goroutines flushRegions and patrol
 }
 
 // newLeader builds the leader's state after an election, and starts its goroutines. It loads the

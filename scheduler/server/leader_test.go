@@ -19,8 +19,8 @@ import (
 	"tinykv/scheduler/tso"
 )
 
-// candidate is a member that leads when the test sends it a term. All members of a group share one
-// Memory.
+// candidate is a member that leads when the test sends it a leadership, which has the type term.
+// All members of a group share one Memory.
 type candidate struct {
 	*server.Memory
 	elected chan *term

@@ -26,8 +26,8 @@ const (
 type Member interface {
 	// Load returns the records whose names begin with prefix, as of the last acknowledged Save.
 	Load(ctx context.Context, prefix string) (map[string][]byte, error)
-	// Members describes all schedulers of the group, and the one that leads. leader is nil if this
-	// member knows no leader.
+	// Members describes all schedulers of the group, and the one that leads. The second result is
+	// nil if this member knows no leader.
 	Members(ctx context.Context) (all []MemberInfo, leader *MemberInfo, err error)
 	// Campaign blocks until this member is elected, and returns its leadership.
 	Campaign(ctx context.Context) (Leadership, error)

@@ -30,8 +30,8 @@ type Recovery struct {
 	ClusterID uint64
 }
 
-// Check returns an error if the recovery would overwrite another cluster. found is the record that
-// the directory has now.
+// Check returns an error if the recovery would overwrite another cluster. The argument is the
+// cluster's record that the scheduler's data directory has now.
 func (r *Recovery) Check(found cluster.Meta) error {
 	if found.ClusterID != r.ClusterID && len(found.Stores) > 0 {
 		return fmt.Errorf("cannot recover cluster %d in the directory of cluster %d, which has stores: "+
@@ -41,7 +41,7 @@ func (r *Recovery) Check(found cluster.Meta) error {
 	return nil
 }
 
-// apply changes the loaded records, found, so that they continue the lost cluster. found may be
+// apply changes the loaded records so that they continue the lost cluster. Before that, they may be
 // empty, an old copy of the lost records, or the records of a new cluster without stores.
 //
 // Timestamps and ids both continue no lower than the present time in milliseconds since 1970. So
@@ -63,7 +63,7 @@ func (r *Recovery) apply(found *records, now time.Time) error {
 }
 
 // skipReported moves the next id and the next timestamp above the highest ones in a store's
-// heartbeat. missing is true if the store has yet to report its highest timestamp. Outside a
+// heartbeat. It returns true if the store has yet to report its highest timestamp. Outside a
 // recovery, skipReported does nothing.
 func (l *leader) skipReported(ctx context.Context, stats *cluster.StoreStats) (missing bool, err error) {
 	if !l.recovering.Load() {
@@ -87,7 +87,7 @@ func (l *leader) skipReported(ctx context.Context, stats *cluster.StoreStats) (m
 	return !l.reported[stats.StoreID], nil
 }
 
-// maybeEndRecovery ends the recovery if enough stores have reported. Only the patrol calls it.
+// maybeEndRecovery ends the recovery if enough stores have reported. Only leader.patrol calls it.
 func (l *leader) maybeEndRecovery() {
 	if !l.recovering.Load() || !l.majoritiesHaveReported() {
 		return

@@ -19,12 +19,12 @@ import (
 )
 
 const (
-	// patrolInterval is the time between two patrols of the balancer.
+	// patrolInterval is the time between two patrols, in which the balancer looks for work.
 	patrolInterval = 100 * time.Millisecond
 	// maxResponses is how many responses may wait for a store that is slow to receive them. Further
-	// responses are dropped. That is safe, because the leader repeats overdue orders.
+	// responses are dropped. That is safe, because the scheduler repeats overdue orders.
 	maxResponses = 1024
-	// maxHistory is how many started operators the leader remembers.
+	// maxHistory is how many started operators the scheduler remembers.
 	maxHistory = 1000
 )
 
@@ -39,7 +39,7 @@ func (r responses) add(res *pdpb.RegionHeartbeatResponse) {
 	}
 }
 
-// patrol starts operators and repeats overdue orders, until the leadership ends.
+// patrol starts operators and repeats overdue orders, until this scheduler stops leading.
 func (l *leader) patrol() {
 	ticker := time.NewTicker(patrolInterval)
 	defer ticker.Stop()

@@ -49,7 +49,7 @@ func loadRecords(ctx context.Context, m Member) (*records, error) {
 		return nil, fmt.Errorf("load the scheduler's records: %w", err)
 	}
 	r := &records{}
-	// fixed says into which field each record with a fixed name is decoded.
+	// For each record with a fixed name: the field into which it is decoded.
 	fixed := map[string]any{
 		RecordCluster:    &r.meta,
 		recordTimestamp:  &r.timestamp,

@@ -20,8 +20,8 @@ func (s *Server) RemoveFailedStore(storeID uint64) error {
 	}
 	return l.updateMeta(func() (cluster.Change, error) {
 		if info, err := l.cluster.Store(storeID); err == nil && info.Store.State != cluster.Tombstone {
-			// For an offline store, StoreStatus returns Offline, whether the store is silent or
-			// not. So ask about this copy of the store as if it were up.
+			// For a store that is being drained, StoreStatus returns Offline, even if the store
+			// sends no heartbeats. So ask about a copy of the store whose state is Up.
 			info.Store.State = cluster.Up
 			status := l.balancer.StoreStatus(&info, l.now().UnixMilli())
 			if status != balance.Disconnected && status != balance.Down {

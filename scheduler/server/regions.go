@@ -71,8 +71,8 @@ func (s *Server) RegionHeartbeat(
 }
 
 // handleHeartbeat updates the cluster from the heartbeat of a region, and sends the region's next
-// order, if there is one. out is the queue of the stream that the heartbeat came on. Later orders
-// for the same store go to that queue, too.
+// order, if there is one. The argument out is the response queue of the stream that the heartbeat
+// came on. Later orders for the same store go to that queue, too.
 func (l *leader) handleHeartbeat(req *pdpb.RegionHeartbeatRequest, out responses) error {
 	if err := l.checkSender(req.GetLeader().GetStoreId()); err != nil {
 		return err
@@ -230,7 +230,7 @@ func (s *Server) GetRegionByID(_ context.Context, req *pdpb.GetRegionByIDRequest
 	})
 }
 
-// lookup answers a request for one region. It calls find under the read lock to select the region.
+// lookup answers a request for one region. The function find selects it, under the read lock.
 func (s *Server) lookup(
 	h *pdpb.RequestHeader, find func(*cluster.Cluster) (cluster.RegionInfo, bool),
 ) (*pdpb.GetRegionResponse, error) {
@@ -319,8 +319,8 @@ func (s *Server) scan(
 	var found []*pdpb.Region
 	seen := map[uint64]bool{}
 	for _, keys := range ranges {
-		// Ask for one more region than is left. The first region of this range may be the last
-		// region of the previous range, and is skipped then.
+		// Ask for one more region than the limit still allows. The first region of this range may
+		// be the last region of the previous range, and is skipped then.
 		for _, info := range l.cluster.ScanRegions(keys, left+1) {
 			if left == 0 || seen[info.Region.ID] {
 				continue

@@ -1,5 +1,5 @@
-// The calls about the safe point of garbage collection (GC). Stores may delete the versions that
-// only reads below the safe point would need.
+// The calls about the safe point of garbage collection (GC). Stores may delete a version if no read
+// at or above the safe point needs it.
 
 package server
 
@@ -32,7 +32,7 @@ func (p *safePoints) get() cluster.SafePoints {
 	return p.SafePoints
 }
 
-// update applies change to the safe points, saves the result and returns it.
+// update applies a function to the safe points, saves the result and returns it.
 func (p *safePoints) update(change func(cluster.SafePoints) cluster.SafePoints) (cluster.SafePoints, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,7 +64,7 @@ func (s *Server) GetGCSafePoint(
 	return &pdpb.GetGCSafePointResponse{Header: s.header(), SafePoint: l.safePoints.get().Bound}, nil
 }
 
-// UpdateGCSafePoint advances the safe point and returns it. An earlier one changes nothing.
+// UpdateGCSafePoint advances the safe point and returns it. The safe point never moves back.
 func (s *Server) UpdateGCSafePoint(
 	_ context.Context, req *pdpb.UpdateGCSafePointRequest,
 ) (*pdpb.UpdateGCSafePointResponse, error) {

@@ -96,8 +96,8 @@ type Server struct {
 	campaigner sync.WaitGroup // the goroutines campaign and watchHealth
 	led        chan struct{}  // closed when this server leads for the first time
 	failed     chan struct{}  // closed when this server can never lead
-	failure    error          // why; read it after failed is closed
-	stopped    error          // the error from stopping the last leadership; read it after campaigner is done
+	failure    error          // why it can never lead; valid once the channel failed is closed
+	stopped    error          // the error from stopping the last leadership; valid once campaigner is done
 }
 
 // New returns a server that doesn't listen yet, as soon as it leads or knows the leader. Errors
@@ -185,7 +185,7 @@ func (s *Server) AwaitLeader(ctx context.Context) error {
 }
 
 // noLeader returns an error that says why no scheduler leads. The reason is the error of the last
-// failed campaign, or cause if there is no such error.
+// failed campaign. If there is no such error, the reason is the argument.
 func (s *Server) noLeader(cause error) error {
 	if last := s.noElection.Load(); last != nil {
 		cause = *last

@@ -30,7 +30,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // url is the address that the server advertises. The tests connect in memory instead.
 const url = "http://127.0.0.1:2379"
 
-// testClusterID is the cluster id of the servers that run starts.
+// testClusterID is the cluster id of each server that the helper run starts.
 const testClusterID = 42
 
 func newMember() *server.Memory { return server.NewMemory(url) }

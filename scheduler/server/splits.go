@@ -74,7 +74,8 @@ func (l *leader) splitIDs(r region.Region, count int) ([]*pdpb.SplitID, error) {
 	return ids, nil
 }
 
-// ReportBatchSplit updates the view after a split, before the heartbeats of the new regions do.
+// ReportBatchSplit tells the scheduler about the regions that a split has made, so that it knows
+// them before their first heartbeats.
 func (s *Server) ReportBatchSplit(
 	_ context.Context, req *pdpb.ReportBatchSplitRequest,
 ) (*pdpb.ReportBatchSplitResponse, error) {
@@ -102,11 +103,11 @@ func (s *Server) ReportBatchSplit(
 // SplitRegions makes each key the start of a region. It asks the stores that lead the regions to
 // split them, and tries failed splits again.
 //
-// In a cluster for transactions, regions begin only at encoded keys, but a raw client may send any
-// bytes. So there each key is rounded up to the next encoded key.
+// In a cluster for transactions, regions begin only at keys in the memcomparable encoding, but a
+// raw client may send any bytes. So in such a cluster, each key is rounded up to an encoded key.
 //
-// The response has the ids of the new regions, and the percentage of the keys that are boundaries.
-// If no key is a boundary, the response has the error of the last attempt.
+// The response has the ids of the new regions, and the percentage of the keys that are now region
+// boundaries. If no key is a boundary, the response has the error of the last attempt.
 func (s *Server) SplitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest) (*pdpb.SplitRegionsResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {

@@ -54,7 +54,7 @@ func (l *leader) allocIDs(count uint64) (first uint64, err error) {
 	return l.ids.Take(count), nil
 }
 
-// skipIDs prevents the allocation of ids up to last.
+// skipIDs ensures that all ids allocated from now on are greater than the argument.
 func (l *leader) skipIDs(last uint64) error {
 	l.idsMu.Lock()
 	defer l.idsMu.Unlock()
@@ -177,9 +177,9 @@ func checkSize(s cluster.Store) error {
 	return err
 }
 
-// checkLabels refuses a label that is not one of the location labels, if there are any. With a
-// misspelt key, the store would seem to be in a zone of its own. A store may keep the labels that
-// it has. The caller holds mu.
+// checkLabels refuses a label whose key is not in the setting location-labels, unless that setting
+// is empty. With a misspelt key, the store would seem to be in a zone of its own. A label that the
+// store has registered before is always accepted. The caller holds mu.
 func (l *leader) checkLabels(s cluster.Store) error {
 	keys := l.balancer.Options().LocationLabels
 	old, _ := l.cluster.Store(s.ID) // without labels if the store is new
@@ -193,9 +193,9 @@ func (l *leader) checkLabels(s cluster.Store) error {
 	return nil
 }
 
-// updateMeta changes the cluster.Meta in three steps. It calls decide, with mu held for reading, to
-// get the change. It makes the change durable. Then it commits the change to l.cluster. Only one
-// change runs at a time.
+// updateMeta changes the cluster.Meta in three steps. It gets the change from the function decide,
+// with mu held for reading. It makes the change durable. Then it commits the change to l.cluster.
+// Only one change runs at a time.
 func (l *leader) updateMeta(decide func() (cluster.Change, error)) error {
 	l.metaMu.Lock()
 	defer l.metaMu.Unlock()
@@ -276,8 +276,9 @@ func (s *Server) StoreHeartbeat(
 	stats := toStats(req.GetStats())
 	stats.StoreReport = storeReport(ctx)
 	if stats.ClockMillis != 0 {
-		// The view of health compares the store's clock with now, which is ahead of the wall clock
-		// by lead. Add lead to the store's clock too, so that the two wall clocks are compared.
+		// The health check compares the store's wall clock with the time of l.clock, which may be
+		// ahead of the scheduler's wall clock. Move the store's time ahead by the same amount, so
+		// that the check sees the difference between the two wall clocks.
 		stats.ClockMillis += lead.Milliseconds()
 	}
 	l.mu.Lock()

@@ -28,7 +28,7 @@ type timestamps struct {
 	waiting map[uint64]chan<- tso.Effect // by request id: where its Grant or Reject goes
 }
 
-// newTimestamps continues at saved, the durable bound in milliseconds since 1970.
+// newTimestamps continues at the durable bound: the argument saved, in milliseconds since 1970.
 func newTimestamps(records Leadership, opts *Options, saved int64) *timestamps {
 	t := &timestamps{
 		records: records,
@@ -171,8 +171,8 @@ func (s *Server) Tso(stream grpc.BidiStreamingServer[pdpb.TsoRequest, pdpb.TsoRe
 }
 
 // handleStream calls handle for every message of a stream, until the client ends the stream, handle
-// fails, or ctx ends. ctx is the context of the server. Without it, a stream could delay the
-// shutdown of the server indefinitely.
+// fails, or ctx ends. The caller passes the server's context as ctx. Without it, a stream could
+// delay the shutdown of the server indefinitely.
 func handleStream[Req, Res any](
 	ctx context.Context, stream grpc.BidiStreamingServer[Req, Res], handle func(*Req) error,
 ) error {

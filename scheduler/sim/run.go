@@ -112,8 +112,8 @@ func (r *run) play(out io.Writer) (violations error) {
 	return violations
 }
 
-// passUntil lets time pass until end, in periods of ten seconds. The balancer patrols once in each
-// period, and every second while operators run.
+// passUntil lets time pass, in periods of ten seconds, until the run has lasted for the given time.
+// The balancer patrols once in each period, and every second while operators run.
 func (r *run) passUntil(end time.Duration) {
 	for r.elapsed() < end {
 		r.reportLoad()

@@ -18,8 +18,10 @@
 //
 //	  allocated         can be allocated without a write           not available yet
 //	───────────────┬──────────────────────────────────────┬───────────────────▶ physical
-//	            position                                saved
-//	                        when half is left: Persist{saved + more}, in the background
+//	       next timestamp                           durable bound
+//
+// A new bound is three seconds ahead. When half of that is used, Oracle saves the next bound in the
+// background.
 //
 // Oracle is a state machine without a clock, a disk or goroutines. The caller reports events with
 // the current time and carries out the returned effects:

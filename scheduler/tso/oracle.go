@@ -21,7 +21,7 @@ const (
 
 // Options of an Oracle. The zero value is a good default.
 type Options struct {
-	WindowMillis int64 // how far the saved bound is ahead of the position; default: DefaultWindowMillis
+	WindowMillis int64 // how far a new bound is ahead of the next timestamp; default: DefaultWindowMillis
 }
 
 // Oracle allocates timestamps. It is not safe for concurrent use.
@@ -45,9 +45,9 @@ type request struct {
 	count uint32
 }
 
-// New returns an Oracle that continues after earlier ones. saved is the greatest bound that one of
-// their Persist effects may have made durable, or 0 if there was none. The Oracle grants nothing
-// before it has saved a bound of its own.
+// New returns an Oracle that continues after earlier ones. The argument saved is the greatest bound
+// that one of their Persist effects may have made durable, or 0 if there was none. The Oracle
+// grants nothing before it has saved a bound of its own.
 func New(saved int64, opts Options) *Oracle {
 	if opts.WindowMillis <= 0 {
 		opts.WindowMillis = DefaultWindowMillis
@@ -119,8 +119,8 @@ func (o *Oracle) followClock(now int64) {
 	}
 }
 
-// serve grants the requests that fit below the durable bound, in order of arrival, and extends the
-// bound if the window is short.
+// serve grants the requests that fit below the durable bound, in order of arrival, and asks for a
+// new bound if one is needed.
 func (o *Oracle) serve() []Effect {
 	var effects []Effect
 	served := 0
