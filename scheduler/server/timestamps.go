@@ -15,7 +15,8 @@ import (
 	"tinykv/scheduler/tso"
 )
 
-// timestamps runs an Oracle: it supplies the current time, saves the bound and wakes the callers.
+// timestamps runs an Oracle: it supplies the current time, saves the upper bound below which the
+// Oracle may allocate, and wakes the callers.
 type timestamps struct {
 	records Leadership
 	opts    *Options
@@ -45,7 +46,8 @@ func newTimestamps(records Leadership, opts *Options, saved int64) *timestamps {
 // restart.
 func (t *timestamps) skip(ctx context.Context, millis int64) error {
 	t.clock.advance(millis + 1)
-	// One request may not be enough: the oracle doesn't jump ahead while it saves a bound.
+	// Request timestamps until one is high enough. The first may not be: while the oracle saves a
+	// bound, it stays below that bound, whatever the clock says.
 	for {
 		grant, err := t.get(ctx, 1)
 		if err != nil {

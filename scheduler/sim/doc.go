@@ -4,9 +4,9 @@
 //	go run ./scheduler/sim --svg mine.svg    24 stores, 480 regions, four hours
 //	go run ./scheduler/sim --full            1,000 stores, 100,000 regions, two days
 //
-// The stores are in racks of four zones. Sizes and flows of regions vary all the time. One event
-// follows the other: regions get hot, a store dies, 10 % more stores join, a rack fails, a store is
-// drained, and a table is deleted. The command fails unless all of this holds:
+// There are four zones, each with racks of stores. The sizes and the traffic of regions vary all
+// the time. One event follows the other: regions get hot, a store dies, 10 % more stores join, a
+// rack fails, a store is drained, and a table is deleted. The command fails unless all this holds:
 //
 //	S1  each order can be executed, and leaves a live majority (package balancetest)
 //	S2  after each event the cluster comes to rest, and each region has three live replicas in three zones
@@ -14,7 +14,7 @@
 //	S4  the events that add or remove stores together take at most 1.2 times the minimal number of replica moves;
 //	    with --full, this limit also holds for each of these events
 //
-// The same seed gives the same run. To save processor time, patrols are rarer than in a real
-// scheduler, and so are the heartbeats of idle regions. A copy of a region takes a few seconds,
-// whatever its size. Raft and the network are left out: package kv/sim has them.
+// The same seed gives the same run. To save processor time, the balancer looks for work less often
+// than in a real scheduler, and idle regions send fewer heartbeats. A copy of a region takes a few
+// seconds, whatever its size. Raft and the network are left out: package kv/sim has them.
 package main

@@ -1,4 +1,5 @@
-// A run: time passes, samples are taken, and the outcome of each event is checked.
+// A run: time passes, samples are taken, and the outcome of each event is checked. A phase is the
+// time from one event to the next. S2 to S4 are the conditions that doc.go lists.
 
 package main
 
@@ -15,7 +16,7 @@ import (
 )
 
 const (
-	// samplesPerPhase is how many samples are taken from one event to the next.
+	// samplesPerPhase is how many samples are taken in one phase.
 	samplesPerPhase = 120
 	// maxMoves is the limit of moves, relative to the minimum (S4), and maxDeviation limits how far
 	// a store's bytes may differ from the average (S3).
@@ -64,7 +65,8 @@ func (r *run) play(out io.Writer) (violations error) {
 	fmt.Fprintf(out, row, "event", "moves", "minimal", "ratio", "transfers", "regions", "GiB per store")
 	var made, needed int // the actual and the minimal moves, summed over the events with a known minimum
 	for i, e := range events {
-		// Play the event and its phase. Note how much work is done before the last tenth.
+		// Play the event and its phase. The cluster should be at rest in the last tenth of the
+		// phase, so record how much work was done before that.
 		movesBefore, transfersBefore := r.Moves, r.Transfers
 		end := time.Duration(i+1) * r.phase
 		minimal := e.apply(r)

@@ -28,8 +28,8 @@ var (
 	full  = size{stores: 1000, storesPerRack: 25, regions: 100_000, phase: 8 * time.Hour}
 )
 
-// event changes the cluster. It returns the minimal number of moves that the change needs, or 0 if
-// that is unknown.
+// event is a change of the cluster. Its function makes the change, and returns the minimal number
+// of replica moves that the change needs, or 0 if that is unknown.
 type event struct {
 	name  string
 	apply func(r *run) (minimal int)

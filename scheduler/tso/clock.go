@@ -16,7 +16,7 @@ const slewDivisor = 100
 // safe for concurrent use.
 type Clock struct {
 	set   int64 // the time to which the Clock was last set
-	setAt int64 // the value of elapsed at that moment
+	setAt int64 // the monotonic clock at that moment
 }
 
 // Now returns the later of two times. One is the wall clock. The other is the time to which the

@@ -10,9 +10,9 @@ import (
 const (
 	// MaxCount is the maximum count of one request. A grant never spans two milliseconds.
 	MaxCount = MaxLogical + 1
-	// DefaultWindowMillis is how far ahead the bound is saved. PD uses the same value. Under load,
-	// the bound is written every 1.5 seconds. After a restart, physical time jumps ahead by at most
-	// 3 seconds.
+	// DefaultWindowMillis is the default window: how far a newly saved bound is ahead of the next
+	// timestamp. PD uses the same value. Under load, the bound is written every 1.5 seconds. After
+	// a restart, physical time jumps ahead by at most 3 seconds.
 	DefaultWindowMillis = 3000
 	// maxWaiting limits the requests that wait for the disk. Clients batch requests, so a healthy
 	// scheduler doesn't reach it.
@@ -34,7 +34,7 @@ type Oracle struct {
 	logical  int64
 
 	saved  int64 // the durable bound; grants stay below it (T2)
-	saving int64 // the bound that is being saved, or 0; never less than saved (T3)
+	saving int64 // the bound that is being saved, or 0; never below the durable bound (T3)
 
 	waiting []request // in order of arrival; empty unless saving != 0
 	stopped bool
@@ -104,9 +104,9 @@ func (o *Oracle) Stop() []Effect {
 }
 
 // followClock advances the position to the wall clock. It ignores a clock that is behind the
-// position or after MaxPhysical. While a bound is being saved, the position stays below it:
-// otherwise, with a disk slower than the window, every bound would be outdated when it is saved,
-// and requests would wait forever (T5).
+// position or after MaxPhysical. While a bound is being saved, the position stays below that bound.
+// Otherwise, if each write took longer than the window, the position would pass every bound before
+// it became durable, and requests would wait forever (T5).
 func (o *Oracle) followClock(now int64) {
 	if now > MaxPhysical {
 		return
