@@ -151,7 +151,7 @@ func (t *transcript) parseMarked(line string) bool {
 		}
 		return true
 	case "--- SKIP:":
-		t.skips++ // also of a subtest: the code under test may get hold of a testing.T
+		t.skips++ // subtests count too: code under test that gets hold of a testing.T could skip them
 	case "--- FAIL:":
 		t.failed = append(t.failed, name)
 		if own {
@@ -170,8 +170,8 @@ func (t *transcript) begin() {
 	}
 }
 
-// reason looks at a line for what may explain a failure. It adds replay commands to t.replays, and
-// messages of the test to t.blocks.
+// reason collects the parts of a line that may explain a failure: a replay command goes to
+// t.replays, and a message of the test goes to t.blocks.
 func (t *transcript) reason(line string) {
 	if m := replayLine.FindStringSubmatch(line); m != nil && len(t.replays) < maxReplays {
 		t.replays = append(t.replays, strings.TrimSpace(m[1]))

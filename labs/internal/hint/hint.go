@@ -111,8 +111,7 @@ func (p *parser) begin(line string) error {
 	return nil
 }
 
-// open processes the first line of a tier. name is the name of the tier, and rest is the text after
-// the summary.
+// open processes the first line of the named tier. The argument rest is the text after </summary>.
 func (p *parser) open(name, rest string) error {
 	switch {
 	case len(p.hints) == 0:

@@ -68,7 +68,7 @@ func TestHandoutWithoutHints(t *testing.T) {
 	assert.Empty(t, hints)
 }
 
-// Each case replaces old by new in the valid handout. The error must contain want.
+// Each case replaces c.old by c.new in the valid handout. The error must contain c.want.
 func TestParseErrorsSayWhatIsWrong(t *testing.T) {
 	for name, c := range map[string]struct{ old, new, want string }{
 		"gap in numbers": {"Hint 1a.2", "Hint 1a.3", "line 27"},

@@ -129,7 +129,7 @@ func (b *Bug) changes(root string) (overlay.Files, error) {
 	return overlay.Apply(files, b.Edits)
 }
 
-// build compiles the tests of b.Package, with the bug, into the file program.
+// build compiles the tests of b.Package, with the bug. The argument program is the output file.
 func (b *Bug) build(ctx context.Context, root, program string) error {
 	changes, err := b.changes(root)
 	if err != nil {

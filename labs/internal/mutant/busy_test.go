@@ -10,8 +10,9 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// A test may fail only because the machine is busy, so the function confirmed repeats a doubtful
-// run. Each case lists the results of the successive runs, and the outcome that must count.
+// A busy machine can make a test fail, so a doubtful run is repeated. A run is doubtful if it fails
+// after a long wait for the machine ("late"), or is stopped before it has used up its time limit
+// ("starved"). Each case lists the results of the successive runs, and the outcome that must count.
 func TestBusyMachineKillsNoMutant(t *testing.T) {
 	type runs = []grade.TestResult
 	var (

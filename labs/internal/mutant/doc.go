@@ -1,12 +1,13 @@
 // Package mutant tests the graded tests: they must fail for wrong programs (mutants) and pass for
-// correct programs of another design (variants).
+// correct programs of another design (variants). Both are made by editing the reference, which is
+// the course's own solution.
 //
 //	labs/mutants/1a.toml    edits of the reference --> overlay --> tests of 1a --> killed or survived
 //	labs/variants/1a.toml   edits of the reference --> overlay --> tests of 1a --> accepted or rejected
 //
 // A mutant is a mistake that learners make. A test that fails for a mutant kills it. A mutant that
 // survives shows that a test is missing. A variant that is rejected shows a test that demands more
-// than the contract. The files are called the corpus, and each mutant or variant is an entry:
+// than the contract. The TOML files are called the corpus, and each mutant or variant is an entry:
 //
 //	[[mutant]]
 //	name = "batch_in_pieces"
@@ -25,10 +26,10 @@
 // Mechanical generates mutants: each function of a stage with one condition, operator or statement
 // changed. WrappedErrors generates a variant.
 //
-// Huntable selects the mutants that labs hunt plants for a learner to find.
+// Huntable selects the mutants that the command "labs hunt" can give to a learner to debug.
 //
-// The files of labs/bugs have the same form, with [[bug]]. Each entry takes the fix of a real bug
-// out, and names a test that searches with generated faults (Bug).
+// The files of labs/bugs have the same form, with [[bug]]. Each entry undoes the fix of a real bug,
+// and names a test that must find the bug again by generating random faults. See Bug.
 //
 // Invariants:
 //
@@ -36,8 +37,9 @@
 //  2. A mutant is killed if a test fails that passes on the reference. An edit that does not fit or
 //     does not compile is an error of the corpus, not a kill.
 //  3. Only the tests of its own stage run against an entry.
-//  4. A timeout is a kill only if the test has used up its own time (see package grade). A test
-//     that fails in real time after a long wait for the machine must fail a second time.
+//  4. A busy machine kills no mutant. A timeout is a kill only if the test has used up its limit
+//     apart from waits for a processor or the disk. If a test that uses the real clock fails after
+//     a long wait of that kind, it is run again, and the second result counts.
 //
 // Example:
 //

@@ -19,12 +19,13 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// excuses is the file that lists the mechanical mutants that no test of their stage can kill, with
-// the reasons.
+// excuses is the path of a file of excuses. An excuse names a mechanical mutant, and says why no
+// test of its stage can kill it.
 const excuses = "labs/mutants/mechanical.toml"
 
-// Mechanical returns mutants of a stage's entry points and helpers. Each has one of these changes:
+// Mechanical returns mutants of the functions in a stage's solution. Each has one of these changes:
 //
+//	in the solution                            in the mutant
 //	a condition, or an operand of && and ||    always true, or always false
 //	< and <=, > and >=                         the other one of the two
 //	+ and - between numbers                    the other one of the two
@@ -32,9 +33,9 @@ const excuses = "labs/mutants/mechanical.toml"
 //	a loop                                     ends after its first round
 //	true and false                             the other one of the two
 //
-// Some do not compile, because a variable is no longer used: Run reports them as Broken, which says
-// nothing about the tests. A survivor shows a clause of a contract that no test checks, or code
-// without effect.
+// Some mutants do not compile, because a variable is no longer used: Run reports them as Broken,
+// which says nothing about the tests. A survivor shows a clause of a contract that no test checks,
+// or code without effect.
 func Mechanical(tree overlay.Files, stage course.Stage) ([]Entry, error) {
 	solution, err := starter.Solution(tree, stage)
 	if err != nil {

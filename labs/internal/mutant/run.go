@@ -97,7 +97,8 @@ func Run(ctx context.Context, opts Options) ([]Result, error) {
 		}
 	}
 
-	// Build the common program, and check that it passes while no entry is active.
+	// Build the common program: it contains the reference and most entries, and an environment
+	// variable activates one entry. Check that the program passes while no entry is active.
 	if err := r.buildCommon(ctx, tree); err != nil {
 		return results, err
 	}
@@ -157,7 +158,7 @@ func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 			if changed == nil || excluded[i] {
 				continue
 			}
-			if fits := s.add(i+1, changed); fits { // the schemata number the entries from 1
+			if fits := s.add(i+1, changed); fits { // in s, the numbers of entries begin at 1
 				r.inCommon[i] = true
 			}
 		}
@@ -180,7 +181,7 @@ func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 			return fmt.Errorf("the tests of stage %s do not compile on the reference: %s", r.Stage.ID, buildErr)
 		}
 		for number := range found {
-			i := number - 1 // the schemata number the entries from 1
+			i := number - 1 // in s, the numbers of entries begin at 1
 			excluded[i] = true
 			if r.Entries[i].mechanical { // any other entry gets a build of its own
 				r.results[i].Status = Broken
@@ -289,8 +290,8 @@ func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 	}
 }
 
-// harmlessDelay is less than any limit that a graded test sets on the wall clock. So a wait for the
-// machine that is no longer than this can't be the cause of a failure.
+// harmlessDelay is less than any limit that a graded test sets on the wall clock. So if a test has
+// waited at most this long for a processor or the disk, the wait can't be the cause of its failure.
 const harmlessDelay = time.Second
 
 // confirmed runs a test, and repeats it if a busy machine may have caused its failure. The outcome

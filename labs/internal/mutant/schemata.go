@@ -21,9 +21,9 @@ import (
 // has the number i+1, because 0 selects the unchanged program.
 const activeEnv = "LABS_MUTANT"
 
-// Combine returns the changes that build all entries into one program. Without Selection the
-// program behaves like the unchanged tree. It is an error if an entry changes more than the bodies
-// of functions.
+// Combine returns the changes that build all entries into one program. The program behaves like the
+// unchanged tree unless its environment has a setting from Selection. It is an error if an entry
+// does more than change the bodies of functions and add functions.
 func Combine(tree overlay.Files, entries []Entry) (overlay.Files, error) {
 	s := newSchemata(tree)
 	for i, e := range entries {
@@ -66,12 +66,12 @@ func newSchemata(tree overlay.Files) *schemata {
 }
 
 // add adds entry number n with its changed files. It reports false, and adds nothing, if the entry
-// changes more than the bodies of functions.
+// does more than change the bodies of functions and add functions.
 func (s *schemata) add(n int, changed overlay.Files) bool {
 	var changes []functionCopy
 	var added []string
 	for _, file := range changed.Paths() {
-		// old and now are the file before and after the entry's edits.
+		// Parse the file as it is before the entry's edits, and as it is after them.
 		old, parsed := s.source(file)
 		now, err := parse(file, changed[file])
 		if !parsed || err != nil || old.rest != now.rest {
@@ -308,8 +308,9 @@ func unnamed(s *source, pos token.Pos) string {
 	return fmt.Sprintf("mutantArgument%d", s.fset.Position(pos).Offset)
 }
 
-// with returns the text of the file, in which each function in cases begins with a switch over its
-// cases. Unnamed parameters get names, so that a case can pass them on. Lines keep their numbers.
+// with returns the text of the file, with a switch at the start of some functions. The argument
+// maps the name of each such function to the cases of its switch. Unnamed parameters get names, so
+// that a case can pass them on. Lines keep their numbers.
 func (s *source) with(cases map[string][]string) []byte {
 	inserts := map[int]string{} // by offset
 	replaced := map[int]bool{}  // offsets of the blank identifiers that get a name

@@ -119,6 +119,7 @@ func shrinkFailure(t *testing.T, r *run, mutant *grade.Tests, name string) (size
 			continue
 		}
 		failed := mutant.Run(t.Context(), test)
+		// The simulator's report has the label "draw it:" before the command that replays a trace.
 		if len(failed.Traces) == 0 || !strings.Contains(failed.Message, "draw it:") {
 			continue
 		}

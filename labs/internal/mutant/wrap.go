@@ -11,10 +11,10 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// WrappedErrors returns the variant in which each function of the table wraps the errors that it
-// returns with %w. Only io.EOF stays as it is, because package io demands that. The caller sets the
-// variant's Stage. The edits are the same for all stages, because a stage's tests also run the
-// learner's code of earlier stages.
+// WrappedErrors returns a variant of all functions that a learner writes in the given stages. Each
+// function wraps its errors with %w. Only io.EOF stays as it is, because package io demands that.
+// The caller sets the variant's Stage. The edits are the same for all stages, because a stage's
+// tests also run the learner's code of earlier stages.
 func WrappedErrors(root string, table []course.Stage) (Entry, error) {
 	e := Entry{Kind: Variants, Name: "wrapped_errors", Why: "callers find a wrapped error with errors.Is and errors.As"}
 	for _, s := range table {
@@ -44,8 +44,9 @@ func WrappedErrors(root string, table []course.Stage) (Entry, error) {
 	return e, nil
 }
 
-// wrapErrors names the results of a function in text, and defers a call that wraps each result of
-// type error. text must equal the content of s up to the start of the function's body. For example,
+// wrapErrors edits one function in the text of a file: it names the results, and defers a call that
+// wraps each result of type error. The text may differ from s.content only after the opening brace
+// of that function. For example,
 //
 //	func Get() (int, error) {
 //

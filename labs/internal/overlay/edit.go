@@ -1,4 +1,4 @@
-// Edits of files, of which mutants and variants consist.
+// Edits of files. Package mutant uses them to make wrong or differently designed programs.
 
 package overlay
 
@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// Edit replaces a text that occurs exactly once in the file, or the whole file.
+// Edit replaces the text Old by New. Old must occur exactly once in File, unless Whole is set.
 type Edit struct {
 	File  string `toml:"file"`
 	Old   string `toml:"old"`

@@ -29,8 +29,8 @@ func (f Files) Has(path string) bool { return f[path] != nil }
 // Paths returns the paths in order, including the paths of deleted files.
 func (f Files) Paths() []string { return slices.Sorted(maps.Keys(f)) }
 
-// Over returns base with the changes f. Deletions remain recorded, so that the result can be
-// applied to another base.
+// Over returns a copy of base to which f is applied as a set of changes. Deletions remain recorded,
+// so that the result can be applied to another base.
 func (f Files) Over(base Files) Files {
 	result := maps.Clone(base)
 	if result == nil {

@@ -45,7 +45,7 @@ func MountIn(dir, root string, changes Files) (*Mounted, error) {
 	}
 
 	// The go command prints a path as absolute or as relative, whichever is shorter. Both forms
-	// contain the last element of dir, so origin looks for that element.
+	// contain the last element of dir, so the pattern m.origin looks for that element.
 	treePrefix := filepath.Join(filepath.Base(dir), "tree") + string(filepath.Separator)
 	m := &Mounted{
 		JSON:   filepath.Join(dir, "overlay.json"),

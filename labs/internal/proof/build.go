@@ -25,9 +25,11 @@ import (
 // checkStarter runs go vet on one starter that has the stubs of all of p.Stages, tests included.
 // Then it compiles that starter with the outlines of these stages.
 //
-// One starter is enough, because every other starter consists of the same stubs and of files of the
-// reference. Exported declarations stay, so only the packages of the stages can break. An outline
-// only adds code that nothing calls, so the other checks hold with and without it.
+// This one starter is enough: a learner who begins at a later stage gets some of the same stubs,
+// and otherwise files of the reference. Only the packages of the stages are checked. Other packages
+// can't break, because a starter keeps all exported declarations.
+//
+// An outline only adds code that nothing calls, so the other checks need not be repeated with it.
 func checkStarter(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	if s.ID != p.Stages[0].ID {
 		return nil, nil // the call for the first stage has checked all stages
@@ -82,8 +84,8 @@ func (p *prover) goCommand(
 	return nil, fmt.Errorf("run go %s: %w", verb, err)
 }
 
-// checkRed runs the stage's tests with stubs for its functions. The other stages are the
-// reference's, as when a learner's code is graded.
+// checkRed runs the stage's tests with stubs for its functions. The code of the other stages comes
+// from the reference.
 func checkRed(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	stubs, err := starter.Stubs(p.Reference, s)
 	if err != nil {
@@ -144,7 +146,7 @@ func checkFirst(ctx context.Context, p *prover, s course.Stage) ([]string, error
 			continue
 		}
 
-		// rest is the stage with only the functions that remain stubs.
+		// Make a copy of the stage that lists only the functions that remain stubs.
 		rest := s
 		rest.Functions = slices.Clone(s.Functions)
 		for _, w := range words {
@@ -201,8 +203,8 @@ func checkSteps(ctx context.Context, p *prover, s course.Stage) (problems []stri
 	return problems, nil
 }
 
-// figureTolerance is the fraction by which the reference may differ from the figure that the board
-// shows for it.
+// A test with a budget states what the reference costs. figureTolerance is the fraction by which
+// the measured cost of the reference may differ from that number.
 const figureTolerance = 0.03
 
 // checkGreen runs the stage's tests on the reference. Each test must pass. A test with a budget
@@ -239,8 +241,8 @@ func passes(t grade.TestResult) string {
 	return ""
 }
 
-// runTests runs the graded tests of a stage with changes laid over the reference. problem returns
-// what is wrong with a result, or "".
+// runTests runs the graded tests of a stage with changes laid over the reference. The argument
+// problem is called with each result, and returns what is wrong with it, or "".
 func (p *prover) runTests(ctx context.Context, changes overlay.Files, s course.Stage,
 	problem func(grade.TestResult) string,
 ) (problems []string, err error) {

@@ -3,22 +3,25 @@
 //
 // The reference is the tree with all solutions. The starter has stubs in their place, and a
 // workspace is a learner's copy of the starter. The table lists the stages (package course).
+// A stub's doc comment is its contract. A helper is a declaration that only the solution needs, so
+// the starter lacks it. An outline adds the helpers as stubs. In an optimization (project 5), the
+// stubs work but are slow, and tests compare their cost with a budget. A mutant is the solution
+// with a deliberate mistake.
 //
 // Checks of each stage, in a copy of the reference:
 //
-//	table       the table lists exactly the Test functions of the stage's directory; each stub has a contract, and from
-//	            project 2 on is an entry point
-//	handout     the files and functions that it names exist; it names each stub and no helper, and has the
+//	table       the table lists exactly the Test functions of the stage's directory; each stub has a contract; except
+//	            in project 1 and in optimizations, no stub is called by the stage's own functions alone
+//	handout     the files and functions that the handout names exist; it names each stub and no helper, and has the
 //	            usual sections and hints
-//	secret      no file of the stage's workspace contains the body of one of its functions
-//	starter     once for all stages to check: their packages vet with stubs, and compile with the outlines
-//	red         with stubs for this stage alone, each of its tests fails at a stub; a slow version misses each budget,
-//	            and passes all other tests
+//	secret      no file of the stage's workspace contains the solution of one of the stage's functions
+//	starter     the stages' packages pass go vet with stubs, and compile with the outlines; runs once for all stages
+//	red         with stubs for this stage alone, each of its tests fails at a stub; in an optimization, the slow stubs
+//	            miss each budget, and pass all other tests
 //	empty       with functions that do nothing and return zero values, no test passes; not for project 5
 //	first       the handout's first test needs only the functions that the handout names before that test
-//	steps       if the handout has a table with a test for each function: each test passes with the functions up to its
-//	            row
-//	green       on the reference, the stage's tests pass, and measure the figures that the board shows for it
+//	steps       if the handout lists a test for each function: each test needs only the functions up to its row
+//	green       on the reference, the stage's tests pass, and it costs what the tests with a budget say it costs
 //	commands    in a workspace, each command of the handout does what the handout says
 //	play        in a workspace where the stages up to this one are solved, make play prints what the handout shows
 //	failures    in a workspace with each of three mutants, the failing run prints at most 60 lines; each path in them
@@ -44,7 +47,7 @@
 //	```console with=NAME       with the optimization NAME turned on
 //	```console mistake=NAME    with the stage's mutant NAME
 //
-// Package xref checks that the mutants and variants compile, and that the names in all pages exist.
-// Package mutant checks the graders: wrong programs must fail, and correct programs of another
-// design must pass.
+// Package mutant checks the graded tests: mutants must fail, and variants (correct programs of
+// another design) must pass. Package xref checks that the mutants and variants compile, and that
+// the names in all pages exist.
 package proof

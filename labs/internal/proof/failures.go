@@ -1,5 +1,5 @@
-// The check of failing runs. It grades wrong programs and follows the output as a learner would:
-// each printed path must exist, and each printed command must work.
+// The check of failing runs. It grades wrong programs (mutants) and follows the output as a learner
+// would: each printed path must exist, and each printed command must work.
 
 package proof
 
@@ -22,7 +22,7 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// wrongPrograms is how many mutants of a stage are followed.
+// wrongPrograms is how many mutants of a stage this check grades.
 const wrongPrograms = 3
 
 var (
@@ -34,11 +34,11 @@ var (
 	printedCommand = regexp.MustCompile(`(?:: +|  )((?:make|go run|go test) \S.*?)(?:  +\(.*)?$`)
 	// repeatsFailure matches the commands that must show the same failure again.
 	repeatsFailure = regexp.MustCompile(`^(make project|make replay|go test)`)
-	// interactive matches the commands that don't end by themselves. follow runs them with
+	// interactive matches the commands that don't end by themselves. They are run with
 	// --dry-run, so that make only prints their recipes.
 	interactive = regexp.MustCompile(`^make (watch|debug) `)
-	// shownFailure matches the row "  ✗ TestGet ..." of the failure that the output shows in full.
-	// Its group is the next line, which is the first line of the failure's message.
+	// The grader shows one failure in full, and only names the others. shownFailure matches the row
+	// "  ✗ TestGet ..." of that failure. Its group is the next line, which begins the message.
 	shownFailure = regexp.MustCompile(`(?m)^  ✗ Test\w+ .*\n +(?:crashed: )?(.*)`)
 	// varying matches the parts of such a first line that may differ between two runs: a leading
 	// word with a colon, such as the name of a subtest, and all numbers.
@@ -124,9 +124,12 @@ type follower struct {
 	problems    []string
 }
 
-// gradeSeededTests runs failed seeded tests alone: one generated test and one simulation for the
-// whole stage. Such tests print files and commands of their own. A run of all tests doesn't show
-// those, because it shows a simpler failure.
+// gradeSeededTests runs failed tests that use a random seed, each with a command of its own. Such a
+// test prints further paths and commands. A run of all tests doesn't show these, because it shows a
+// simpler failure.
+//
+// There are two kinds of seeded tests: generated tests, which the name of the test marks, and
+// simulations. Only one test of each kind is run, over all mutants of the stage.
 func (f *follower) gradeSeededTests(ctx context.Context, s course.Stage) error {
 	last, err := report.ReadLast(f.dir)
 	if err != nil {
@@ -161,9 +164,9 @@ func (f *follower) grade(ctx context.Context, command string) {
 	f.follow(ctx, command, output, m[1])
 }
 
-// follow checks the output of a failing command, and runs each command that the output names.
-// failure is the first line of the failure's message. A command that repeats the test must show the
-// same failure, and its output is followed in turn. Any other command must succeed.
+// follow checks the output of a failing command, and runs each command that the output names. The
+// argument failure is the first line of the failure's message. A command that repeats the test must
+// show the same failure, and its output is followed in turn. Any other command must succeed.
 func (f *follower) follow(ctx context.Context, command, output, failure string) {
 	if n := strings.Count(output, "\n"); n > report.ScreenLines {
 		f.report(command, fmt.Sprintf("prints %d lines, more than %d", n, report.ScreenLines), output)
@@ -220,7 +223,7 @@ func shows(output, failure string) bool {
 			return false
 		}
 	}
-	// The number of a violated invariant must not vary.
+	// The loop has ignored all numbers, but the number of a violated invariant must be the same.
 	rule := regexp.MustCompile(`INV-\w+\.\d+ `).FindString(failure)
 	return strings.Contains(output, rule)
 }

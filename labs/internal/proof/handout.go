@@ -106,8 +106,8 @@ func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []stri
 		problems = append(problems, fmt.Sprintf("%s:%d: ", s.Handout, line)+fmt.Sprintf(format, args...))
 	}
 
-	// Check the names. This loop reports helpers with lower-case names, which count only in inline
-	// code. helpersIn reports the other helpers, wherever their names occur.
+	// Check the names. A helper's name in lower case may also be an English word, so it counts only
+	// in inline code, which this loop checks. helpersIn finds the other helpers anywhere in a text.
 	for _, w := range words {
 		unqualified := w.text[strings.LastIndex(w.text, ".")+1:]
 		name := strings.TrimSuffix(unqualified, "()")
@@ -198,7 +198,8 @@ func (p *prover) starterNames() (*nameTable, error) {
 		}
 	}
 
-	// If given code in the stages' packages declares the same name, a text may use that name.
+	// The starter's version of those packages may declare something else with a helper's name. Then
+	// a handout or a comment may use that name.
 	tree = maps.Clone(tree)
 	maps.DeleteFunc(tree, func(file string, _ []byte) bool { return !dirs[path.Dir(file)] })
 	given := xref.DeclarationsOf(tree)

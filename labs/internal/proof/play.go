@@ -52,8 +52,9 @@ func (p *prover) sessions(s course.Stage) (list []session) {
 	return list
 }
 
-// playground is a workspace whose program contains the mistakes of all handouts, so that it is
-// built once. An environment variable selects one of them.
+// playground is the workspace in which the sessions run. A session may show the effect of a mistake
+// in the code. The workspace's program contains all these mistakes, so that they need no builds of
+// their own. An environment variable turns one mistake on.
 type playground struct {
 	dir      string
 	mistakes []mutant.Entry
@@ -197,8 +198,8 @@ func unmatched(output, expected []string) string {
 	return ""
 }
 
-// matches reports whether a line of the output has the words of the expected line want. A "…" at
-// the end of want matches the rest of the line.
+// matches reports whether a line of the output has the same words as the expected line. A "…" at
+// the end of the expected line matches all remaining words.
 func matches(line, want string) bool {
 	got, words := strings.Fields(line), strings.Fields(want)
 	// The handout shows a terminal, where an error begins with "error:". The shell reads from a

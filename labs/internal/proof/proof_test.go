@@ -55,8 +55,8 @@ func TestSoundCourseHasNoProblems(t *testing.T) {
 	assert.Empty(t, left)
 }
 
-// While 1a is tested, 1b comes from the reference, so a test of 1a may call it. That test still
-// fails, because 1b calls a stub of 1a.
+// While 1a is tested, the code of 1b comes from the reference, so a test of 1a may call that code.
+// With stubs for 1a the test still fails, as the check "red" demands, because 1b calls a stub.
 func TestGradedTestsMayUseLaterStages(t *testing.T) {
 	tree, table := small(t)
 	edits := []overlay.Edit{{File: addTest, Old: "a.Add(1, 2); got != 3", New: "a.Double(1); got != 2"}}
@@ -309,7 +309,7 @@ func TestParseHandout(t *testing.T) {
 	blocks, words := parseHandout("a `b` and `c d`\n```sh  fails\nx `y`\n```\n  ````go\n```\n````\n`e`\n```sh\nopen")
 	want := []block{{3, "sh fails", "x `y`\n"}, {6, "go", "```\n"}, {10, "sh", "open"}}
 	assert.Equal(t, want, blocks)
-	// The numbers in want and below are line numbers.
+	// The numbers in the expected blocks and words are line numbers.
 	assert.Equal(t, []word{{1, "b"}, {1, "c d"}, {8, "e"}}, words)
 }
 

@@ -120,8 +120,9 @@ func testFunctions(files overlay.Files) ([]string, error) {
 // chance.
 const minSecretTokens = 20
 
-// checkSecret searches what a workspace hands out for the bodies of the stage's functions. It
-// searches the workspace that begins with this stage, because that one hands out the most code.
+// checkSecret checks that no file of a learner's workspace contains the solution of one of the
+// stage's functions. A learner who begins at a later stage gets that solution anyway. Of the other
+// workspaces, the one that begins with this stage has the most code, so only that one is searched.
 func checkSecret(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	stubs, err := p.stubsFrom(s)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 // Line is a stage on the board.
 type Line struct {
 	Stage, Title      string
-	Given             bool // the reference implements it, so its points do not count unless some were earned
+	Given             bool // the learner got its solution; it is in the sum only if Points > 0
 	Points, MaxPoints int
 	Passed, Tests     int // the number of tests that passed, and the number of all tests
 	Duration          time.Duration
@@ -61,7 +61,7 @@ func state(s grade.StageResult) string {
 	return fmt.Sprintf("%d of %d tests", s.PassedTests(), len(s.Tests))
 }
 
-// fromReference is the state of a given stage.
+// fromReference is the Line.State of a stage that has Line.Given set.
 const fromReference = "from the reference"
 
 // MarkGiven marks the lines of the stages that the learner need not implement.
@@ -188,8 +188,8 @@ func align(col int) lipgloss.Position {
 	return lipgloss.Left
 }
 
-// stateColour returns the colour of a line's points and state: good if the stage has passed, todo
-// if it has partly passed, is not implemented or has not run, and otherwise bad.
+// stateColour returns the colour of a line's points and state. It is s.good if the stage has
+// passed; s.todo if it has partly passed, is not implemented or has not run; and otherwise s.bad.
 func (s style) stateColour(l Line) lipgloss.Style {
 	switch {
 	case l.Tests > 0 && l.Passed == l.Tests:
@@ -206,7 +206,7 @@ func Summary(w io.Writer, r *grade.Report) error {
 	st := newStyle(w)
 	var b strings.Builder
 	if functions, called := unimplemented(r); len(functions) > 0 {
-		title := "Still slow" // if all of them are stubs of optimizations, which work
+		title := "Still slow" // if all functions belong to optimizations, whose stubs work but are slow
 		if called || slices.ContainsFunc(r.Stages, hasStubs) {
 			title = "Not implemented"
 		}

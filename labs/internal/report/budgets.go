@@ -1,4 +1,5 @@
-// The board of budgets: the learner's costs beside the reference's and the physical limit.
+// A table of the costs that tests have measured. Each cost stands beside its budget, the cost of
+// the course's solution, and the limit that no implementation can beat.
 
 package report
 
@@ -13,8 +14,8 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// budgetBoard writes the figures of a report, if it has any, in a table that is not wider than
-// columns.
+// budgetBoard writes the measured costs of a report, if it has any, as a table. The argument
+// columns is the greatest width in characters.
 func budgetBoard(w io.Writer, r *grade.Report, columns int) error {
 	st := newStyle(w)
 	var rows [][]string

@@ -1,16 +1,17 @@
 // Package report presents the results of graded tests to people and to programs.
 //
-//	grade.Event --> Progress          results in the order of the course
-//	grade.Report -> Summary, Board    stubs, points of each stage
-//	             -> JSON              schema/report.schema.json
-//	             -> JUnit             XML for CI systems
-//	             -> Gradescope        results.json, schema/gradescope.schema.json
-//	             -> Last              .labs/results.json: the last result of each test
+//	input           written by        output
+//	grade.Event     Progress          results in the order of the course
+//	grade.Report    Summary, Board    functions that are still stubs, points of each stage
+//	grade.Report    JSON              see schema/report.schema.json
+//	grade.Report    JUnit             XML for CI systems
+//	grade.Report    Gradescope        results.json; see schema/gradescope.schema.json
+//	grade.Report    Last              .labs/results.json: the last result of each test
 //
 // Invariants:
 //
 //  1. All formats state the same points.
-//  2. Tests of hidden packs do not appear in what Gradescope shows to learners, nor in Last.
+//  2. An instructor's hidden tests appear neither in what Gradescope shows to learners nor in Last.
 //  3. Without a terminal, or with NO_COLOR set, the output has no control characters.
 //  4. A failure shows its reason first, then the command that runs the test again. The complete
 //     output is in a file.

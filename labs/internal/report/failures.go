@@ -19,8 +19,9 @@ const (
 	// TrailerLines counts the lines that a command may print after a failure: the next steps, and
 	// make's error.
 	TrailerLines = 6
-	// otherLines counts the lines of a stage apart from the message and the names: the heading, two
-	// counts, the failure's row, its commands and its file.
+	// otherLines counts what a stage prints besides the failure's message and the names of the
+	// other failed tests: the heading, the numbers of passed and of unimplemented tests, the
+	// failure's row, two commands that repeat it, and the name of the file with its output.
 	otherLines   = 7
 	namesColumns = 100 // the width of a list of names, unless the terminal is wider
 )
@@ -107,7 +108,7 @@ func (p *Progress) printNames(b *strings.Builder, names []string, lines int) {
 // beginning, which names the rule, and its end, which has the last steps and what was expected.
 func Shorten(message string, lines int) string {
 	const head = 6                       // the lines to keep of the beginning
-	const least = 16                     // a lower limit for lines
+	const least = 16                     // a smaller value of the argument lines counts as this one
 	tail := max(lines, least) - head - 1 // one line says how many lines are left out
 	return fold(message, head, tail)
 }

@@ -36,8 +36,8 @@ type gradescopeTest struct {
 // Gradescope writes the report as results.json for Gradescope's autograder
 // (gradescope.schema.json). Tests of hidden packs have the visibility "hidden", and no other text
 // mentions them. The notices are one more hidden test, without points. If r.NotGraded is set,
-// nothing is written, because the service treats an empty file as a failure of the autograder and
-// not as 0 points.
+// nothing is written. Gradescope takes the empty file as a failure of the autograder, so the
+// learner does not get 0 points for a fault of the machine.
 func Gradescope(w io.Writer, r *grade.Report) error {
 	if r.NotGraded != "" {
 		return nil

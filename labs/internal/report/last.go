@@ -1,5 +1,5 @@
-// Last: the last result of each test, in .labs/results.json. labs status prints them, and labs
-// watch runs the failed tests first.
+// Last: the last result of each test, in .labs/results.json. The command "labs status" prints these
+// results, and "labs watch" uses them to run the failed tests first.
 //
 //	{"format": 1, "tests": {"1a": {"TestGet": {"points": 5, "max_points": 5, "outcome": "passed", "seconds": 0.1,
 //	                                           "sources": "0f3a...", "at": "2026-01-02T15:04:05Z"}}}}
@@ -60,8 +60,8 @@ func ReadLast(root string) (*Last, error) {
 	return last, nil
 }
 
-// Add records the results of a run. sources contains the fingerprint of each stage before the run.
-// Tests that were not run keep their older result.
+// Add records the results of a run. The argument sources has the grade.Fingerprint of each stage
+// from before the run. Tests that were not run keep their older result.
 func (l *Last) Add(r *grade.Report, sources map[string]string, now time.Time) {
 	for s, t := range r.Each {
 		if t.Outcome == grade.NotRun || s.Hidden {
@@ -106,7 +106,7 @@ func (l *Last) Passed(s course.Stage) bool {
 	return true
 }
 
-// Lines returns a line for each stage. sources returns the current fingerprint of a stage.
+// Lines returns a Line for each stage. The argument sources returns a stage's current fingerprint.
 func (l *Last) Lines(stages []course.Stage, sources func(course.Stage) string) []Line {
 	var lines []Line
 	for _, s := range stages {

@@ -53,7 +53,7 @@ type Progress struct {
 	failed  map[string]string // by stage, the compiler's messages
 	hangs   map[string]string // by stage, why the program hangs before its first test
 	running []string          // the names of the running tests
-	status  string            // replaces running in the last line while a stage is being built
+	status  string            // while a stage is being built, the last line shows this instead of those names
 	began   time.Time
 	stop    chan struct{} // closed to end redraw
 	stopped sync.WaitGroup
@@ -78,8 +78,8 @@ func (s *section) complete() bool {
 	return !slices.ContainsFunc(s.results, func(t grade.TestResult) bool { return t.Outcome == "" })
 }
 
-// NewProgress begins the output of a run over the tests that selected returns true for; nil selects
-// all.
+// NewProgress begins the output of a run. The argument selected reports whether the test of a given
+// name is part of the run; nil selects all tests.
 func NewProgress(w io.Writer, stages []course.Stage, selected func(string) bool, opts ProgressOptions) *Progress {
 	p := &Progress{
 		opts: opts, style: newStyle(w), w: w, failed: map[string]string{}, hangs: map[string]string{},
@@ -308,7 +308,8 @@ func (p *Progress) save(t grade.TestResult) string {
 	return p.opts.Saved(t.Stage, t.Test, t)
 }
 
-// printReplays prints the commands that run a failed test again. faint prints one labelled line.
+// printReplays prints the commands that run a failed test again. It calls the argument faint to
+// print each line.
 func printReplays(t grade.TestResult, faint func(label, text string)) {
 	for _, replay := range t.TestReplays {
 		if !strings.Contains(t.Message, replay) {
