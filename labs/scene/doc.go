@@ -6,18 +6,22 @@
 //	Figure ── HTML ─► the book, and the page of make scenes
 //
 // A script has the form of the scripts of package rafttest. A line that begins with > is a command.
-// Lines that begin with # are the sentence of a step, which lasts until the next sentence.
+// A line that begins with # is a sentence for the reader. A step is one sentence, and the commands
+// that follow it. The other kinds of lines are:
 //
 //	title: A split vote
 //	player: raft           the notation of the commands: see the program in directory play
 //	hide: Heartbeat|Vote   leaves out the messages that match, until the next such line
-//	wrong: 2aa/NAME WHAT   the following steps run on that mutant; WHAT says what it does wrong
-//	right:                 the following steps run on the reference, instead of the wrong ones
+//	wrong: 2aa/NAME WHAT   the following steps run on the mutant NAME, a wrong solution of stage 2aa;
+//	                       WHAT says what it does wrong
+//	right:                 the following steps run on the correct solution, and continue from the
+//	                       state before "wrong:"
 //
 // Invariants:
 //
 //  1. The same script and the same code give the same bytes.
 //  2. A figure shows behaviour only, so a learner may see it before solving the stage.
-//  3. Two runs are compared by their rows. Correct programs may send different messages.
+//  3. Two runs of a script are compared only by the state after each step, because correct programs
+//     may send different messages.
 //  4. The package imports nothing of the product, so it works while a learner's code doesn't.
 package scene

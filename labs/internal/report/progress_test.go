@@ -1,5 +1,5 @@
 // Tests of Progress, Summary and Last. Many use the report that sample returns (report_test.go).
-// Its stage 1a has a test for each outcome but "not built". Only the first of them passes.
+// In that report, stage 1a has one test for each outcome except "not built". Only TestRight passes.
 
 package report_test
 
@@ -22,7 +22,8 @@ import (
 	"tinykv/labs/internal/report"
 )
 
-// shown is the table's entry for stage 1a of sample, without the test that never begins.
+// shown describes stage 1a of the sample report as the course would. It leaves out the test whose
+// outcome is "never began".
 var shown = []course.Stage{{ID: "1a", Title: "The engine", Tests: []course.Test{
 	{Name: "TestRight", Points: 5},
 	{Name: "TestWrong", Points: 4},
@@ -45,7 +46,8 @@ const plainProgress = `1a  The engine
       TestLate TestBoom
 `
 
-// The results arrive in another order. A stage is printed as soon as its results are known.
+// The results arrive shuffled, and must be printed in the order of the course. A stage is printed
+// as soon as all its results are known.
 func TestProgressIsInTheOrderOfTheCourse(t *testing.T) {
 	r := sample()
 	var out bytes.Buffer
@@ -147,7 +149,7 @@ func TestFinishedStageStaysFinishedAfterAFailure(t *testing.T) {
 }
 
 // An output that is not a terminal counts as 80 columns wide. Each case has the stubs that a test
-// called, and the end of the test's row. The longest list of stubs is cut.
+// called; its key is the expected end of the test's row. The longest list of stubs is cut.
 func TestProgressFitsTheTerminal(t *testing.T) {
 	for want, stubs := range map[string][]string{
 		"0/2  needs walk\n":                        {"walk in kv/engine/badger/scan.go"},
@@ -303,7 +305,7 @@ func TestLastResultsAreStored(t *testing.T) {
 	sources := func(course.Stage) string { return "then" }
 	line := last.Lines(shown, sources)[0]
 	assert.Equal(t, "not run yet", line.State)
-	assert.Equal(t, 16, line.MaxPoints) // the sum of the points in shown
+	assert.Equal(t, 16, line.MaxPoints) // the sum of the points of the six tests
 
 	// Store a run, and read it back.
 	last.Add(sample(), map[string]string{"1a": "then"}, time.Unix(1, 0))

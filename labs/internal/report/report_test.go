@@ -90,7 +90,7 @@ func schema(t *testing.T, name string) *jsonschema.Schema {
 	return s
 }
 
-// text returns what the function write prints for the report.
+// text returns the report in the format that the argument write produces.
 func text(t *testing.T, write func(io.Writer, *grade.Report) error, r *grade.Report) string {
 	t.Helper()
 	var b bytes.Buffer

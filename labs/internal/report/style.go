@@ -117,8 +117,8 @@ func indent(text, prefix string) string {
 	return prefix + strings.ReplaceAll(strings.TrimRight(text, "\n"), "\n", "\n"+prefix)
 }
 
-// fold keeps the first head lines and the last tail lines of a text, and replaces the lines between
-// them by one line with their number. It also cuts long lines.
+// fold replaces the middle of a text by a line that says how many lines are left out. The arguments
+// head and tail are the numbers of lines to keep before and after. fold also cuts long lines.
 func fold(text string, head, tail int) string {
 	all := strings.Split(text, "\n")
 	for i, line := range all {

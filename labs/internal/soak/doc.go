@@ -1,12 +1,14 @@
 // Package soak runs the seeded tests of a stage with thousands of seeds. A span is a range of
 // consecutive seeds of one test, which one process runs.
 //
-//	tests x seeds -- take a span --> one process: -seed=A -seeds=N
-//	     ^                              |
-//	     |                              +-- passed: the span is done
-//	     |                              +-- failed with seed S: the seeds before S are done;
-//	     |                              |   S alone and the rest are queued
-//	     +------------------------------+-- crashed without naming a seed: both halves are queued, down to a single seed
+// What happens next depends on how the process ends:
+//
+//   - It passes: the span is done.
+//   - It fails and names the seed S: the seeds before S are done. Two new spans are queued, one for
+//     S alone, and one for the seeds after S.
+//   - It fails without naming a seed, as in a crash: each half of the span is queued as a new span.
+//
+// When a span of a single seed fails, that failure is reported.
 //
 // Invariants:
 //
@@ -14,8 +16,8 @@
 //  2. Each failure is reported once, with the seed that causes it, even if the process crashed or
 //     hung. The reported output comes from a rerun of this seed alone, if there was time for the
 //     rerun and it failed too.
-//  3. A test that has failed Options.MaxFailures times, or that calls a stub, is given up.
-//  4. When ctx is cancelled, Run returns the seeds that have been run.
+//  3. A test that has failed Options.MaxFailures times, or that calls a stub, gets no more seeds.
+//  4. When ctx is cancelled, Run returns the result of the seeds that have been run.
 //
 // Example:
 //

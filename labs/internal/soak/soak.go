@@ -44,7 +44,7 @@ type Failure struct {
 	Result grade.TestResult
 }
 
-// Options describe a run. Tests, RunSpan, and Seeds or For are required.
+// Options describe a run. The fields Tests and RunSpan are required, and one of Seeds and For.
 type Options struct {
 	Tests       []course.Test
 	First       uint64        // the first seed; default 1
@@ -54,8 +54,8 @@ type Options struct {
 	MaxFailures int           // a test is given up after so many failures; default 5
 
 	RunSpan func(ctx context.Context, span Span) grade.TestResult // runs a span in a process of its own
-	// Failed is called with each failure, Progress after each span. Calls do not overlap. Both may
-	// be nil.
+	// Failed is called with each failure. Progress is called after each span. Calls do not overlap.
+	// Both functions may be nil.
 	Failed   func(Failure)
 	Progress func(Result)
 }
@@ -73,8 +73,8 @@ type Result struct {
 // Good reports whether all seeds have run, and none failed.
 func (r Result) Good() bool { return r.Failures == 0 && !r.Interrupted }
 
-// Run runs the seeds. It returns when all have run, For is over, every test is given up, or ctx is
-// cancelled.
+// Run runs the seeds. It returns when all have run, the time opts.For has passed, every test is
+// given up, or ctx is cancelled.
 func Run(ctx context.Context, opts Options) Result {
 	r := newRun(opts)
 	// When ctx is cancelled, wake the workers that wait in take.
@@ -130,7 +130,9 @@ type progress struct {
 	givenUp bool
 
 	failures int
-	suspects map[uint64]grade.TestResult // seeds that failed in a longer span, and are not reported yet
+	// A suspect is a seed that has failed in a span of several seeds, and that waits to run again
+	// before it is reported. The value is the result of that span.
+	suspects map[uint64]grade.TestResult
 }
 
 func newRun(opts Options) *run {
@@ -231,7 +233,7 @@ func (r *run) finish(ctx context.Context, span Span, result grade.TestResult, to
 	switch result.Outcome {
 	case grade.Passed:
 		suspects := r.failSuspectsIn(p, span)
-		r.result.Done += span.Seeds - suspects // failedWith has counted the suspects
+		r.result.Done += span.Seeds - suspects // failSuspectsIn has added the suspects to Done
 		if suspects == 0 {
 			p.rate = float64(span.Seeds) / took.Seconds()
 		}
@@ -248,8 +250,8 @@ func (r *run) finish(ctx context.Context, span Span, result grade.TestResult, to
 	}
 }
 
-// failed reports the failure of a span of one seed, or splits and requeues a longer span to find
-// the failing seed.
+// failed handles a span that has failed. If the span has one seed, the failure is reported. A
+// longer span is split and queued again, to find the failing seed.
 func (r *run) failed(p *progress, span Span, result grade.TestResult) {
 	seeds := seedsOf(result, span)
 	switch {
@@ -287,9 +289,9 @@ func (r *run) failedWith(p *progress, seed uint64, result grade.TestResult) {
 	}
 }
 
-// failSuspectsIn is called for a span that has passed. It reports each suspect in the span as a
-// failure, and returns their number. Such a seed has failed once and passed once, so the test is
-// not deterministic.
+// failSuspectsIn is called for a span that has passed. A suspect in that span has failed earlier
+// and passed now, so the test is not deterministic. failSuspectsIn reports each such seed as a
+// failure, and returns their number.
 func (r *run) failSuspectsIn(p *progress, span Span) uint64 {
 	var again []uint64
 	for seed := range p.suspects {

@@ -60,7 +60,7 @@ func (fake *fakeTests) runSpan(ctx context.Context, span Span) grade.TestResult 
 	return grade.TestResult{Outcome: grade.Passed}
 }
 
-// count records that the seeds from first up to end, exclusive, passed.
+// count records that the seeds in [first, end) passed.
 func (fake *fakeTests) count(test course.Test, first, end uint64) {
 	fake.mu.Lock()
 	defer fake.mu.Unlock()
@@ -174,7 +174,8 @@ func TestRunEndsAtItsTimeLimitOrWhenCancelled(t *testing.T) {
 	})
 }
 
-// Seeds 25 and 30 fail in every run. Seed 70 fails only once, in a run together with other seeds.
+// Seeds 25 and 30 fail in every run. Seed 70 fails only once, in a span that has all three seeds.
+// So its report must have the message of that span, and each other report only its own message.
 func TestFailureIsReportedFromARunOfItsSeedAlone(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		hasFailed := map[uint64]bool{} // by seed

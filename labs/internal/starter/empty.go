@@ -17,7 +17,7 @@ import (
 
 // Empty returns the starter of a stage in which each stub returns zero values and does not panic.
 // If a result is an interface of the stub's package, the stub returns a value whose methods are
-// empty in the same way. The stage must not be an optimization.
+// empty in the same way. The stage must not be an optimization, whose stubs have no panic.
 func Empty(reference overlay.Files, s course.Stage) (overlay.Files, error) {
 	files, err := Stubs(reference, s)
 	if err != nil {
@@ -43,7 +43,7 @@ func Empty(reference overlay.Files, s course.Stage) (overlay.Files, error) {
 // emptier writes empty functions for one package.
 type emptier struct {
 	files overlay.Files // the result
-	tree  overlay.Files // the reference with files laid over it
+	tree  overlay.Files // the reference with the result laid over it
 	dir   string        // the directory of the package
 }
 
@@ -61,9 +61,9 @@ func (e emptier) body(f *ast.FuncType) string {
 	return "return " + strings.Join(values, ", ")
 }
 
-// value returns an expression for the empty value of a type. For an interface X of the package that
-// is a value of a type named "empty" plus X, which value adds at its first use. For any other type
-// it is the zero value.
+// value returns an expression for the empty value of a type. Usually that is the zero value. But if
+// the type is an interface X of the package, the result is a value of a generated type with empty
+// methods. That type is named "empty" plus X, and the first call for X adds it to the package.
 func (e emptier) value(typeName string) string {
 	for _, file := range e.tree.Paths() {
 		if path.Dir(file) != e.dir || !strings.Contains(string(e.tree[file]), "\ntype "+typeName+" interface {") {

@@ -30,10 +30,10 @@ type Outlined struct {
 	Skipped []course.Function
 }
 
-// Outline adds the helpers of a stage to a learner's tree: functions that have a doc comment as
-// stubs, and types, constants and variables as they are. It fills a struct that is still empty with
-// the reference's fields. It changes nothing that the learner has written, so a second call adds
-// nothing. It is an error if a file of the stage's packages can't be parsed.
+// Outline adds the helpers of a stage to a learner's tree. A function is added as a stub, and only
+// if it has a doc comment. Types, constants and variables are added as they are. A struct that is
+// still empty gets the reference's fields. Outline changes nothing that the learner has written,
+// and a second call adds nothing. It is an error if a file of the stage's packages can't be parsed.
 func Outline(tree, reference overlay.Files, s course.Stage) (Outlined, error) {
 	result := Outlined{Changes: overlay.Files{}}
 	packages, err := load(reference, s)
@@ -102,11 +102,11 @@ func takenNames(tree overlay.Files, dir string) (map[string]bool, error) {
 }
 
 // fits reports whether the node n would compile in the learner's package. Two things must hold:
-//   - None of the names in own, which n declares, is taken.
-//   - For each absent declaration that n needs, the learner has a type of that name, or the
-//     declaration fits too. The learner's type is good enough, since a stub doesn't look inside it.
+//   - None of the names that n declares is taken. The argument own lists these names.
+//   - For each helper that n needs, the learner has a type of that name, or the helper fits too.
+//     The learner's type is good enough, since a stub doesn't look inside it.
 //
-// visiting holds the nodes whose check is under way, so that a cycle of declarations ends.
+// The argument visiting has the nodes whose check is under way, so that a cycle of helpers ends.
 func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []ast.Node) bool {
 	for _, key := range own {
 		if _, isTaken := taken[key]; isTaken {
@@ -119,7 +119,9 @@ func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []a
 		for other, names := range p.absent {
 			d, isDecl := other.(ast.Decl)
 			if f, _ := d.(*ast.FuncDecl); f != nil && f.Name.IsExported() {
-				continue // p.absent lists an exported method under the name of its type
+				// p.absent lists an exported method under the name of its type. But a use of the
+				// type doesn't need the method.
+				continue
 			}
 			isUnderWay := other == n || slices.Contains(visiting, other)
 			if !isDecl || isUnderWay {
@@ -154,8 +156,8 @@ func inspectOutline(root ast.Node, visit func(*ast.Ident)) {
 	})
 }
 
-// outline adds the helpers of one file to text, which is the learner's version of that file. It
-// records the new text, and the added and skipped helpers, in result.
+// outline adds the helpers of the named file to the learner's version of that file, which is the
+// argument text. It records the new text, and the added and skipped helpers, in the result.
 func (p *pkg) outline(name, text string, taken map[string]bool, result *Outlined) error {
 	var added []ast.Node
 	for _, d := range p.files[name].Decls {

@@ -1,4 +1,5 @@
 // A package of the reference, divided into what is given and what the learner of a stage writes.
+// Code is "given" if the starter has it, and "absent" if the starter leaves it out.
 
 package starter
 
@@ -27,7 +28,7 @@ type pkg struct {
 	info      types.Info
 
 	entries map[*ast.FuncDecl]string // the entry points, with their names in the course table
-	called  map[*ast.FuncDecl]bool   // the entry points that given code uses
+	called  map[*ast.FuncDecl]bool   // the entry points that are used by code which the starter keeps
 
 	// absent has the nodes that the starter leaves out, each with the names that the node declares.
 	// A node is a declaration, or the list of the fields of a struct.
@@ -51,8 +52,8 @@ func load(reference overlay.Files, s course.Stage) ([]*pkg, error) {
 	return packages, nil
 }
 
-// loadDir parses a package and divides it. Tests of the external test package can't use unexported
-// names, so they don't matter.
+// loadDir parses a package, and finds its entry points and what the starter leaves out. It skips
+// the external test package, because that can't use unexported names.
 func loadDir(reference overlay.Files, dir string, s course.Stage) (*pkg, error) {
 	p := &pkg{
 		stage: s, reference: reference, fset: token.NewFileSet(), files: map[string]*ast.File{},
@@ -160,9 +161,9 @@ func structOf(d ast.Decl) (string, *ast.FieldList) {
 	return "", nil
 }
 
-// findAbsent fills p.absent. At first, everything private in the stage's files is absent. Then
-// findAbsent removes from p.absent what given code uses, and what a contract or a slow version
-// names.
+// findAbsent fills p.absent. At first, everything private in the stage's files is absent. Then it
+// brings a declaration back if code in the starter uses it, or if the doc comment of an entry point
+// names it. In an optimization, it also brings back what the slow bodies of the stubs name.
 func (p *pkg) findAbsent() {
 	for _, name := range p.own {
 		for _, d := range p.files[name].Decls {
@@ -222,8 +223,8 @@ func allPrivate(names []*ast.Ident) bool {
 	return len(names) > 0 && !slices.ContainsFunc(names, public)
 }
 
-// bindMethods makes the exported methods of an absent type absent under the name of that type, so
-// that they stay or go with it.
+// bindMethods adds the exported methods of each absent type to p.absent. It records the type's name
+// for them instead of their own. So whatever brings the type back also brings these methods back.
 func (p *pkg) bindMethods() {
 	absentTypes := map[string]*ast.Ident{}
 	for n, names := range p.absent {
@@ -286,8 +287,8 @@ func (p *pkg) keep(matches func(ast.Node, *ast.Ident) bool) {
 	}
 }
 
-// keepUsed removes from p.absent all that is used by the parts of root that the starter keeps. It
-// also notes in p.called which entry points these parts use.
+// keepUsed visits the given code within a node, and removes from p.absent all that this code uses.
+// It also notes in p.called which entry points this code uses.
 func (p *pkg) keepUsed(root ast.Node) {
 	p.inspectGiven(root, func(n ast.Node) {
 		id, ok := n.(*ast.Ident)
@@ -301,8 +302,9 @@ func (p *pkg) keepUsed(root ast.Node) {
 	})
 }
 
-// refers reports whether id may stand for the declared name. An identifier that the type checker
-// has not resolved may stand for every declaration of that name. So may a method of an interface.
+// refers reports whether id may be a use of a declaration. The argument name is the identifier in
+// that declaration. If the type checker has not resolved id, or id is a method of an interface,
+// then id may be a use of every declaration with the same spelling.
 func (p *pkg) refers(id, name *ast.Ident) bool {
 	if id == name || id.Name != name.Name {
 		return false

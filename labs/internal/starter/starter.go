@@ -102,9 +102,9 @@ func Solution(reference overlay.Files, s course.Stage) ([]Declaration, error) {
 	return slices.DeleteFunc(all, func(d Declaration) bool { return d.Role == Given }), err
 }
 
-// Unimplemented returns those entry points of a stage that are still stubs in the tree. The stubs
-// of an optimization work, and a learner may keep some of them. So an optimization counts as
-// implemented once any of its functions has changed.
+// Unimplemented returns the entry points of a stage that are still stubs in the tree. If the stage
+// is an optimization, its stubs are slow but correct, and a learner may keep some of them. So such
+// a stage counts as implemented once any of its functions has changed.
 func Unimplemented(tree overlay.Files, s course.Stage) []course.Function {
 	stubs := slices.DeleteFunc(slices.Clone(s.Functions), func(f course.Function) bool { return !isStub(tree, s, f) })
 	if s.IsOptimization() && len(stubs) < len(s.Functions) {
@@ -131,16 +131,16 @@ func withoutSpaces(text string) string { return strings.Join(strings.Fields(text
 //     in later code costs no points.
 //   - The files of earlier stages that are not implemented in full.
 //
-// With stage "" it completes the learner's program: every stage that is not implemented in full
-// comes from the reference.
+// The files of all optimizations, except the tested stage, come from the reference too. Their slow
+// stubs could make the tested stage exceed a budget for its costs.
 //
-// While a stage is tested, all other optimizations come from the reference too: a slow version
-// would make the stage miss its budgets.
+// If the argument stage is "", no stage is tested, and the result completes the learner's program.
+// Then only the stages that are not implemented in full come from the reference.
 func Complete(learner, reference overlay.Files, table []course.Stage, stage string) overlay.Files {
 	changes := overlay.Files{}
 	later := course.After(table, stage)
 	for i, s := range table {
-		isLater := i >= len(table)-len(later) // later is the end of table
+		isLater := i >= len(table)-len(later) // the later stages are the last elements of the table
 		mustBeFast := s.IsOptimization() && stage != ""
 		staysOwn := !isLater && !mustBeFast && len(Unimplemented(learner, s)) == 0
 		if s.ID == stage || staysOwn {

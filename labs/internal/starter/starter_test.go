@@ -17,7 +17,7 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Each testdata/*.txtar is a tree, with these additions:
+// Each testdata/*.txtar is a tree. Its "comment" is the text before its first file. In addition:
 //   - The lines "stage ID FILE FUNCTION..." of its comment are the course table.
 //   - A line "error TEXT" of its comment says that Stubs must fail with this text.
 //   - The files below want/ are the expected stubs.
@@ -111,7 +111,7 @@ func Given() { called() }
 		roles)
 }
 
-// outlined is a reference of stage1 with each kind of helper: the fields of a given struct, a
+// outlined is a solution of stage1 with each kind of helper: the fields of a given struct, a
 // method, a type, a function, and a function without a doc comment, which the outline leaves out.
 var outlined = overlay.Files{"a/one.go": []byte(`package a
 
@@ -137,8 +137,9 @@ func first(m mark) int { return m.at }
 func tiny() int { return 0 }
 `)}
 
-// outlineOf makes the starter of outlined, changes its text with edit as a learner would, and adds
-// the outline. It returns the result of Outline and the final files, which must compile.
+// outlineOf makes the starter of the solution above, lets the argument edit change its text as a
+// learner would, and adds the outline. It returns the result of Outline and the final files, which
+// must compile.
 func outlineOf(t *testing.T, edit func(string) string) (Outlined, overlay.Files) {
 	t.Helper()
 	mine, err := Stubs(outlined, stage1)
@@ -204,7 +205,8 @@ func first(m mark) int {
 }
 
 // Each case has a declaration of the learner, and the helpers that the outline must skip for it.
-// The helper first needs a type mark: the learner's type will do, but not a function of that name.
+// The helper named "first" has a parameter of the type "mark". If the learner has declared "mark"
+// as a type, that helper still fits. If "mark" is a function, the helper must be skipped too.
 func TestOutlineSkipsNamesThatAreTaken(t *testing.T) {
 	for mine, want := range map[string][]string{
 		"func first() {}":                          {"first"},

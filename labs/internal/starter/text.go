@@ -19,11 +19,11 @@ func Words(text string) []string {
 	})
 }
 
-// yourFields replaces the fields of a struct that only the stage's code uses.
+// yourFields replaces the fields of a struct if only the stage's solution uses those fields.
 const yourFields = "// The fields are yours to choose."
 
-// stub returns the file with stubs in place of the bodies of the entry points, and without what is
-// absent.
+// stub returns the starter's version of a file: the functions that the learner writes have stubs as
+// their bodies, and the declarations and fields in p.absent are left out.
 func (p *pkg) stub(name string) ([]byte, error) {
 	file, source := p.files[name], p.reference[name]
 
@@ -36,7 +36,7 @@ func (p *pkg) stub(name string) ([]byte, error) {
 			}
 		}
 	})
-	for _, f := range p.stage.Functions { // the slow bodies in this file need their imports too
+	for _, f := range p.stage.Functions { // in an optimization, the stubs have slow code that needs imports too
 		if f.File != name {
 			continue
 		}

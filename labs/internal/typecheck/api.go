@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// changedExport returns the first exported name of before that is missing in after, or that has
-// another type there. It returns "" if there is none.
+// changedExport compares two versions of a package. It returns the first exported name that the
+// newer version has lost, or whose type has changed. It returns "" if there is none.
 func changedExport(before, after *types.Package) string {
 	old, now := exports(before), exports(after)
 	for _, name := range slices.Sorted(maps.Keys(old)) {

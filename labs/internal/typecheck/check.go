@@ -15,9 +15,9 @@ import (
 // Visitor is called for an identifier, with its offset in bytes and the object that it names.
 type Visitor func(file string, offset int, object types.Object)
 
-// Check returns the first error that the compiler would report if changes were laid over the tree,
-// or an error that names an exported declaration that has changed. visit may be nil. Otherwise it
-// is called for each identifier of the changed files, in no particular order.
+// Check returns the first error that the compiler would report for the tree with the given changes,
+// or an error that names an exported declaration that has changed. If the argument visit is not
+// nil, it is called for each identifier of the changed files, in no particular order.
 func (m *Module) Check(changes overlay.Files, visit Visitor) error {
 	c := &check{
 		Module: m, changes: changes, visit: visit,
@@ -64,7 +64,7 @@ func (c *check) reaches(importPath string) bool {
 	return result
 }
 
-// Import implements types.Importer. It type-checks a package that the change reaches from source.
+// Import implements types.Importer. If the change reaches a package, Import type-checks its source.
 // The compiler's export data of such a package would refer to the types from before the change.
 func (c *check) Import(importPath string) (*types.Package, error) {
 	if !c.reaches(importPath) {

@@ -80,7 +80,7 @@ func (m *Module) openExportData(importPath string) (io.ReadCloser, error) {
 // source is a parsed file.
 type source struct {
 	whole        *ast.File
-	outline      *ast.File // whole, without the bodies of its functions
+	outline      *ast.File // the same file without the bodies of its functions
 	declarations string    // the text of the outline, without imports and doc comments
 }
 

@@ -10,7 +10,7 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// tree is a module of three packages. Package top imports low directly, and through middle.
+// tree is a module of three packages: "top" imports "low" directly, and also through "middle".
 var tree = overlay.Files{
 	"go.mod": []byte("module m\n\ngo 1.26\n"),
 	"low/a.go": []byte(`package low

@@ -7,7 +7,7 @@
 //  1. Calls do not overlap.
 //  2. After every change a call begins. If a call is in progress then, its context is cancelled,
 //     because it works on old code.
-//  3. Changes within Quiet, for example by git checkout, cause one call.
+//  3. Changes that are less than the duration Quiet apart, as in a git checkout, cause one call.
 //
 // Files watches single directories, not trees: call Watch again when the set of directories
 // changes.

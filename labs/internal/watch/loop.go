@@ -12,9 +12,10 @@ import (
 // rename a file, and too short to notice.
 const Quiet = 150 * time.Millisecond
 
-// Loop calls run at once. After changes it waits for Quiet, cancels the context of a call in
-// progress, and calls run again with the sorted names of the changed files. It returns when ctx is
-// cancelled or changes is closed, after the last call has returned.
+// Loop calls the argument run at once, and again after files have changed. The channel delivers the
+// names of these files. When no further name has arrived for the duration Quiet, Loop cancels the
+// context of a call in progress, and makes the next call with the sorted names. It returns when ctx
+// is cancelled or the channel is closed, after the last call has returned.
 func Loop(ctx context.Context, changes <-chan string, run func(ctx context.Context, changed []string)) {
 	r := runner{run: run}
 	defer r.stop()

@@ -37,9 +37,9 @@ func (r *recorder) run(ctx context.Context, changed []string) {
 	r.going--
 }
 
-// script runs Loop in virtual time while the steps send changes. Each run takes the given time.
-// steps calls save to report a changed file, and wait to let time pass. script then lets the last
-// run end, stops Loop, and returns the record of the runs.
+// script runs Loop in virtual time, with runs that each take the given time. The argument steps
+// plays the user, with two functions: "save" reports a changed file, and "wait" lets time pass.
+// Afterwards script lets the last run end, stops Loop, and returns the record of the runs.
 func script(t *testing.T, takes time.Duration, steps func(save func(string), wait func(time.Duration))) *recorder {
 	r := &recorder{takes: takes}
 	virtualtime.Test(t, func(t *testing.T) {

@@ -128,7 +128,7 @@ func resolved(p string) string {
 	if err != nil {
 		return p
 	}
-	// Go up from abs until dir exists. rest is the part of the path below dir.
+	// Walk up the path to a directory that exists. Then append the part that lies below it.
 	rest := ""
 	for dir := abs; ; dir = filepath.Dir(dir) {
 		if real, err := filepath.EvalSymlinks(dir); err == nil {

@@ -24,9 +24,9 @@ import (
 //go:embed template
 var templates embed.FS
 
-// Files returns the files of a workspace that begins at the stage from. That stage and all later
-// ones have stubs; earlier stages keep the reference's code. The files include recordFile, and the
-// archive of the reference.
+// Files returns the files of a workspace. The argument from is the id of the stage at which the
+// learner begins. That stage and all later ones have stubs; earlier stages keep the reference's
+// code. The files include recordFile, and the archive of the reference.
 func Files(reference overlay.Files, stages []course.Stage, from string) (overlay.Files, error) {
 	rest := course.From(stages, from)
 	if len(rest) == 0 {
@@ -78,7 +78,8 @@ import _ "tinykv/labs/tests/editor"
 `
 
 // addEditorFiles adds an EditorFile to the packages of the stages that are part of the database.
-// Their code needs the code of other stages.
+// Their code calls other stages, which may still be stubs. The file's import makes a learner's own
+// tests rebuild themselves with the reference's code in place of those stubs.
 func addEditorFiles(files overlay.Files, stages []course.Stage) {
 	for _, s := range stages {
 		for _, f := range s.Functions {
@@ -109,8 +110,8 @@ func render(name string, stages []course.Stage) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// Create lays out a workspace in dir that begins at the stage from. It reports progress to logf,
-// one line at a time. If it fails, it leaves dir as it was.
+// Create lays out a workspace in dir. The argument from is the id of the first stage with stubs.
+// Create reports progress to logf, one line at a time. If it fails, it leaves dir as it was.
 func (t *Tree) Create(ctx context.Context, dir, from string, logf func(format string, args ...any)) (err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return fmt.Errorf("create a workspace: %w", err)

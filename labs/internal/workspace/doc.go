@@ -16,8 +16,8 @@
 //  1. Create writes only to a directory outside the clone that is empty or does not exist. If it
 //     fails, it removes what it wrote.
 //  2. Nothing in a workspace names the machine or the clone: it can be copied, pushed and cloned.
-//  3. The solutions are in the archive only: not in the code, its tests or the history. The mutants
-//     quote the solutions, so they too are only in the archive.
+//  3. The solutions are in the archive only: not in the code, its tests or the history. The wrong
+//     programs in labs/mutants quote the solutions, so they too are only in the archive.
 //  4. After Create, everything works without a network.
 //  5. The same tree gives the same archive, byte for byte.
 //

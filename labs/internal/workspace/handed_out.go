@@ -44,8 +44,8 @@ func IsHandedOut(name string) bool {
 // groups are the text and the path without the anchor. A URL doesn't match, because it has a colon.
 var link = regexp.MustCompile(`\[([^\[\]]*)\]\(([^)#:\s]+)(?:#[^)]*)?\)`)
 
-// removeDeadLinks replaces each link to something that the files lack by the link's text. The
-// guide links to many tests, and one dead link would make the book fail.
+// removeDeadLinks turns a link into plain text if its target is not among the files. The guide
+// links to many tests that a workspace lacks, and one dead link would make the book fail to build.
 func removeDeadLinks(files overlay.Files) {
 	exists := map[string]bool{}
 	for name := range files {

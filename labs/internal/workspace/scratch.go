@@ -1,4 +1,4 @@
-// A scratch copy of the reference, in which labs hunt plants a mistake.
+// A scratch copy of the course. The command "labs hunt" puts a bug into it for the learner to find.
 
 package workspace
 

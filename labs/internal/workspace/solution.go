@@ -17,7 +17,8 @@ import (
 )
 
 // Overlay returns the files of the reference that are compiled in place of the learner's when the
-// given stage is tested, or with "" when the learner's program is built: see [starter.Complete].
+// given stage is tested. If stage is "", they are the files for a build of the learner's program.
+// See [starter.Complete].
 func (t *Tree) Overlay(stage string) (overlay.Files, error) {
 	if !t.Learner {
 		return overlay.Files{}, nil
@@ -76,12 +77,13 @@ func (t *Tree) Current() (string, error) {
 	return "", nil
 }
 
-// plainTestFile is the file whose code rebuilds tests that were built without an overlay.
-// OverlayFile deletes it, so that tests that are built with the overlay don't rebuild themselves.
+// plainTestFile is a file for tests that plain "go test" has built, as an editor does. Its code
+// builds the tests again with the overlay. That overlay (see OverlayFile) deletes the file, so that
+// the rebuilt tests don't rebuild themselves once more.
 const plainTestFile = "labs/tests/editor/rebuild.go"
 
-// OverlayFile writes Overlay for the flag -overlay of the go command and returns the path of its
-// JSON file. Each call replaces what the last one wrote for the same stage.
+// OverlayFile writes the result of Overlay to disk, and returns the path of a JSON file for the go
+// command's flag -overlay. Each call replaces what the last one wrote for the same stage.
 func (t *Tree) OverlayFile(stage string) (string, error) {
 	changes, err := t.Overlay(stage)
 	if err != nil {

@@ -18,10 +18,10 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Update merges the starter of t, the reference, into the workspace that contains dir: new stages,
-// tests and handouts, and all else that the course has changed. The learner's changes stay, also
-// where the course has changed the same lines. It logs what is new, and which files both the
-// learner and the course have changed.
+// Update makes a new starter from t, which must be a clone of the course, and merges that starter
+// into the workspace that contains dir. This brings new stages, tests and handouts, and all else
+// that the course has changed. The learner's changes stay, also where the course has changed the
+// same lines. Update logs what is new, and which files both sides have changed.
 //
 // It returns an error and leaves the workspace unchanged if there are uncommitted changes, or if
 // git can't merge, for example because the learner has removed a file that the course has changed.
@@ -94,8 +94,8 @@ func (r repository) commitFiles(files overlay.Files, parent string) (string, err
 	return r.gitWith(env, "commit-tree", hash, "-p", parent, "-m", "The starter of the TinyKV course, updated")
 }
 
-// merge merges the commit starter into the learner's branch. old is the commit of the previous
-// starter. As in git, "ours" is the learner's side and "theirs" is the course's.
+// merge merges the new starter into the learner's branch. Its arguments are the commits of the
+// previous and the new starter. As in git, "ours" is the learner's side and "theirs" the course's.
 func (r repository) merge(old, starter string, logf func(string, ...any)) error {
 	theirs, err := r.changed(old, starter)
 	if err != nil {

@@ -20,8 +20,9 @@ const (
 	givenFile   = "kv/both/both.go"
 )
 
-// newerClone changes the files of the clone old, and returns it with a new table of stages. It
-// changes a test, a given file, and the contract and solution of 1b's function. It adds a stage 2b.
+// newerClone changes the files of a clone in place, and returns it with a new table of stages. It
+// changes a test, a file without exercises, and the doc comment and solution of 1b's function. It
+// adds a stage 2b.
 func newerClone(t *testing.T, old *Tree) *Tree {
 	t.Helper()
 	err := overlay.Files{

@@ -35,7 +35,7 @@ var table = []course.Stage{
 		Functions: []course.Function{{File: "kv/b/c.go", Name: "C"}}},
 }
 
-// cloneFiles is a tree with the functions of the table. Their bodies contain the word solved.
+// cloneFiles is a tree with the functions of the table. Each solution has the word "solved".
 var cloneFiles = overlay.Files{
 	"go.mod":                  []byte("module tinykv\n\ngo 1.26\n"),
 	"Makefile":                []byte("# of the clone\n"),
@@ -72,7 +72,7 @@ func find(t *testing.T, dir string) *Tree {
 	return tree
 }
 
-// made creates a workspace beside the clone. The workspace begins at the stage from.
+// made creates a workspace beside the clone. The argument from is its first stage with stubs.
 func made(t *testing.T, clone *Tree, from string) *Tree {
 	t.Helper()
 	dir := filepath.Join(filepath.Dir(clone.Root), "workspace-"+from)

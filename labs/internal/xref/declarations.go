@@ -150,9 +150,9 @@ func receiverName(d *ast.FuncDecl) string {
 // Has reports whether the tree declares a name: at the top of a package, as a method or as a field.
 func (t *Declarations) Has(name string) bool { return t.all[name] }
 
-// Unknown returns a problem if text looks like a path, a qualified name or a call of the tree, and
-// the tree doesn't have it. For other text it returns "": values, keys, names of the standard
-// library.
+// Unknown returns a problem if text seems to name something of the tree, but the tree doesn't have
+// it. It recognizes paths, qualified names and calls. For any other text, such as a value, a key or
+// a name of the standard library, it returns "".
 func (t *Declarations) Unknown(text string) string {
 	if m := pathWord.FindStringSubmatch(text); m != nil {
 		name := strings.TrimSuffix(m[1], "/")

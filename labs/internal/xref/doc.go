@@ -1,11 +1,14 @@
 // Package xref finds the references to the code that the compiler doesn't see, and keeps them
 // right.
 //
-//	reference                                     is checked by
-//	edits of mutants, variants and known bugs     applying and type-checking them (programs.go)
-//	stubs, and the slow bodies of project 5       type-checking the starter of each stage
-//	names and files in pages, comments, failure   looking them up in the tree (names.go)
-//	messages, the corpus and the Makefile
+// There are three kinds of such references:
+//
+//   - Mutants, variants and known bugs (package mutant) are stored as edits that quote the code.
+//     The edits are applied, and the result is type-checked (programs.go).
+//   - The course's table names the functions that become stubs, and has the slow code that project
+//     5 begins with. The starter of each stage (package starter) is made and type-checked.
+//   - Pages, comments, failure messages, the descriptions of mutants and the Makefile name
+//     identifiers and files. These names are looked up in the tree (names.go).
 //
 // Check reports the references that lead nowhere; make test runs it. Rename renames a function in
 // the Go files and in all those references.

@@ -85,10 +85,10 @@ func newUse(file string, text []byte, offset int, object types.Object) use {
 	return u
 }
 
-// implements reports whether other is a method of an interface, and u seems to implement that
-// method. It compares only the signature and the names of all methods. The types themselves can't
-// be compared, because a package is loaded twice, with and without its tests, and each load has
-// types of its own.
+// implements reports whether the argument names a method of an interface, and u seems to implement
+// that method: both have the same signature, and u's type has methods with all the names that the
+// interface has. The types themselves can't be compared, because a package is loaded twice, with
+// and without its tests, and each load has types of its own.
 func (u use) implements(other use) bool {
 	f, g := u.function, other.function
 	visible := ast.IsExported(f.name) || f.importPath == g.importPath
@@ -96,8 +96,8 @@ func (u use) implements(other use) bool {
 	return g.ofInterface && visible && f.signature == g.signature && !slices.ContainsFunc(other.methods, lacks)
 }
 
-// usesInTree returns the identifiers with a name in the Go files, tests and nested modules
-// included. It is an error if a package that it loads doesn't compile.
+// usesInTree returns the identifiers that have the given name. It searches all Go files, tests and
+// nested modules included. It is an error if a package that it loads doesn't compile.
 func (t Tree) usesInTree(ctx context.Context, name string) ([]use, error) {
 	dirs, uses := survey(name, t.Files)
 	loaded, err := loadPackages(ctx, t.Root, byModule(dirs, t.Files), nil)
@@ -164,9 +164,10 @@ func (t Tree) compile(ctx context.Context, changes overlay.Files) error {
 	return err
 }
 
-// survey finds the identifiers with a name without the type checker, because loading packages is
-// slow. dirs are the directories in which such an identifier may name a function; the caller must
-// type-check them. others are the identifiers in all other directories, which name no function.
+// survey finds the identifiers that have the given name. It doesn't use the type checker, because
+// loading packages is slow. Its first result has the directories in which such an identifier may
+// name a function; the caller must type-check them. Its second result has the identifiers in all
+// other directories, which name no function.
 func survey(name string, files overlay.Files) (dirs []string, others []use) {
 	// declaration matches text that may declare a function of this name: "func push(", a method
 	// ") push(", or a method of an interface. "[" in place of "(" begins type parameters.
@@ -205,8 +206,8 @@ func byModule(dirs []string, files overlay.Files) map[string][]string {
 	return patterns
 }
 
-// usesInPrograms returns the identifiers with a name in the files that mutants, variants, known
-// bugs and starters change.
+// usesInPrograms is like usesInTree for the changed versions of files: the versions in mutants,
+// variants, known bugs and starters.
 func (t Tree) usesInPrograms(ctx context.Context, name string) (uses []use, err error) {
 	module, err := typecheck.Load(ctx, t.Root, t.Files)
 	if err != nil {

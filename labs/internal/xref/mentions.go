@@ -1,9 +1,14 @@
 // Mentions: whether a word means the function that is renamed.
 //
-// For an identifier of a Go file, the type checker decides. Edits of mutants, the slow bodies of
-// optimizations and many hints quote code. Such a mention means the same as the identifier whose
-// surrounding text it repeats. For any other mention, the qualifier before it decides, or else the
-// package that its file is about.
+// A mention is an occurrence of the function's old name, and a target is a function that is
+// renamed. The evidence depends on where the mention is:
+//
+//   - For an identifier of a Go file, the type checker decides.
+//   - Edits of mutants, the slow bodies of optimizations and many hints quote code. A mention in
+//     a quote means the same as the identifier in the quoted code. That identifier is found by
+//     comparing the text around both.
+//   - For any other mention, the qualifier before it decides, or else the package that its file is
+//     about.
 
 package xref
 
@@ -136,7 +141,8 @@ func (r *renamer) decide(m mention) verdict {
 }
 
 // quotable returns what an edit of a file may quote: the identifiers of all versions of that file,
-// and the mentions in its comments and strings. Such a mention counts as a target if it is renamed.
+// and the mentions in its comments and strings. If such a mention is renamed, its quote must be
+// renamed too, so it is returned as a use of a target.
 func (r *renamer) quotable(file string) []use {
 	uses := r.usesIn([]string{file})
 	for _, m := range r.mentionsIn(file) {
@@ -185,8 +191,8 @@ func (r *renamer) isCode(m mention) bool {
 	return isMarkedAsCode || qualifier(before) != "" || r.beginsAnEntry(m)
 }
 
-// entryStart matches the text before a function's name in the table of stages, or in an excuse for
-// a mechanical mutant. It matches up to the quote before Get in each of these lines:
+// entryStart matches the text before a function's name in the table of stages, or in an excuse (an
+// entry of labs/mutants/mechanical.toml). It matches through the " before Get in these lines:
 //
 //	{"raft/log.go", "Get"},
 //	    "Get": ...
@@ -297,7 +303,7 @@ func qualifiedBy(qualifier string, uses []use) (named []use) {
 const minQuoteBytes = 3
 
 // closest returns the uses whose surrounding text is most like the text around a mention. It
-// returns nothing if the mention quotes none.
+// returns nothing if no use shares at least minQuoteBytes with that text.
 func closest(m mention, name string, uses []use) []use {
 	var best []use
 	longest := minQuoteBytes

@@ -29,7 +29,7 @@ type vocabulary struct {
 
 var testName = regexp.MustCompile(`^(Test|Benchmark|Fuzz)[A-Z]`)
 
-// vocabulary collects the names of the tree. parts has the passages of each file.
+// vocabulary collects the names of the tree. Its argument has the passages of each file.
 func (t Tree) vocabulary(parts map[string][]passage) *vocabulary {
 	v := &vocabulary{
 		Declarations: DeclarationsOf(t.Files), names: map[string]bool{}, words: map[string]bool{},
@@ -240,8 +240,9 @@ func (v *vocabulary) knows(w word, text []byte) bool {
 // place matches "`raftLog.term` in `raft/log.go`", also if the file is the text of a link.
 var place = regexp.MustCompile("`(?:\\w+\\.)?(\\w+)(?:\\(\\))?`\\s+in\\s+\\[?`([\\w/]+\\.go)`")
 
-// checkPlaces reports each name that a page places in a file that doesn't have it. The plain
-// lookup misses two cases: a function that has moved, and a removed name that other files have too.
+// checkPlaces reports each phrase "NAME in FILE" of a page where FILE doesn't have NAME. A lookup
+// in the whole tree would miss two cases: a function that has moved to another file, and a removed
+// name that other files have too.
 func (t Tree) checkPlaces(text []byte, report reporter) {
 	for _, match := range place.FindAllSubmatchIndex(text, -1) {
 		name := string(text[match[2]:match[3]]) // the first group
@@ -254,9 +255,9 @@ func (t Tree) checkPlaces(text []byte, report reporter) {
 }
 
 // checkPrivateNames reports each private name in a handout that the stage's packages lack, even if
-// another package has it. The models of graded tests often use the reference's names, and would
-// hide a rename. If the path of a Go file follows a name in the same line, that name may belong to
-// another package.
+// another package has it. Graded tests often declare the same names as the solution. So after a
+// rename in the solution, a lookup in the whole tree would still find the old name. A name is
+// exempt if the path of a Go file follows it in the same line: it may belong to another package.
 func (v *vocabulary) checkPrivateNames(s course.Stage, parts map[string][]passage, text []byte, report reporter) {
 	inStage := map[string]bool{} // the passages of the stage's packages, which include all identifiers
 	dirs := packagesOf(s)

@@ -20,7 +20,7 @@ const (
 	prose                  // a comment, a description, or the text of a page
 	inline                 // the text between two backticks of a page
 	block                  // a line of a page's fenced block, or of a script
-	edit                   // the old or the new text of an edit in the corpus
+	edit                   // the old or the new text of an edit in a TOML file (see package mutant)
 )
 
 // passage is a part of a file.
@@ -57,8 +57,8 @@ var (
 	tomlParts = regexp.MustCompile(`(?m)^ *(?:old|new) = ('''(?s:.*?)'''|"""(?s:.*?)"""|.*)`)
 )
 
-// split divides a text at the matches of a pattern. The text between two matches is a passage of
-// the kind rest. In a match, the first group is a passage of the kind groups[0], and so on.
+// split divides a text into passages at the matches of a pattern. The argument rest is the kind of
+// the text between matches. In a match, the first group has the kind groups[0], and so on.
 func split(text string, pattern *regexp.Regexp, rest kind, groups ...kind) (list []passage) {
 	end := 0 // the end of the previous match
 	for _, match := range pattern.FindAllStringSubmatchIndex(text, -1) {
@@ -141,8 +141,8 @@ func isCamelCase(word string) bool {
 // qualified matches a qualifier and its dot at the end of a text: "raft.", "(*Replica).".
 var qualified = regexp.MustCompile(`(\w+)\)?\.$`)
 
-// qualifier returns the package, type or variable that qualifies a word, or "". before is the text
-// up to that word.
+// qualifier returns the package, type or variable that qualifies a word, or "". Its argument is the
+// text up to that word.
 func qualifier(before []byte) string {
 	if match := qualified.FindSubmatch(before); match != nil {
 		return string(match[1])

@@ -1,4 +1,5 @@
-// Programs that are stored as changes to the reference.
+// Programs that are stored as changes to the tree. Their edits quote the code, so a change of the
+// code can break them.
 
 package xref
 
@@ -20,8 +21,8 @@ type Tree struct {
 	Stages []course.Stage
 }
 
-// Check returns one line for each reference that is broken. An error means that the check could
-// not run, for example because the reference itself doesn't compile.
+// Check returns one line for each broken reference to the code. An error means that the check could
+// not run, for example because the tree itself doesn't compile.
 func (t Tree) Check(ctx context.Context) (problems []string, err error) {
 	module, err := typecheck.Load(ctx, t.Root, t.Files)
 	if err != nil {
@@ -50,7 +51,7 @@ type program struct {
 	changes overlay.Files
 }
 
-// programs returns all programs whose edits fit the reference, and a problem for each other one.
+// programs returns all programs whose edits fit the tree, and a problem for each other one.
 func (t Tree) programs() (programs []program, problems []string) {
 	add := func(name string, changes overlay.Files, err error) {
 		if err != nil {

@@ -27,9 +27,9 @@ type Renaming struct {
 
 // Rename returns the changes that give a function or a method another name. It writes nothing.
 //
-// from is the end of the function's full name, long enough to be unambiguous: "push",
-// "raftLog.push" or "raft.raftLog.push". to is the new name alone. It is an error if from fits no
-// function or several, or if the Go files don't compile, with the old name or with the new one.
+// The argument from is the end of the function's full name, long enough to be unambiguous: "push",
+// "raftLog.push" or "raft.raftLog.push". The argument to is the new name alone. It is an error if
+// the old name fits no function or several, or if the Go files don't compile before or after.
 func (t Tree) Rename(ctx context.Context, from, to string) (*Renaming, error) {
 	name := from[strings.LastIndex(from, ".")+1:]
 	if !token.IsIdentifier(name) || !token.IsIdentifier(to) || name == to {
@@ -78,10 +78,11 @@ func (t Tree) Rename(ctx context.Context, from, to string) (*Renaming, error) {
 // importPrefix returns what the import paths of the tree's packages begin with.
 func (t Tree) importPrefix() string { return modfile.ModulePath(t.Files["go.mod"]) + "/" }
 
-// findTargets returns the function that from names, with the methods that must change with it.
+// findTargets returns the function that the argument from names, and the methods that must be
+// renamed with it (see tie).
 func (t Tree) findTargets(from string, uses []use) (map[function]bool, error) {
 	byFunction := map[function]use{} // one use of each function
-	matches := map[string]function{} // the declared functions that from fits, by their full names
+	matches := map[string]function{} // the declared functions that fit the argument from, by their full names
 	for _, u := range uses {
 		if _, seen := byFunction[u.function]; !seen && u.function.name != "" {
 			byFunction[u.function] = u
@@ -89,7 +90,8 @@ func (t Tree) findTargets(from string, uses []use) (map[function]bool, error) {
 		if !u.declares || u.function.name == "" {
 			continue
 		}
-		// from must begin after a dot or a slash. The added slash lets it be the whole name.
+		// The argument from must match an end of the full name that begins after a dot or a slash.
+		// The added slash lets it match the whole name too.
 		full := "/" + u.function.String()
 		if strings.HasSuffix(full, "."+from) || strings.HasSuffix(full, "/"+from) {
 			matches[u.function.String()] = u.function
@@ -112,8 +114,8 @@ func (t Tree) findTargets(from string, uses []use) (map[function]bool, error) {
 	return targets, nil
 }
 
-// tie adds f to tied, with the interfaces that f implements and with their other implementations.
-// Without them, a type could silently cease to implement an interface.
+// tie adds f to the set tied. It also adds the interface methods that f implements, and their other
+// implementations. If these kept the old name, a type could silently lose an interface.
 func tie(f function, all map[function]use, tied map[function]bool) {
 	tied[f] = true
 	for other, u := range all {

@@ -1,6 +1,6 @@
-// Tests of Check and Rename on the small course in testdata/tree.txtar. Its package log has two
-// types, log and queue, which both have a method last. A handout, a mutant, a variant and a known
-// bug refer to that package.
+// Tests of Check and Rename on the small course in testdata/tree.txtar. Its package "log" has two
+// types, "log" and "queue", which both have a method named "last". A handout, a mutant, a variant
+// and a known bug refer to that package.
 
 package xref
 
@@ -41,7 +41,7 @@ func smallTree(t *testing.T, edits ...replacement) Tree {
 	return tree
 }
 
-// assertProblems asserts that Check finds one problem for each text of want, in that order.
+// assertProblems asserts that Check finds one problem for each of the given texts, in that order.
 func assertProblems(t *testing.T, tree Tree, want ...string) {
 	t.Helper()
 	problems, err := tree.Check(t.Context())
