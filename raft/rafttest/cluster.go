@@ -52,9 +52,9 @@ const (
 	// BiasLeases tests leases: a follower doesn't hear from the leader for a long time, then the
 	// leader is isolated while other nodes restart.
 	BiasLeases
-	// BiasChanges changes the configuration all the time. The faults end as soon as one follower
-	// has applied a change: the leader then stays down, and its last messages are lost. It needs
-	// Spares.
+	// BiasChanges changes the configuration all the time. The faults go on after Options.Ticks,
+	// until one follower has applied a change: the leader then stays down, and its last messages
+	// are lost. It needs Spares.
 	BiasChanges
 )
 

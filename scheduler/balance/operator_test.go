@@ -108,16 +108,19 @@ func TestInterruptedMoveIsCompletedByAnotherScheduler(t *testing.T) {
 func TestLearnerIsNotPromotedIfTheQuorumWouldBeLost(t *testing.T) {
 	s := moving(t)
 	r := s.Regions()[0]
-	learner, voter := r.Learners[0], r.Region.Peers[0].ID
+	learner := r.Learners[0]
+	voter, otherVoter := r.Region.Peers[0].ID, r.Region.Peers[1].ID
 
 	// The learner has the data, but after its promotion two of the four voters would be down.
 	r.Pending = nil
-	r.Down = []uint64{learner, voter}
-	s.Report(r)
-	_, ok := s.Balancer.Order(s.View, r.Region.ID, s.Now)
-	assert.False(t, ok)
+	for _, down := range [][]uint64{{voter, learner}, {voter, otherVoter}} {
+		r.Down = down
+		s.Report(r)
+		_, ok := s.Balancer.Order(s.View, r.Region.ID, s.Now)
+		assert.False(t, ok, "an order while the peers %v are down", down)
+	}
 
-	// The learner responds again, so three of the four voters would work.
+	// Only one voter is down, so three of the four voters would work.
 	r.Down = []uint64{voter}
 	s.Report(r)
 	order, ok := s.Balancer.Order(s.View, r.Region.ID, s.Now)
