@@ -34,6 +34,9 @@ The file describes your code as it is now. Run the command again after changes.
 			if _, known := course.ByID(id); id != "" && !known {
 				return fmt.Errorf("there is no stage %q", id)
 			}
+			if current && id != "" {
+				return fmt.Errorf("name the stage %s or use --current, but not both", id)
+			}
 			here, err := workspace.Find(".")
 			if err != nil {
 				return err
@@ -57,7 +60,7 @@ The file describes your code as it is now. Run the command again after changes.
 		},
 	}
 	command.Flags().BoolVar(&current, "current", false,
-		"use the stage that you are working on, if any: the last one that is begun")
+		"use the stage that you are working on, if any: the last one that is begun and not finished")
 	return command
 }
 

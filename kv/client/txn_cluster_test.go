@@ -193,10 +193,10 @@ func (s storeStorage) region(rc *kvrpcpb.Context) (region.Region, error) {
 type link struct {
 	sent atomic.Int64 // counts the requests to stores; the first request has the number 1
 	// last is the number of the last request before the client dies, or 0 if the client lives. The
-	// store executes that request, but the response is lost. If lost is set, the request itself is
-	// lost.
-	last int64
-	lost bool
+	// store executes that request, but the response is lost. If dropsLast is set, the request
+	// itself is lost.
+	last      int64
+	dropsLast bool
 	// arrives, if not nil, is called before a request is sent. If it returns false, the request is
 	// lost. Tests also use it to count, delay or change requests.
 	arrives func(req any) bool
@@ -227,12 +227,11 @@ func (l *link) intercept(
 		l.event()
 	}
 	dead := l.last > 0 && n > l.last
-	lost := l.lost && n == l.last
-	arrives := !dead && !lost
-	if arrives && l.arrives != nil {
-		arrives = l.arrives(req)
+	dropped := dead || (l.dropsLast && n == l.last)
+	if !dropped && l.arrives != nil {
+		dropped = !l.arrives(req)
 	}
-	if !arrives {
+	if dropped {
 		time.Sleep(latency)
 		return errDead
 	}

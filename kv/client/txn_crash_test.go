@@ -71,7 +71,7 @@ func TestOthersFinishTheTransactionOfADeadClient(t *testing.T) {
 				require.NoError(t, first.Commit(t.Context()))
 
 				// The client dies during its commit, while other clients read.
-				l := &link{last: request, lost: lost}
+				l := &link{last: request, dropsLast: lost}
 				txn := begin(t, cluster.connect(l))
 				txn.Mode = mode
 				setAll(t, txn, "new")

@@ -48,54 +48,61 @@ type regionHeartbeat struct {
 	sent    time.Time
 }
 
+// storeHeartbeat is a heartbeat of the store that was sent, and its outcome.
+type storeHeartbeat struct {
+	stats    client.StoreStats
+	sent     time.Time
+	failures uint64 // the value of registration.failures when it was sent
+	err      error
+}
+
 // sendStoreHeartbeats reports the store every heartbeatInterval, and within a second if its
 // problems, its free space or the number of its peers change, until ctx ends. It never waits for
 // the disk. It returns an error if the store was removed from the cluster.
 func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 	m := n.registration
-	var (
-		last     client.StoreStats // the last heartbeat
-		sent     time.Time         // when it was sent
-		failures uint64            // m.failures at that time
-		lastErr  error             // its error
-		search   highestSearch
-	)
+
+	// A scheduler that has lost its records asks for the highest timestamp of this store. The
+	// search for it runs in the background, and a later heartbeat carries the result.
+	var search highestSearch
 	defer search.wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
+	var previous storeHeartbeat
 	// The first round runs at once, and later rounds run every second.
 	for ok := true; ok; ok = every(ctx, heartbeatInterval/10) {
 		stats := n.storeStats(s)
-		stats.HighestMillis = search.take()
+		stats.HighestMillis = search.take() // a result counts as news, so it is sent in this round
 		// A heartbeat is also due if one has failed, for the store or for a region: the scheduler
 		// may have lost its records.
-		due := time.Since(sent) >= heartbeatInterval || failures != m.failures.Load()
-		if !due && !hasNews(&stats, &last) {
+		due := time.Since(previous.sent) >= heartbeatInterval || previous.failures != m.failures.Load()
+		if !due && !hasNews(&stats, &previous.stats) {
 			continue
 		}
 
-		last = stats
-		sent = time.Now()
-		failures = m.failures.Load()
+		previous.stats = stats
+		previous.sent = time.Now()
+		previous.failures = m.failures.Load()
 		health, err := m.sendStore(ctx, stats)
-		if err == nil {
+		switch {
+		case err == nil:
 			health = n.noteFullStores(health)
-		}
-		if errors.Is(err, client.ErrTombstone) {
+		case errors.Is(err, client.ErrTombstone):
 			return fmt.Errorf("%w: to start a new store, use an empty --data-dir", err)
+		case ctx.Err() == nil:
+			health = m.heartbeatFailed(err, previous.err)
 		}
-		if err != nil && ctx.Err() == nil {
-			health = m.heartbeatFailed(err, lastErr)
-		}
-		lastErr = err
+		previous.err = err
 		n.self.update(func(h *selfHealth) { h.scheduler = health })
 
-		if health.Has(cluster.Recovering) {
-			// The scheduler has lost its records, and needs the highest timestamp of this store. A
-			// later heartbeat carries the result of the search.
+		switch {
+		case health.Has(cluster.Recovering):
 			search.start(ctx, m, s)
-		} else if err == nil && stats.HighestMillis == 0 {
+		case stats.HighestMillis != 0:
+			// This store has just reported its result. The scheduler may still wait for other
+			// stores, and grants no timestamp until then.
+		case err == nil:
 			// Get a timestamp only to keep m.last recent. Clients may get timestamps that no store
 			// ever sees, so highestMillis estimates them from m.last.
 			_, _ = m.timestamp(ctx)
@@ -179,8 +186,9 @@ func (m *registration) sendStore(ctx context.Context, stats client.StoreStats) (
 	return m.scheduler.StoreHeartbeat(ctx, stats)
 }
 
-// sendRegionHeartbeats reports each change of a region at once, and all regions every
-// heartbeatInterval, until ctx ends. It carries out the orders that the scheduler responds with.
+// sendRegionHeartbeats reports all regions every heartbeatInterval, until ctx ends. It reports a
+// region at once if its term, its epoch or its number of pending or down peers changes. It carries
+// out the orders that the scheduler responds with.
 func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage) {
 	var orders sync.WaitGroup
 	defer orders.Wait()

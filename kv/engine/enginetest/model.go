@@ -28,7 +28,7 @@ func (m Model) Apply(ops ...engine.Op) {
 			values[string(op.Key)] = string(op.Value)
 		case engine.OpDelete:
 			delete(values, string(op.Key))
-		case engine.OpDeleteRange:
+		case engine.OpDeleteRange: // op.Value is the end of the range
 			for _, p := range m.Pairs(op.CF, string(op.Key), string(op.Value)) {
 				delete(values, p.Key)
 			}

@@ -38,7 +38,7 @@ var _ engine.Engine = (*Engine)(nil)
 
 // Open opens the store in dir. It creates the directory if it is missing; its parent must exist.
 // Errors: engine.ErrInUse, engine.ErrCorrupt, or an error of the file system. The text of each
-// error is one line that names dir.
+// error names dir.
 func Open(dir string, opts Options) (*Engine, error) {
 	opts = opts.withDefaults(dir)
 	if err := opts.FS.MkdirAll(dir, 0o755); err != nil {
@@ -188,7 +188,7 @@ func stage(pb *pebble.Batch, op engine.Op) error {
 		d.Key[0] = cfPrefix[op.CF]
 		copy(d.Key[1:], op.Key)
 		return d.Finish()
-	case engine.OpDeleteRange:
+	case engine.OpDeleteRange: // op.Value is the end of the range
 		if lower, upper, ok := encodeRange(op.CF, op.Key, op.Value); ok {
 			return pb.DeleteRange(lower, upper, nil)
 		}

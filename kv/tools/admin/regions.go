@@ -134,24 +134,29 @@ func (r Regions) run(ctx context.Context, regionID uint64, request operator, rea
 	}
 
 	started := false // the scheduler has accepted the request at least once
-	return retry(ctx, func() (err error) {
+	startUnlessRunning := func() error {
 		if started {
-			// Ask whether the region still has an operator. errNotFound says that it has none.
-			err = r.callScheduler(ctx, http.MethodGet, fmt.Sprint("/operators/", regionID), nil)
-		}
-		hasNoOperator := !started || errors.Is(err, errNotFound)
-		if hasNoOperator && !isReached() {
-			err = r.callScheduler(ctx, http.MethodPost, "/operators", body)
-			if err == nil {
-				started = true
+			running, err := r.hasOperator(ctx, regionID)
+			if running || err != nil {
+				return err
 			}
 		}
+		if isReached() {
+			return nil
+		}
+		if err := r.callScheduler(ctx, http.MethodPost, "/operators", body); err != nil {
+			return err
+		}
+		started = true
+		return nil
+	}
 
-		// err is the result of the last callScheduler. ErrRetry asks for a new attempt.
+	return retry(ctx, func() error {
+		err := startUnlessRunning()
 		switch {
 		case isReached():
 			return nil
-		case err == nil || errors.Is(err, errNotFound):
+		case err == nil:
 			return fmt.Errorf("%w: the scheduler's operator for region %d has not finished, and continues",
 				ErrRetry, regionID)
 		case started && !errors.Is(err, ErrRetry):
@@ -159,6 +164,15 @@ func (r Regions) run(ctx context.Context, regionID uint64, request operator, rea
 		}
 		return err
 	})
+}
+
+// hasOperator asks the scheduler whether an operator runs for a region.
+func (r Regions) hasOperator(ctx context.Context, regionID uint64) (bool, error) {
+	err := r.callScheduler(ctx, http.MethodGet, fmt.Sprint("/operators/", regionID), nil)
+	if errors.Is(err, errNotFound) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // callScheduler sends a request to the HTTP API of the scheduler that leads. PD has no gRPC calls

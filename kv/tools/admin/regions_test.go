@@ -98,6 +98,11 @@ func TestRequestForAnOperator(t *testing.T) {
 			methods:    []string{"POST"},
 			errPattern: "^the reason$",
 		},
+		"is not repeated if the scheduler doesn't know its path": {
+			script:     []int{404},
+			methods:    []string{"POST"},
+			errPattern: "not found: the reason$",
+		},
 		"can become invalid": {
 			script:     []int{200, 404, 400},
 			methods:    []string{"POST", "GET", "POST"},

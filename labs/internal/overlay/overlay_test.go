@@ -47,6 +47,7 @@ func TestEmptyFileIsNotDeleted(t *testing.T) {
 	assert.True(t, got.Has("empty"), "after the deletion: %v", texts(got))
 }
 
+// Read skips .git, .labs, the top folder bin, another module, a very large file and a link.
 func TestReadSkipsOtherThanSourceFiles(t *testing.T) {
 	dir := t.TempDir()
 	tree := Files{
@@ -92,7 +93,7 @@ func TestEditMustMatchExactlyOnce(t *testing.T) {
 		"2 times":      {File: "a.go", Old: "two", New: "x"},
 		"0 times":      {File: "a.go", Old: "three", New: "x"},
 		"the same":     {File: "a.go", Old: "one", New: "one"},
-		"instead of":   {File: "a.go", Old: "", New: "x"},
+		"instead of":   {File: "a.go", Old: "", New: "x"}, // an empty Old
 	} {
 		_, err := Apply(tree, []Edit{e})
 		assert.ErrorContains(t, err, want, "%+v", e)
