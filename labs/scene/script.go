@@ -89,7 +89,7 @@ func Parse(text string) (Script, error) {
 // Play runs the common steps, and then the steps of the branch "wrong" or "right". If the player
 // panics, that step is the last one.
 func (s Script) Play(p Player, branch string) (steps []Step) {
-	var step Step
+	var step Step // the step that is running; after a panic it gets the state of the step before it
 	defer func() {
 		if failure := recover(); failure != nil {
 			step.Failure = fmt.Sprint(failure)

@@ -169,10 +169,9 @@ func TestReadErrorsAreReported(t *testing.T) {
 				h.fail("an error", "a result: "+oneLine(r))
 			}
 			got, isGet := r.(*kvrpcpb.RawGetResponse)
-			if isGet && failed.any() {
-				if got.GetNotFound() || got.GetValue() != nil {
-					h.fail("only an error: the service does not know whether the key has a value", fmt.Sprint(got))
-				}
+			hasAnswer := isGet && (got.GetNotFound() || got.GetValue() != nil)
+			if hasAnswer && failed.any() {
+				h.fail("only an error: the service does not know whether the key has a value", fmt.Sprint(got))
 			}
 			if metFault && count.writes > 0 {
 				h.fail("nothing is written: the current value is unknown", fmt.Sprintf("%d batches", count.writes))

@@ -166,15 +166,15 @@ func TestRequestReadsOneSnapshot(t *testing.T) {
 		check := func(n int, got []pair, failed failure) {
 			t.Helper()
 			h.requireOK(failed)
+			complete := len(got) == n
 			for _, p := range got {
-				complete := len(got) == n
 				if !complete || p.v != got[0].v {
 					h.fail("the same number in all "+fmt.Sprint(n)+" keys: each batch sets all of them to one number",
 						list(got),
 						"while the request ran, another client wrote a new number to all keys before each "+hook)
 				}
 			}
-			if len(got) != n {
+			if !complete { // the loop doesn't notice an empty result
 				h.fail(fmt.Sprint(n, " pairs"), list(got))
 			}
 		}

@@ -365,18 +365,7 @@ func TestDamagedEntryIsAnError(t *testing.T) {
 			l := halfCached(t, damage)
 			l.CheckEntries(1, 6, 14, math.MaxUint64, halfEntries)
 			damageEntry(l, index)
-			for lo := uint64(6); lo <= index; lo++ {
-				for _, hi := range []uint64{index + 1, 14} {
-					upToDamage := (index - lo + 1) * logtest.EntryBytes
-					for _, limit := range []uint64{math.MaxUint64, upToDamage} {
-						got, err := l.Log.Entries(1, lo, hi, limit)
-						l.Check(errors.Is(err, raftlog.ErrCorrupt),
-							fmt.Sprintf("Entries(region 1, %d, %d, %s) returns ErrCorrupt",
-								lo, hi, logtest.FormatLimit(limit)),
-							"%s, %s", storetest.FormatEntries(got), explain.Error(err))
-					}
-				}
-			}
+			checkReadsFail(l, index)
 			if index < 9 {
 				l.CheckEntries(1, index+1, 14, math.MaxUint64, halfRange(index+1, 14))
 			}
@@ -386,6 +375,24 @@ func TestDamagedEntryIsAnError(t *testing.T) {
 			term, err := l.Log.Term(1, index)
 			l.Check(errors.Is(err, raftlog.ErrCorrupt), fmt.Sprintf("Term(region 1, %d) returns ErrCorrupt", index),
 				"%d, %s", term, explain.Error(err))
+		}
+	}
+}
+
+// checkReadsFail checks that Entries returns ErrCorrupt if it reaches the damaged entry at index.
+// The reads end at that entry, by their range or by their limit, or go on to the end of the log.
+func checkReadsFail(l *logtest.Log, index uint64) {
+	l.T.Helper()
+	for lo := uint64(6); lo <= index; lo++ {
+		for _, hi := range []uint64{index + 1, 14} {
+			upToDamage := (index - lo + 1) * logtest.EntryBytes
+			for _, limit := range []uint64{math.MaxUint64, upToDamage} {
+				got, err := l.Log.Entries(1, lo, hi, limit)
+				l.Check(errors.Is(err, raftlog.ErrCorrupt),
+					fmt.Sprintf("Entries(region 1, %d, %d, %s) returns ErrCorrupt",
+						lo, hi, logtest.FormatLimit(limit)),
+					"%s, %s", storetest.FormatEntries(got), explain.Error(err))
+			}
 		}
 	}
 }

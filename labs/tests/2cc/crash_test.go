@@ -60,28 +60,8 @@ func TestCrashBeforeEachEffect(t *testing.T) {
 		for n := 0; ; n++ {
 			c, leader, s := laggingCluster(t, crashIsSafe, storetest.Options{})
 			c.Check(n < 1000, "store 3 catches up with a few effects", "%d effects, and another one", n)
-			otherChecks := c.Before // the hook that the cluster already has
 			snapshotPairs := leader.Pairs()
-			effects := 0 // counts the effects of store 3
-			c.Before = func(o *storetest.Store, e store.Effect) {
-				if o == s {
-					if effects == n {
-						c.Logf("store %d crashes before %s:", s.ID, simstore.Name(e))
-						s.Crash(keep)
-					}
-					effects++
-				}
-				if s.Running() {
-					otherChecks(o, e)
-				}
-			}
-			for range 12 {
-				c.Tick(1)
-				if !s.Running() {
-					break
-				}
-			}
-			c.Before = otherChecks
+			runUntilCrash(c, s, n, keep)
 			if s.Running() { // the store has no more than n effects, so it has not crashed
 				c.Check(n >= 8 && s.Pairs() == snapshotPairs, "store 3 installs the snapshot, in at least 8 effects",
 					"%d effects, data %s", n, s.Pairs())
@@ -93,6 +73,33 @@ func TestCrashBeforeEachEffect(t *testing.T) {
 			checkNothingLeft(c)
 		}
 	}
+}
+
+// runUntilCrash runs the cluster, and crashes the store s after n of its effects, just before the
+// next one. If s has no more than n effects in 12 ticks, it keeps running.
+func runUntilCrash(c *storetest.Cluster, s *storetest.Store, n int, keep storetest.Keep) {
+	c.T.Helper()
+	otherChecks := c.Before // the hook that the cluster already has
+	effects := 0            // counts the effects of s
+	c.Before = func(o *storetest.Store, e store.Effect) {
+		if o == s {
+			if effects == n {
+				c.Logf("store %d crashes before %s:", s.ID, simstore.Name(e))
+				s.Crash(keep)
+			}
+			effects++
+		}
+		if s.Running() {
+			otherChecks(o, e)
+		}
+	}
+	for range 12 {
+		c.Tick(1)
+		if !s.Running() {
+			break
+		}
+	}
+	c.Before = otherChecks
 }
 
 // Store 3 crashes after each step of an installation: between two batches, and before and after the

@@ -102,7 +102,7 @@ func TestGeneratedClustersComeToRest(t *testing.T) {
 		// Random events change the cluster, with a few steps after each. At most one store dies,
 		// and only if all regions keep a majority without it.
 		for range c.Steps(8) {
-			victim := uint64(1 + c.IntN(6))
+			victim := uint64(1 + c.IntN(6)) // the store to drain or kill; if it doesn't exist, a store joins
 			event := c.IntN(7)
 			switch {
 			case event < 3:

@@ -241,7 +241,7 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 		mvcc.KindRollback)
 	gap := explain.Pick[uint64](c, 1, 1, 2, 5) // from one commit timestamp to the next
 	age := explain.Pick[uint64](c, 1, 2, 4, 9) // from a start timestamp to its commit timestamp
-	hint := c.IntN(8)                          // the LastChange of a lock or a rollback: 0-2 none, 3-6 right, 7 invalid
+	hint := c.IntN(8)                          // selects the LastChange of a lock or a rollback
 	size := explain.Pick(c, 1, 0, 300)         // a short, an empty or a long value
 	overlapped := c.OneIn(5)
 	damaged := c.OneIn(40)
@@ -267,11 +267,7 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 			if i > 0 && i == count-1 {
 				r.StartTS = 1
 			}
-			// A transaction ends only once, so skip start timestamps that already have a record.
-			for slices.ContainsFunc(records, func(o record) bool { return o.ended(r.StartTS) }) {
-				r.StartTS++
-				r.CommitTS = max(r.CommitTS, r.StartTS+1)
-			}
+			r.skipUsedStarts(records)
 		}
 
 		// Add the value of a put, or the LastChange of a lock or a rollback.
@@ -284,15 +280,9 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 		case kind == mvcc.KindPut:
 			r.value = []byte(strings.Repeat(fmt.Sprint("v", len(records)), size))
 			r.ShortValue = r.value
-		case r.changes() || hint < 3: // no LastChange
-		case hint < 7:
-			r.LastChange.Records = uint64(hint - 2) // an estimate
-			if at := slices.IndexFunc(records, record.changes); at >= 0 {
-				r.LastChange.CommitTS = records[at].CommitTS
-			}
-		default:
-			// A LastChange that is not below its own record counts as unknown.
-			r.LastChange = mvcc.LastChange{CommitTS: r.CommitTS + age - 1, Records: 1}
+		case !r.changes():
+			invalidTS := r.CommitTS + age - 1 // a LastChange that is not below its own record counts as unknown
+			r.LastChange = lastChangeFor(hint, records, invalidTS)
 		}
 
 		// Store the record. The report shows the first record of a run, and one line for the rest.
@@ -308,6 +298,31 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 		}
 	}
 	return records
+}
+
+// skipUsedStarts raises r.StartTS until no transaction with that start timestamp has ended in
+// records, because a transaction ends only once. It keeps r.CommitTS above r.StartTS.
+func (r *record) skipUsedStarts(records []record) {
+	for slices.ContainsFunc(records, func(o record) bool { return o.ended(r.StartTS) }) {
+		r.StartTS++
+		r.CommitTS = max(r.CommitTS, r.StartTS+1)
+	}
+}
+
+// lastChangeFor returns the LastChange for a new lock or rollback above records. The hints 0 to 2
+// give none, 3 to 6 give the right one, and 7 gives one that points to invalidTS.
+func lastChangeFor(hint int, records []record, invalidTS uint64) (last mvcc.LastChange) {
+	switch {
+	case hint < 3:
+	case hint < 7:
+		last.Records = uint64(hint - 2) // an estimate
+		if at := slices.IndexFunc(records, record.changes); at >= 0 {
+			last.CommitTS = records[at].CommitTS
+		}
+	default:
+		last = mvcc.LastChange{CommitTS: invalidTS, Records: 1}
+	}
+	return last
 }
 
 // ended reports whether the record tells how the transaction with this start timestamp has ended.

@@ -395,6 +395,7 @@ func (a *adversary) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (p
 	for _, key := range sortedSet(names(keys)) {
 		pair := txn.Pair{Key: []byte(key)}
 		answer := explain.Pick(a.c, "no value", "value", "empty value", "lock", "lock", "lock")
+		// A large case overrides the answer, so that the client meets many locks or retries often.
 		firstOfLargeRead := a.attempt == 0 && a.size.keys > 0
 		mustRetry := a.attempt < a.size.attempts
 		if mustRetry || (firstOfLargeRead && answer != "no value") {

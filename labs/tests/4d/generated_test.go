@@ -45,7 +45,7 @@ func TestGeneratedReads(t *testing.T) {
 		}
 
 		for range c.Steps(2) {
-			var keys [][]byte
+			// The adversary forgets the previous read.
 			a.left = nil
 			a.values = map[string]string{}
 			a.passed = nil
@@ -54,6 +54,7 @@ func TestGeneratedReads(t *testing.T) {
 
 			// Draw the keys. a.left gets the keys for the cluster, and a.values gets the own
 			// writes.
+			var keys [][]byte
 			for range c.IntN(5) {
 				key := explain.Pick(c, generatedKeys...)
 				keys = append(keys, explain.Input(key))

@@ -60,6 +60,22 @@ func (m *model) cycles(path ...lockwait.Wait) (all [][]lockwait.Wait) {
 	return all
 }
 
+// add adds the request w, unless it closes a cycle. It returns the correct results of the command:
+// if w closes several cycles, the queue may report any of them. format returns the text of a cycle.
+func (m *model) add(w lockwait.Wait, format func([]lockwait.Wait) string) (results []string) {
+	if key := string(w.Key); w.LockedBy != m.holder[key] { // the key has a new holder
+		m.holder[key], m.woken[key] = w.LockedBy, 0
+	}
+	for _, cycle := range m.cycles(w) {
+		results = append(results, "Deadlock("+format(cycle)+")")
+	}
+	if results != nil {
+		return results
+	}
+	m.requests = append(m.requests, w)
+	return []string{"ok"}
+}
+
 // release reserves a key for the request of the oldest transaction that waits for it, and returns
 // the result of Released.
 func (m *model) release(key string) string {
@@ -71,6 +87,15 @@ func (m *model) release(key string) string {
 		}
 	}
 	return wakeText(m.woken[key], m.woken[key] > 0)
+}
+
+// remove removes the request with this id, which is for key, and returns the result of Remove.
+func (m *model) remove(id uint64, key string) string {
+	m.requests = slices.DeleteFunc(m.requests, func(w lockwait.Wait) bool { return w.ID == id })
+	if id > 0 && m.woken[key] == id { // a woken request passes its key on
+		return m.release(key)
+	}
+	return wakeText(0, false)
 }
 
 // addLargeQueue gives a large case many requests to start with. It adds nothing in a small case.
@@ -109,12 +134,8 @@ func TestGeneratedQueues(t *testing.T) {
 		transactions = transactions[:3+c.IntN(3)]
 		var lastID uint64
 
-		// add lets the transaction ts wait for holder on key. If that closes several cycles, the
-		// queue may report any of them.
+		// add lets the transaction ts wait for holder on key, in the model and in the queue.
 		add := func(ts uint64, key string, holder uint64) {
-			if holder != m.holder[key] {
-				m.holder[key], m.woken[key] = holder, 0
-			}
 			lastID++
 			w := lockwait.Wait{
 				ID:       lastID,
@@ -125,14 +146,7 @@ func TestGeneratedQueues(t *testing.T) {
 			}
 			h.Rule = cycles
 			h.added[w.ID] = w
-			var wants []string
-			for _, cycle := range m.cycles(w) {
-				wants = append(wants, "Deadlock("+h.waitsText(cycle)+")")
-			}
-			if wants == nil {
-				wants = []string{"ok"}
-				m.requests = append(m.requests, w)
-			}
+			wants := m.add(w, h.waitsText)
 			h.expect(fmt.Sprintf("add %d %d %s %d", w.ID, ts, key, holder), wants...)
 		}
 		addLargeQueue(c, add)
@@ -160,30 +174,28 @@ func TestGeneratedQueues(t *testing.T) {
 			case "remove":
 				anyID := uint64(c.IntN(int(lastID) + 1))
 				id := explain.Pick(c, m.woken[key], anyID)
-				want := wakeText(0, false)
-				m.requests = slices.DeleteFunc(m.requests, func(w lockwait.Wait) bool { return w.ID == id })
-				removedKey := string(h.added[id].Key)
-				if id > 0 && m.woken[removedKey] == id { // a woken request passes its key on
-					want = m.release(removedKey)
-				}
 				h.Rule = passedOn
-				h.expect(fmt.Sprint("remove ", id), want)
+				h.expect(fmt.Sprint("remove ", id), m.remove(id, string(h.added[id].Key)))
 			default: // "locked"
 				m.holder[key], m.woken[key] = ts, 0
 				h.expect(fmt.Sprint("locked ", key, " ", ts), "ok")
 			}
-
-			// Compare the whole state. The report keeps these checks only if one of them fails.
-			steps := h.Steps()
-			h.Rule = follows
-			h.expect("waits", h.waitsText(m.waits()))
-			h.Rule = byAge
-			for _, key := range keys {
-				h.ForgetSteps(steps)
-				woken := h.added[m.woken[key]] // the zero Wait if the key is not reserved
-				h.expect("reserved "+key, fmt.Sprint(woken.StartTS))
-			}
-			h.ForgetSteps(steps)
+			h.compareState(m, keys)
 		}
 	})
+}
+
+// compareState compares the queue's waits, and its reservation of each key, with the model. The
+// report keeps these checks only if one of them fails.
+func (h *harness) compareState(m *model, keys []string) {
+	steps := h.Steps()
+	h.Rule = follows
+	h.expect("waits", h.waitsText(m.waits()))
+	h.Rule = byAge
+	for _, key := range keys {
+		h.ForgetSteps(steps)
+		woken := h.added[m.woken[key]] // the zero Wait if the key is not reserved
+		h.expect("reserved "+key, fmt.Sprint(woken.StartTS))
+	}
+	h.ForgetSteps(steps)
 }

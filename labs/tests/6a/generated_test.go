@@ -190,31 +190,9 @@ func TestGeneratedElections(t *testing.T) {
 			c.replicate(c.nodes(2, 1), 2)
 		}
 
-		// Nodes 1 and 2 go on. The kinds 5 and 6 need g[0] to be the leader. If it isn't, they only
-		// let messages pass, like kind 7.
+		// Nodes 1 and 2 go on.
 		for range t.Steps(6) {
-			kind := t.IntN(8)
-			first := t.IntN(2)
-			n := t.IntN(6)
-			g := c.nodes(1+first, 2-first) // nodes 1 and 2, in either order
-			switch {
-			case kind < 2:
-				c.resend(c.hosts[0], c.hosts[1]) // from node 1 to node 2
-			case kind < 4:
-				c.restart(g[0])
-			case kind < 5:
-				c.arm(g[0], 1+n%3)
-			case kind < 6 && g[0].leader:
-				c.say("node %d is cut off for a long time", g[0].id)
-				for i := 0; i < 3*raft.MaxElectionTicks && g[0].leader; i++ {
-					c.pass(1, g[:1])
-				}
-			case kind < 7 && g[0].leader:
-				c.propose(g[0], 1)
-				fallthrough
-			default:
-				c.replicate(g, 1+n)
-			}
+			c.takeStepWithoutNode3()
 		}
 
 		// The requests of node 3 arrive.
@@ -227,6 +205,33 @@ func TestGeneratedElections(t *testing.T) {
 			c.awaitLeader(c.hosts)
 		}
 	})
+}
+
+// takeStepWithoutNode3 draws one of 8 kinds of steps for the nodes 1 and 2, and takes it. The kinds
+// 5 and 6 need g[0] to be the leader. If it isn't, they only let messages pass, like kind 7.
+func (c *cluster) takeStepWithoutNode3() {
+	kind := c.t.IntN(8)
+	first := c.t.IntN(2)
+	n := c.t.IntN(6)
+	g := c.nodes(1+first, 2-first) // nodes 1 and 2, in either order
+	switch {
+	case kind < 2:
+		c.resend(c.hosts[0], c.hosts[1]) // from node 1 to node 2
+	case kind < 4:
+		c.restart(g[0])
+	case kind < 5:
+		c.arm(g[0], 1+n%3)
+	case kind < 6 && g[0].leader:
+		c.say("node %d is cut off for a long time", g[0].id)
+		for i := 0; i < 3*raft.MaxElectionTicks && g[0].leader; i++ {
+			c.pass(1, g[:1])
+		}
+	case kind < 7 && g[0].leader:
+		c.propose(g[0], 1)
+		fallthrough
+	default:
+		c.replicate(g, 1+n)
+	}
 }
 
 // resend delivers all that one node has ever sent to another, and the replies.

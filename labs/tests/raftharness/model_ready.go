@@ -369,27 +369,34 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 		}
 
 		end := msg.Index + uint64(len(msg.Entries))
-		hasEntries := end >= next || next > m.last() // or there are none to send
-		m.check(msg.Index == next-1 && msg.Commit == m.commit && hasEntries, "2ab.9",
+		hasEntries := end >= next
+		nothingToSend := next > m.last()
+		m.check(msg.Index == next-1 && msg.Commit == m.commit && (hasEntries || nothingToSend), "2ab.9",
 			"%v has the entries from %d on, and the commit index", (*message)(msg), next)
 		sent = true
 		if p.State == raft.ProgressReplicate {
-			next = end + 1
+			next = end + 1 // the leader doesn't wait for the response
 		} else {
-			m.probing |= setOf(p.ID)
+			m.probing |= setOf(p.ID) // the append is a probe, so the leader must wait now
 		}
 	}
+
 	if !m.appended && p.Next >= first {
 		m.check(progressIn(&m.now, p.ID).Next == next, "2ab.9", "next %d for node %d", next, p.ID)
 	}
+	due := m.isAppendDue(p, first)
+	m.check(sent || !due, "2ab.12 5a.6", "an append for node %d", p.ID)
+}
 
-	// If the member lacks entries and its window has room, the Ready must have an append. Stage 5a,
-	// which has the rule 5a.6, also accepts a slow version that waits for each acknowledgement.
+// isAppendDue reports whether the Ready must have an append for the member with the progress p: the
+// member lacks entries, and its window has room. first is the first index of the leader's log.
+func (m *member) isAppendDue(p raft.ProgressStatus, first uint64) bool {
+	// Stage 5a, which has the rule 5a.6, also accepts a slow version that waits for each
+	// acknowledgement.
 	pipelines := p.Inflight < m.cfg.MaxInflightMessages && !m.has("5a.6")
 	hasRoom := p.State == raft.ProgressReplicate && (p.Inflight == 0 || pipelines)
 	logHasNext := first <= p.Next && p.Next <= m.last()
-	due := hasRoom && !m.appended && logHasNext
-	m.check(sent || !due, "2ab.12 5a.6", "an append for node %d", p.ID)
+	return hasRoom && !m.appended && logHasNext
 }
 
 // noteRound records that the leader has sent a message of a round.
