@@ -142,25 +142,30 @@ func failOver(t *testing.T, seed uint64) int {
 		for i := 1; i < 3; i++ {
 			c.nodes[i].Tick()
 		}
-		for busy := true; busy; {
-			busy = false
-			for i := 1; i < 3; i++ {
-				for c.nodes[i].HasReady() {
-					c.do(i, c.nodes[i])
-				}
-			}
-			for _, m := range c.queue {
-				if m.To != 1 {
-					_ = c.nodes[m.To-1].Step(m)
-					busy = true
-				}
-			}
-			c.queue = c.queue[:0]
-		}
+		c.pumpWithoutNode1()
 		if c.nodes[1].IsLeader() || c.nodes[2].IsLeader() {
 			return n
 		}
 	}
 	t.Fatal("no leader in 1000 ticks")
 	return 0
+}
+
+// pumpWithoutNode1 is like pump, but skips the Readies of node 1 and drops the messages to it.
+func (c *trio) pumpWithoutNode1() {
+	for busy := true; busy; {
+		busy = false
+		for i := 1; i < 3; i++ {
+			for c.nodes[i].HasReady() {
+				c.do(i, c.nodes[i])
+			}
+		}
+		for _, m := range c.queue {
+			if m.To != 1 {
+				_ = c.nodes[m.To-1].Step(m)
+				busy = true
+			}
+		}
+		c.queue = c.queue[:0]
+	}
 }
