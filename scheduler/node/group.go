@@ -108,6 +108,7 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 	others := slices.DeleteFunc(slices.Clone(c.Peers), func(addr string) bool { return addr == c.AdvertisePeerAddr })
 	warned := time.Now()
 	hasGroup := false // some answer, now or earlier, has shown that a group exists
+	var joinErr error // why the latest attempt to join has failed; nil before the first attempt
 	for {
 		// Try to join through each scheduler that belongs to a group.
 		answers := c.askPeers(ctx, others)
@@ -116,7 +117,7 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 				continue
 			}
 			hasGroup = true
-			if members, err = c.joinThrough(ctx, addr, known); err == nil {
+			if members, joinErr = c.joinThrough(ctx, addr, known); joinErr == nil {
 				return members, nil
 			}
 		}
@@ -132,11 +133,11 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 		if time.Since(warned) >= joinWarningInterval {
 			warned = time.Now()
 			c.Logger.Warn("cannot join the other schedulers yet: a majority of them must run; "+
-				"kv shell status says what to do", "err", err)
+				"kv shell status says what to do", "err", joinErr)
 		}
 		select {
 		case <-ctx.Done():
-			return nil, fmt.Errorf("cannot join the other schedulers: %w", errors.Join(err, context.Cause(ctx)))
+			return nil, fmt.Errorf("cannot join the other schedulers: %w", errors.Join(joinErr, context.Cause(ctx)))
 		case <-time.After(joinPause):
 		}
 	}

@@ -55,15 +55,15 @@ func (s *Server) RegionHeartbeat(
 		if err != nil {
 			return err
 		}
-		err = l.handleHeartbeat(req, out)
-		s.metrics.countHeartbeat(err)
-		if err == nil || errors.Is(err, cluster.ErrStale) {
+		refusal := l.handleHeartbeat(req, out)
+		s.metrics.countHeartbeat(refusal)
+		if refusal == nil || errors.Is(refusal, cluster.ErrStale) {
 			return nil
 		}
-		s.log.Warn("refused a region heartbeat", "region", req.GetRegion().GetId(), "err", err)
-		h, err := s.reply(err)
+		s.log.Warn("refused a region heartbeat", "region", req.GetRegion().GetId(), "err", refusal)
+		h, err := s.reply(refusal)
 		if err != nil {
-			return err
+			return err // a header can't carry this refusal, so it ends the stream
 		}
 		out.add(&pdpb.RegionHeartbeatResponse{Header: h, RegionId: req.GetRegion().GetId()})
 		return nil
