@@ -404,7 +404,7 @@ var (
 // changeCreated calls change for each region that a split creates. change may add operations to the
 // batch of the split.
 func changeCreated(effects effectList, change func(b *engine.Batch, created replica.Record)) effectList {
-	var data *engine.Batch
+	var data *engine.Batch // the last batch so far: a split is written before it is published
 	for _, e := range effects {
 		switch e := e.(type) {
 		case store.WriteData:

@@ -54,7 +54,7 @@ func (c *checker) sortedKeys() []string { return slices.Sorted(maps.Keys(c.keys)
 // indexWrites fills c.keys, and records the writer of each value.
 func (c *checker) indexWrites() {
 	for i, t := range c.txns {
-		last := map[string]int{} // by key, the value that this transaction has written last
+		previous := map[string]int{} // by key, the value that this transaction has written last
 		for _, o := range t.Ops {
 			k := c.keys[o.Key]
 			if k == nil {
@@ -70,10 +70,10 @@ func (c *checker) indexWrites() {
 			}
 			k.list = o.Kind == Append
 			k.writes[value] = write{txn: i, last: true}
-			if before, again := last[o.Key]; again {
+			if before, again := previous[o.Key]; again { // the transaction overwrites its own value
 				k.writes[before] = write{txn: i, last: false}
 			}
-			last[o.Key] = value
+			previous[o.Key] = value
 		}
 	}
 }

@@ -72,7 +72,8 @@ func (t *table) measureCounter(b *testing.B, round int, name string, add increme
 			key := fmt.Sprint("counter ", name, clients, b.N) // a new counter for each run
 			begun := time.Now()
 			var attempts atomic.Int64
-			attempt := func() error {
+			// add calls beginAttempt before each attempt. Its error errOver stops the client.
+			beginAttempt := func() error {
 				if time.Since(begun) > *counterTime {
 					return errOver
 				}
@@ -89,7 +90,7 @@ func (t *table) measureCounter(b *testing.B, round int, name string, add increme
 					for {
 						start := time.Now()
 						ctx, cancel := context.WithTimeout(b.Context(), client.DefaultTimeout)
-						value, err := add(ctx, c, key, attempt)
+						value, err := add(ctx, c, key, beginAttempt)
 						cancel()
 						if errors.Is(err, errOver) || !assert.NoError(b, err) {
 							return

@@ -50,13 +50,14 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 	_, err := store.SplitRegions(t.Context(), keysOf("dead/1", "dead/2"), noScatter, nil)
 	require.NoError(t, err)
 
-	// keys returns the three keys of a combination. The number after "dead/" decides the region.
-	keys := func(death, first int, writes bool) (keys []string) {
+	// threeKeys returns the keys of a combination. The number after "dead/" decides the region.
+	threeKeys := func(death, first int, writes bool) (keys []string) {
 		for i := range 3 {
 			keys = append(keys, fmt.Sprintf("dead/%d/%d/%d/%v", i, death, first, writes))
 		}
 		return keys
 	}
+	// forAll calls f for each combination. death is an index of deaths.
 	forAll := func(f func(death, first int, writes bool)) {
 		for death := range deaths {
 			for first := range 3 { // the key that others touch first
@@ -70,7 +71,7 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 	// timestamp that it refreshes only every two seconds, so waiting for each client would be slow.
 	forAll(func(i, first int, writes bool) {
 		death := deaths[i]
-		keys := keys(i, first, writes)
+		keys := threeKeys(i, first, writes)
 		commitPairs(t, store, keys[0], "old", keys[1], "old", keys[2], "old")
 		txn := begin(t, dying)
 		txn.SetPessimistic(death.pessimistic)
@@ -91,7 +92,7 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 	// Another client touches the keys, beginning with keys[first].
 	forAll(func(i, first int, writes bool) {
 		death := deaths[i]
-		keys := keys(i, first, writes)
+		keys := threeKeys(i, first, writes)
 		want := "old"
 		if death.visible {
 			want = "new"

@@ -362,20 +362,27 @@ func compareAndSwapByMany(t *testing.T, c *rawkv.Client) {
 	key := []byte("counter")
 	c.SetAtomicForCAS(true)
 	check(t, c.Put(t.Context(), key, []byte("0")))
+	// increment tries again until its swap succeeds.
+	increment := func() error {
+		for {
+			old, err := c.Get(t.Context(), key)
+			if err != nil {
+				return err
+			}
+			var n int
+			if _, err := fmt.Sscan(string(old), &n); err != nil {
+				return fmt.Errorf("the counter is %q: %w", old, err)
+			}
+			_, swapped, err := c.CompareAndSwap(t.Context(), key, old, fmt.Append(nil, n+1))
+			if err != nil || swapped {
+				return err
+			}
+		}
+	}
 	together(t, goroutines, func(int) error {
 		for range increments {
-			for swapped := false; !swapped; {
-				old, err := c.Get(t.Context(), key)
-				if err != nil {
-					return err
-				}
-				var n int
-				if _, err := fmt.Sscan(string(old), &n); err != nil {
-					return fmt.Errorf("the counter is %q: %w", old, err)
-				}
-				if _, swapped, err = c.CompareAndSwap(t.Context(), key, old, fmt.Append(nil, n+1)); err != nil {
-					return err
-				}
+			if err := increment(); err != nil {
+				return err
 			}
 		}
 		return nil

@@ -67,16 +67,16 @@ func TestTransactionsSurviveFaults(t *testing.T) {
 					check(t, txn.Set(key, []byte("new")))
 				}
 
-				var end func()
+				var endFault func() // nil if the fault is over by itself
 				if before == "prewrite" {
-					end = fault.make(t, cluster, store, prefix+"m")
+					endFault = fault.make(t, cluster, store, prefix+"m")
 					check(t, txn.Commit(t.Context()))
 				} else {
 					// Run the two phases by hand, to put the fault between them.
 					committer, err := transaction.TxnProbe{KVTxn: txn}.NewCommitter(0 /* session id */)
 					check(t, err)
 					check(t, committer.PrewriteAllMutations(t.Context()))
-					end = fault.make(t, cluster, store, prefix+"m")
+					endFault = fault.make(t, cluster, store, prefix+"m")
 					ts, err := store.CurrentTimestamp("global")
 					check(t, err)
 					committer.SetCommitTS(ts)
@@ -88,8 +88,8 @@ func TestTransactionsSurviveFaults(t *testing.T) {
 				for _, key := range written {
 					assert.Equal(t, "new", get(t, reader, string(key)))
 				}
-				if end != nil {
-					end()
+				if endFault != nil {
+					endFault()
 				}
 			})
 		}

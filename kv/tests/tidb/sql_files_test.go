@@ -89,6 +89,26 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 		sessions[session] = conns
 		return conns
 	}
+	// runSessionCommand runs what sessionCommand has captured. It returns the connections on which
+	// the next statements run.
+	runSessionCommand := func(command, arguments string) pair[*sql.Conn] {
+		args := strings.Split(strings.ReplaceAll(arguments, " ", ""), ",")
+		args = append(args, "", "", "", "") // a missing argument is empty
+		session := args[0]
+		switch command {
+		case "connect":
+			user, password := args[2], args[3]
+			sessionDatabase := args[4]
+			return login(session, user, password, sessionDatabase)
+		case "connection":
+			return sessions[session]
+		default: // disconnect
+			sessions[session][ourSide].Close()
+			sessions[session][referenceSide].Close()
+			return sessions["default"]
+		}
+	}
+
 	for _, addr := range addrs {
 		execute(t, open(t, addr, ""), "DROP DATABASE IF EXISTS `"+database+"`", "CREATE DATABASE `"+database+"`")
 	}
@@ -99,21 +119,7 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 	for i, line := range strings.Split(string(script), "\n") {
 		line = strings.TrimSpace(line)
 		if m := sessionCommand.FindStringSubmatch(line); m != nil && statement == "" {
-			args := strings.Split(strings.ReplaceAll(m[2], " ", ""), ",")
-			args = append(args, "", "", "", "") // a missing argument is empty
-			session := args[0]
-			switch m[1] {
-			case "connect":
-				user, password := args[2], args[3]
-				sessionDatabase := args[4]
-				conns = login(session, user, password, sessionDatabase)
-			case "connection":
-				conns = sessions[session]
-			default: // disconnect
-				sessions[session][ourSide].Close()
-				sessions[session][referenceSide].Close()
-				conns = sessions["default"]
-			}
+			conns = runSessionCommand(m[1], m[2])
 			continue
 		}
 		isNotSQL := strings.HasPrefix(line, "--") || strings.HasPrefix(line, "#")
@@ -130,16 +136,7 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 		}
 
 		// The statement is complete. Run it on both servers, and compare the answers.
-		var answers pair[answer]
-		comparable := !incomparable.MatchString(statement)
-		onBoth(t, func(side int) (err error) {
-			answers[side], err = ask(t.Context(), conns[side], statement)
-			slices.Sort(answers[side].Rows) // few of these queries define the order of all rows
-			if !comparable {
-				answers[side].Rows = nil
-			}
-			return err
-		})
+		answers := askForComparison(t, conns, statement)
 		if d := differences(answers); d != "" {
 			t.Errorf("line %d: %.500s%s\nreplay: go test -C kv/tests/tidb -run OwnSQLTests -sql-files %s",
 				i+1, statement, d, name)
@@ -154,4 +151,20 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 		statement = ""
 	}
 	t.Logf("%d statements; %d with rows to compare, %d with errors", ran, compared, failed)
+}
+
+// askForComparison runs a statement on both servers. It sorts the rows of the answers, and drops
+// them if they can't be compared.
+func askForComparison(t *testing.T, conns pair[*sql.Conn], statement string) pair[answer] {
+	var answers pair[answer]
+	comparable := !incomparable.MatchString(statement)
+	onBoth(t, func(side int) (err error) {
+		answers[side], err = ask(t.Context(), conns[side], statement)
+		slices.Sort(answers[side].Rows) // few of these queries define the order of all rows
+		if !comparable {
+			answers[side].Rows = nil
+		}
+		return err
+	})
+	return answers
 }

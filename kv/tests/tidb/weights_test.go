@@ -80,30 +80,32 @@ func runsOf(weights [][]byte) []byte {
 			first++
 			continue
 		}
-		// length returns how many characters a run with that step has.
-		length := func(step int) (n int) {
-			want := bytes.Clone(weight)
-			for n = 1; first+n < len(weights); n++ {
-				if step > 0 {
-					if len(want) == 0 || want[len(want)-1] == 0xff {
-						break
-					}
-					want[len(want)-1]++
-				}
-				if next := weights[first+n]; next == nil || !bytes.Equal(next, want) {
-					break
-				}
-			}
-			return n
-		}
+		rest := weights[first:]
 		step := 0
-		if length(1) > length(0) {
+		if runLength(rest, 1) > runLength(rest, 0) {
 			step = 1
 		}
 		text = fmt.Appendf(text, "%x %d %x\n", first, step, weight)
-		first += length(step)
+		first += runLength(rest, step)
 	}
 	return text
+}
+
+// runLength returns how many characters a run with the given step has, if it begins at weights[0].
+func runLength(weights [][]byte, step int) int {
+	want := bytes.Clone(weights[0])
+	for n := 1; n < len(weights); n++ {
+		if step > 0 {
+			if len(want) == 0 || want[len(want)-1] == 0xff { // the last byte can't grow
+				return n
+			}
+			want[len(want)-1]++
+		}
+		if weights[n] == nil || !bytes.Equal(weights[n], want) {
+			return n
+		}
+	}
+	return len(weights)
 }
 
 func TestWeightsOfCollationsAreTiDBs(t *testing.T) {

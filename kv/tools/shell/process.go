@@ -253,7 +253,6 @@ func runHeal(p Processes) func(context.Context, *Shell, input) (result, error) {
 // TERM, APPLIED and LOG list a number for each region of the store.
 func processTable(all []Process) tableResult {
 	t := tableResult{Columns: []string{"STORE", "STATE", "LEADER OF", "TERM", "APPLIED", "LOG", "PID", "ADDRESS"}}
-	leaders := map[uint64]ProcessRegion{} // region -> the report with the highest term
 	for _, p := range all {
 		state := p.State
 		pid := ""
@@ -272,20 +271,30 @@ func processTable(all []Process) tableResult {
 			if r.Leader == p.Store {
 				leads = append(leads, fmt.Sprintf("region %d", r.ID))
 			}
-			// Prefer a report from a higher term. Within a term, replace a report without a leader.
-			old, known := leaders[r.ID]
-			knowsMore := r.Term > old.Term || (r.Term == old.Term && old.Leader == 0)
-			if !known || knowsMore {
-				leaders[r.ID] = r
-			}
 		}
 		t.Rows = append(t.Rows, []string{
 			strconv.FormatUint(p.Store, 10), state, firstFew(leads), firstFew(terms), firstFew(applied),
 			firstFew(entries), pid, p.Address,
 		})
 	}
-	t.footer = leaderNote(leaders)
+	t.footer = leaderNote(newestReports(all))
 	return t
+}
+
+// newestReports returns one store's report for each region: the report with the highest term.
+// Within a term, it prefers a report that names a leader.
+func newestReports(all []Process) map[uint64]ProcessRegion {
+	newest := map[uint64]ProcessRegion{}
+	for _, p := range all {
+		for _, r := range p.Regions {
+			old, known := newest[r.ID]
+			knowsMore := r.Term > old.Term || (r.Term == old.Term && old.Leader == 0)
+			if !known || knowsMore {
+				newest[r.ID] = r
+			}
+		}
+	}
+	return newest
 }
 
 // few is how many regions the table shows one by one.

@@ -239,8 +239,8 @@ func (s *Shell) regionTable(
 	}
 	leaderless := map[uint64]bool{}
 	for _, p := range health {
-		for _, id := range p.Regions {
-			if p.Kind == cluster.NoLeader || p.Kind == cluster.NoMajority {
+		if p.Kind == cluster.NoLeader || p.Kind == cluster.NoMajority {
+			for _, id := range p.Regions {
 				leaderless[id] = true
 			}
 		}

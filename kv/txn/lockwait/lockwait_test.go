@@ -3,7 +3,6 @@
 package lockwait
 
 import (
-	"bytes"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -26,6 +25,11 @@ type transaction struct {
 	woken bool
 }
 
+// waitsForAny reports whether tx waits for one of the keys.
+func (tx *transaction) waitsForAny(keys []string) bool {
+	return tx.wait != nil && slices.Contains(keys, string(tx.wait.Key))
+}
+
 // lockHolders has the start timestamp of each locked key's holder.
 type lockHolders map[string]uint64
 
@@ -38,6 +42,21 @@ func (locks lockHolders) check(tx *transaction) (result error) {
 		}
 	}
 	return result
+}
+
+// acquire locks the free keys that tx wants, and adds that to the batch. It returns these keys.
+func (locks lockHolders) acquire(tx *transaction, batch *engine.Batch) (taken []string) {
+	for _, k := range tx.wants {
+		key := string(k.Key)
+		if locks[key] != 0 {
+			continue
+		}
+		locks[key] = tx.StartTS
+		tx.held++
+		mvcc.PutLock(batch, mvcc.NewKey(k.Key), mvcc.Lock{Kind: mvcc.KindPessimistic})
+		taken = append(taken, key)
+	}
+	return taken
 }
 
 // release removes all locks of tx, and adds that to the batch.
@@ -101,18 +120,12 @@ func TestAllTransactionsEnd(t *testing.T) {
 			// It takes its locks, unless it has failed.
 			batch := &engine.Batch{}
 			failed := err != nil || result != nil
-			for _, k := range tx.wants {
-				if failed || locks[string(k.Key)] != 0 {
-					continue
-				}
+			if !failed {
+				taken := locks.acquire(tx, batch)
 				for _, older := range running[:at] {
-					waitsForKey := older.wait != nil && bytes.Equal(older.wait.Key, k.Key)
-					require.False(t, waitsForKey, "seed %d: transaction %d overtakes %d",
+					require.False(t, older.waitsForAny(taken), "seed %d: transaction %d overtakes %d",
 						seed, tx.StartTS, older.StartTS)
 				}
-				locks[string(k.Key)] = tx.StartTS
-				tx.held++
-				mvcc.PutLock(batch, mvcc.NewKey(k.Key), mvcc.Lock{Kind: mvcc.KindPessimistic})
 			}
 
 			if failed || tx.held >= 3 { // it rolls back, or commits

@@ -19,16 +19,7 @@ func BenchmarkScan(b *testing.B) {
 	for _, versions := range []int{1, 10} {
 		e, err := pebble.Open(b.TempDir(), pebble.Options{})
 		require.NoError(b, err)
-		for i := range keys {
-			batch := &engine.Batch{}
-			for v := range versions {
-				ts := uint64(10 * (v + 1))
-				key := mvcc.NewKey(fmt.Appendf(nil, "user%016d", i))
-				put := mvcc.Write{Kind: mvcc.KindPut, StartTS: ts - 5, ShortValue: make([]byte, 100)}
-				mvcc.PutWrite(batch, key, ts, put)
-			}
-			require.NoError(b, e.Write(batch, engine.Buffered))
-		}
+		writeVersions(b, e, keys, versions)
 		snap, err := e.Snapshot()
 		require.NoError(b, err)
 		for _, reverse := range []bool{false, true} {
@@ -50,5 +41,19 @@ func BenchmarkScan(b *testing.B) {
 		}
 		require.NoError(b, snap.Close())
 		require.NoError(b, e.Close())
+	}
+}
+
+// writeVersions writes the given number of keys, each with versions at the timestamps 10, 20, ...
+func writeVersions(b *testing.B, e engine.Engine, keys, versions int) {
+	for i := range keys {
+		batch := &engine.Batch{}
+		for v := range versions {
+			ts := uint64(10 * (v + 1))
+			key := mvcc.NewKey(fmt.Appendf(nil, "user%016d", i))
+			put := mvcc.Write{Kind: mvcc.KindPut, StartTS: ts - 5, ShortValue: make([]byte, 100)}
+			mvcc.PutWrite(batch, key, ts, put)
+		}
+		require.NoError(b, e.Write(batch, engine.Buffered))
 	}
 }

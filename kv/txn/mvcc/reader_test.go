@@ -153,6 +153,8 @@ func TestReadsMatchModel(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, exists, found, "seed %d, key %d at %d", seed, i, ts)
 				require.Equal(t, want, string(value), "seed %d, key %d at %d", seed, i, ts)
+
+				// A scan returns the key if it has a value or a lock.
 				text := modelName(i)
 				if exists {
 					text = fmt.Appendf(text, "=%s", want)
@@ -164,9 +166,9 @@ func TestReadsMatchModel(t *testing.T) {
 					all = append(all, text)
 				}
 			}
-			want := string(bytes.Join(all, []byte(" ")))
-			require.Equal(t, want, scan(t, snap, ScanOptions{TS: ts}), "seed %d at %d", seed, ts)
-			require.Equal(t, want, scan(t, snap, ScanOptions{TS: ts, Reverse: true}),
+			wantScan := string(bytes.Join(all, []byte(" ")))
+			require.Equal(t, wantScan, scan(t, snap, ScanOptions{TS: ts}), "seed %d at %d", seed, ts)
+			require.Equal(t, wantScan, scan(t, snap, ScanOptions{TS: ts, Reverse: true}),
 				"seed %d at %d, reverse", seed, ts)
 		}
 		reader.Close()
