@@ -166,19 +166,24 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 		if failed == nil {
 			continue
 		}
-		h.Stage = h.stage.ID
-		h.Test = failed.Test
-		h.Mistake = hashOf(mistake)
-		if err := jsonfile.Write(filepath.Join(h.scratch.Root, huntFile), h); err != nil {
-			return err
-		}
-		if err := h.scratch.Commit(ctx); err != nil {
+		if err := h.save(ctx, mistake, failed.Test); err != nil {
 			return err
 		}
 		h.printRun(out, failed)
 		return nil
 	}
 	return fmt.Errorf("no test of stage %s fails for its mistakes: try another stage", h.stage.ID)
+}
+
+// save records the planted mistake and the test that fails for it, and commits the scratch copy.
+func (h *hunt) save(ctx context.Context, mistake mutant.Entry, test string) error {
+	h.Stage = h.stage.ID
+	h.Test = test
+	h.Mistake = hashOf(mistake)
+	if err := jsonfile.Write(filepath.Join(h.scratch.Root, huntFile), h); err != nil {
+		return err
+	}
+	return h.scratch.Commit(ctx)
 }
 
 // huntOrder returns the tests of a stage in the order in which a hunt runs them. The tests that

@@ -132,12 +132,7 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 		if len(s.Tests) == 0 {
 			return nil, fmt.Errorf("stage %s has no test whose name begins with %q", s.ID, c.tests)
 		}
-		if c.only != "" {
-			entries = slices.DeleteFunc(entries, func(e mutant.Entry) bool {
-				// A mechanical mutant's name begins with its function.
-				return e.Name != c.only && !strings.HasPrefix(e.Name, c.only+":")
-			})
-		}
+		entries = slices.DeleteFunc(entries, func(e mutant.Entry) bool { return !c.selects(e) })
 		found = found || len(entries) > 0
 		if c.survivors {
 			entries = slices.DeleteFunc(entries, func(e mutant.Entry) bool {
@@ -163,6 +158,12 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 		return nil, errors.New("these stages have no entries")
 	}
 	return all, nil
+}
+
+// selects reports whether c.only selects the entry. If c.only names a function, it selects all
+// mechanical mutants of that function, because their names begin with the function's name.
+func (c corpusRun) selects(e mutant.Entry) bool {
+	return c.only == "" || e.Name == c.only || strings.HasPrefix(e.Name, c.only+":")
 }
 
 // entries returns all programs of the run's kind for a stage.

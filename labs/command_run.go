@@ -40,17 +40,17 @@ Each test runs in its own process, so one that hangs or panics does not affect t
 			if err != nil {
 				return err
 			}
-			if !r.Passed() {
-				if here.Learner {
-					printNextSteps(cmd, r)
-				}
-				return errSilent
-			}
-			if here.Learner && f.run != "" {
+			switch {
+			case !here.Learner: // only a learner is told what to do next
+			case !r.Passed():
+				printNextSteps(cmd, r)
+			case f.run != "":
 				printNextFunction(cmd.OutOrStdout(), r)
-			}
-			if here.Learner && f.run == "" {
+			default:
 				printNextStage(cmd.OutOrStdout(), stages[len(stages)-1])
+			}
+			if !r.Passed() {
+				return errSilent
 			}
 			return nil
 		},

@@ -237,7 +237,7 @@ func readTestSources(root, dir string, changes overlay.Files) (*testSources, err
 
 	s := newTestSources()
 	for _, name := range files.Paths() {
-		if files.Has(name) {
+		if files.Has(name) { // false for a file that the argument changes deletes
 			if err := s.add(path.Join(dir, name), files[name]); err != nil {
 				return nil, err
 			}
@@ -275,6 +275,12 @@ func (s *testSources) add(name string, content []byte) error {
 			s.tests[f.Name.Name] = true
 		}
 	}
+	s.addLogCalls(name, fset, file)
+	return nil
+}
+
+// addLogCalls records the lines on which the named file calls a method Log or Logf.
+func (s *testSources) addLogCalls(name string, fset *token.FileSet, file *ast.File) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		call, isCall := n.(*ast.CallExpr)
 		if !isCall {
@@ -290,7 +296,6 @@ func (s *testSources) add(name string, content []byte) error {
 		}
 		return true
 	})
-	return nil
 }
 
 // isTestName follows the rule of the go command: "Test" is not followed by a lower-case letter.

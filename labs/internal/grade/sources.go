@@ -31,7 +31,9 @@ func reachable(root string, queue []string, testDir string) (dirs, files []strin
 	if module == "" {
 		return nil, nil, fmt.Errorf("%s has no go.mod: run this at the root of the tree", root)
 	}
-	seen := map[string]bool{}
+
+	// Search breadth first: each directory adds the packages of this module that its files import.
+	seen := map[string]bool{} // the directories that are or were in the queue
 	for _, dir := range queue {
 		seen[dir] = true
 	}

@@ -144,6 +144,8 @@ func (t *transcript) parseMarked(line string) bool {
 		}
 		return true
 	}
+
+	// The line is a result. Only a skip, or the failure of a subtest, stays in the output.
 	switch verb {
 	case "--- PASS:":
 		if own {

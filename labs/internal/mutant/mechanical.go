@@ -165,12 +165,8 @@ func changesOf(src *source, f *ast.FuncDecl) (changes []change) {
 		case *ast.RangeStmt:
 			loop(n.Body, n.Pos())
 		case *ast.SwitchStmt:
-			if n.Tag == nil { // only then are the cases conditions
-				for _, c := range n.Body.List {
-					for _, e := range c.(*ast.CaseClause).List {
-						condition(e)
-					}
-				}
+			for _, e := range caseConditions(n) {
+				condition(e)
 			}
 		case *ast.ReturnStmt:
 			for _, e := range n.Results {
@@ -197,6 +193,18 @@ func changesOf(src *source, f *ast.FuncDecl) (changes []change) {
 	})
 	slices.SortStableFunc(changes, func(a, b change) int { return int(a.from - b.from) })
 	return changes
+}
+
+// caseConditions returns the expressions of a switch's cases. It returns nil if the switch has a
+// tag, because the cases are then values and not conditions.
+func caseConditions(s *ast.SwitchStmt) (conditions []ast.Expr) {
+	if s.Tag != nil {
+		return nil
+	}
+	for _, c := range s.Body.List {
+		conditions = append(conditions, c.(*ast.CaseClause).List...)
+	}
+	return conditions
 }
 
 // operands returns the operands of && and || in a condition, or the condition itself.

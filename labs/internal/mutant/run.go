@@ -150,7 +150,7 @@ func (r *run) each(do func(i int) error) error {
 // buildCommon builds one program of the reference and all entries that fit into it. If the build
 // fails, buildCommon leaves out the entries that the compiler's messages name, and builds again.
 func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
-	excluded := map[int]bool{}
+	excluded := map[int]bool{} // the indexes of the entries that have broken an earlier build
 	for {
 		s := newSchemata(tree)
 		r.inCommon = map[int]bool{}
@@ -164,21 +164,22 @@ func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 		}
 		options := r.options(s.files())
 		options.Env = []string{"GOFLAGS=" + s.allErrors()}
-		tests, buildErr, err := grade.Build(ctx, options, r.Stage)
+		tests, compilerMessages, err := grade.Build(ctx, options, r.Stage)
 		if err != nil {
 			return err
 		}
-		if ctx.Err() != nil {
+		if ctx.Err() != nil { // r.common stays nil, and Run stops
 			return nil
 		}
-		if buildErr == "" {
+		if compilerMessages == "" {
 			r.common = tests
 			return nil
 		}
 
-		found := culprits(buildErr)
+		found := culprits(compilerMessages)
 		if len(found) == 0 {
-			return fmt.Errorf("the tests of stage %s do not compile on the reference: %s", r.Stage.ID, buildErr)
+			return fmt.Errorf("the tests of stage %s do not compile on the reference: %s",
+				r.Stage.ID, compilerMessages)
 		}
 		for number := range found {
 			i := number - 1 // in s, the numbers of entries begin at 1

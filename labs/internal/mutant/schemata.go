@@ -69,7 +69,7 @@ func newSchemata(tree overlay.Files) *schemata {
 // does more than change the bodies of functions and add functions.
 func (s *schemata) add(n int, changed overlay.Files) bool {
 	var changes []functionCopy
-	var added []string
+	var added []string // the new functions, each as its directory and its name
 	for _, file := range changed.Paths() {
 		// Parse the file as it is before the entry's edits, and as it is after them.
 		old, parsed := s.source(file)
@@ -84,7 +84,7 @@ func (s *schemata) add(n int, changed overlay.Files) bool {
 				continue
 			}
 
-			// A new function keeps its name.
+			// A new function keeps its name, so the package can have only one of that name.
 			if was == nil {
 				key := path.Dir(file) + " " + name
 				if s.added[key] || slices.Contains(added, key) {
@@ -339,6 +339,7 @@ func (s *source) with(cases map[string][]string) []byte {
 		inserts[bodyStart] = " switch mutantActive { " + strings.Join(statements, "; ") + " }; "
 	}
 
+	// Copy the text with the inserts. A blank identifier is one byte, which is left out.
 	var out bytes.Buffer
 	for i, b := range s.content {
 		out.WriteString(inserts[i])

@@ -118,7 +118,7 @@ func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []strin
 	}
 
 	sessions := p.sessions(s)
-	for _, withMistake := range []bool{false, true} {
+	for _, withMistake := range []bool{false, true} { // the handout needs a session of each kind
 		isOfKind := func(shown session) bool { return (shown.mistake != "") == withMistake }
 		if !slices.ContainsFunc(sessions, isOfKind) {
 			problems = append(problems, s.Handout+" needs a session with make play, and one with a mistake in the code")
@@ -128,7 +128,7 @@ func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []strin
 	found := make([]string, len(sessions)) // the problem of each session, or ""
 	var playing sync.WaitGroup
 	for i, shown := range sessions {
-		if shown.badger && !p.cgo {
+		if shown.badger && !p.cgo { // badger needs a C compiler
 			continue
 		}
 		playing.Go(func() { found[i] = p.playground.play(ctx, shown) })

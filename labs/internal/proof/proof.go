@@ -110,24 +110,35 @@ func Run(ctx context.Context, opts Options) (problems []Problem, err error) {
 		if opts.Only != nil && !slices.Contains(opts.Only, c.name) {
 			continue
 		}
-		for _, s := range opts.Stages {
-			if c.runs && s.NeedsC && !p.cgo {
-				opts.Logf("%-4s %-9s left out: the stage needs a C compiler", s.ID, c.name)
-				continue
-			}
-			start := time.Now()
-			found, err := c.run(ctx, p, s)
-			if err == nil {
-				err = ctx.Err()
-			}
-			if err != nil {
-				return problems, fmt.Errorf("prove %s of stage %s: %w", c.name, s.ID, err)
-			}
-			for _, text := range found {
-				problems = append(problems, Problem{Stage: s.ID, Check: c.name, Text: text})
-			}
-			opts.Logf("%s", line(s.ID, c.name, found, time.Since(start)))
+		found, err := p.runCheck(ctx, c)
+		problems = append(problems, found...)
+		if err != nil {
+			return problems, err
 		}
+	}
+	return problems, nil
+}
+
+// runCheck runs one check on each stage. With an error, it returns the problems of the earlier
+// stages.
+func (p *prover) runCheck(ctx context.Context, c check) (problems []Problem, err error) {
+	for _, s := range p.Stages {
+		if c.runs && s.NeedsC && !p.cgo {
+			p.Logf("%-4s %-9s left out: the stage needs a C compiler", s.ID, c.name)
+			continue
+		}
+		start := time.Now()
+		found, err := c.run(ctx, p, s)
+		if err == nil { // a cancelled check may be incomplete, even without an error
+			err = ctx.Err()
+		}
+		if err != nil {
+			return problems, fmt.Errorf("prove %s of stage %s: %w", c.name, s.ID, err)
+		}
+		for _, text := range found {
+			problems = append(problems, Problem{Stage: s.ID, Check: c.name, Text: text})
+		}
+		p.Logf("%s", line(s.ID, c.name, found, time.Since(start)))
 	}
 	return problems, nil
 }

@@ -26,6 +26,7 @@ const minContractWords = 12
 // checkTable compares the course's table of stages with the tests and the functions of the
 // reference.
 func checkTable(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
+	// The table and the stage's own directory must have the same tests.
 	declared, err := testFunctions(p.Reference.Dir(s.TestDir))
 	if err != nil {
 		return []string{err.Error()}, nil
@@ -48,6 +49,7 @@ func checkTable(_ context.Context, p *prover, s course.Stage) (problems []string
 		}
 	}
 
+	// Each function in the table needs a contract, and must not be a mere helper.
 	solution, err := starter.Solution(p.Reference, s)
 	if err != nil {
 		return append(problems, err.Error()), nil
@@ -149,9 +151,10 @@ func checkSecret(_ context.Context, p *prover, s course.Stage) (problems []strin
 		if p.tokens[string(content)] == nil {
 			p.tokens[string(content)], _ = tokensOf(content)
 		}
-		for function, body := range bodies {
-			if bytes.Contains(p.tokens[string(content)], body) {
-				problems = append(problems, fmt.Sprintf("the body of %s is in %s", function, name))
+		fileTokens := p.tokens[string(content)]
+		for signature, body := range bodies {
+			if bytes.Contains(fileTokens, body) {
+				problems = append(problems, fmt.Sprintf("the body of %s is in %s", signature, name))
 			}
 		}
 	}

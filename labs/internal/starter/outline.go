@@ -80,25 +80,31 @@ func takenNames(tree overlay.Files, dir string) (map[string]bool, error) {
 		if strings.HasSuffix(file.Name.Name, "_test") { // an external test is another package
 			continue
 		}
-		for _, s := range file.Imports {
-			taken[importedName(s)] = false
+		addTakenNames(taken, file)
+	}
+	return taken, nil
+}
+
+// addTakenNames adds the names that one file uses to taken. The value says whether the name is a
+// type's.
+func addTakenNames(taken map[string]bool, file *ast.File) {
+	for _, s := range file.Imports {
+		taken[importedName(s)] = false
+	}
+	for _, d := range file.Decls {
+		g, _ := d.(*ast.GenDecl)
+		isType := g != nil && g.Tok == token.TYPE
+		for _, key := range keys(d) {
+			taken[key] = isType
 		}
-		for _, d := range file.Decls {
-			g, _ := d.(*ast.GenDecl)
-			isType := g != nil && g.Tok == token.TYPE
-			for _, key := range keys(d) {
-				taken[key] = isType
-			}
-			if owner, fields := structOf(d); fields != nil {
-				for _, field := range fields.List {
-					for _, id := range field.Names {
-						taken[owner+"."+id.Name] = false
-					}
+		if owner, fields := structOf(d); fields != nil {
+			for _, field := range fields.List {
+				for _, id := range field.Names {
+					taken[owner+"."+id.Name] = false
 				}
 			}
 		}
 	}
-	return taken, nil
 }
 
 // fits reports whether the node n would compile in the learner's package. Two things must hold:
@@ -114,7 +120,8 @@ func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []a
 		}
 	}
 
-	fits := true
+	// Look for the helpers that each identifier of n refers to.
+	helpersFit := true
 	inspectOutline(n, func(id *ast.Ident) {
 		for other, names := range p.absent {
 			d, isDecl := other.(ast.Decl)
@@ -131,10 +138,10 @@ func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []a
 			if !p.refersToAny(id, names) || learnerHasType {
 				continue
 			}
-			fits = fits && isOutlined(d) && p.fits(d, keys(d), taken, append(visiting, n))
+			helpersFit = helpersFit && isOutlined(d) && p.fits(d, keys(d), taken, append(visiting, n))
 		}
 	})
-	return fits
+	return helpersFit
 }
 
 // isOutlined reports whether the helper d belongs in the outline. A function without a doc comment
@@ -165,11 +172,11 @@ func (p *pkg) outline(name, text string, taken map[string]bool, result *Outlined
 		owner, fields := structOf(d)
 		empty := owner + " struct {\n\t" + yourFields + "\n}"
 		if p.absent[fields] != nil && strings.Contains(text, empty) {
-			var own []string
+			var fieldNames []string
 			for _, id := range p.absent[fields] {
-				own = append(own, owner+"."+id.Name)
+				fieldNames = append(fieldNames, owner+"."+id.Name)
 			}
-			if p.fits(fields, own, taken, nil) {
+			if p.fits(fields, fieldNames, taken, nil) {
 				text = strings.Replace(text, empty, owner+" struct "+p.text(name, fields.Pos(), fields.End()), 1)
 				added = append(added, fields)
 				result.Added = append(result.Added, course.Function{File: name, Name: "the fields of " + owner})

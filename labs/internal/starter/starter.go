@@ -70,29 +70,34 @@ func Declarations(reference overlay.Files, s course.Stage) ([]Declaration, error
 				if len(declared(d)) == 0 { // imports
 					continue
 				}
-				next := Declaration{
-					Function: course.Function{File: file, Name: keys(d)[0]},
-					Text:     p.text(file, start(d), d.End()),
-				}
-				f, isFunction := d.(*ast.FuncDecl)
-				if isFunction {
-					next.IsFunction = true
-					next.Doc = f.Doc.Text()
-				}
-				inTable := p.entries[f] != ""
-				switch {
-				case p.absent[d] != nil:
-					next.Role = Helper
-				case inTable && (p.called[f] || f.Name.IsExported()):
-					next.Role = Entry
-				case inTable:
-					next.Role = Uncalled
-				}
-				list = append(list, next)
+				list = append(list, p.declaration(file, d))
 			}
 		}
 	}
 	return list, nil
+}
+
+// declaration describes d, which is in the named file, and finds its role in the stage.
+func (p *pkg) declaration(file string, d ast.Decl) Declaration {
+	result := Declaration{
+		Function: course.Function{File: file, Name: keys(d)[0]},
+		Text:     p.text(file, start(d), d.End()),
+	}
+	f, isFunction := d.(*ast.FuncDecl)
+	if isFunction {
+		result.IsFunction = true
+		result.Doc = f.Doc.Text()
+	}
+	inTable := p.entries[f] != ""
+	switch {
+	case p.absent[d] != nil:
+		result.Role = Helper
+	case inTable && (p.called[f] || f.Name.IsExported()):
+		result.Role = Entry
+	case inTable:
+		result.Role = Uncalled
+	}
+	return result
 }
 
 // Solution returns the declarations that the reference has in place of a learner's: the entry

@@ -154,6 +154,7 @@ func (t *Declarations) Has(name string) bool { return t.all[name] }
 // it. It recognizes paths, qualified names and calls. For any other text, such as a value, a key or
 // a name of the standard library, it returns "".
 func (t *Declarations) Unknown(text string) string {
+	// A path or a file name. If no case applies, the text may still be a qualified name.
 	if m := pathWord.FindStringSubmatch(text); m != nil {
 		name := strings.TrimSuffix(m[1], "/")
 		top, _, hasSlash := strings.Cut(name, "/")
@@ -163,6 +164,7 @@ func (t *Declarations) Unknown(text string) string {
 		case isPath || isFileName:
 			return ""
 		case hasSlash && (t.dirs[top] || top == "cmd"): // the path begins like one of ours
+			// A package's path may end in one of its names, as in "kv/engine.Batch".
 			if dir, symbol, ok := cutSymbol(name); ok && t.dirs[dir] {
 				return t.Unknown(path.Base(dir) + "." + symbol)
 			}
@@ -172,18 +174,20 @@ func (t *Declarations) Unknown(text string) string {
 		}
 	}
 
+	// A qualified name: the left part is a package or a type.
 	if m := nameWord.FindStringSubmatch(text); m != nil {
 		left, right := m[1], m[2]
 		pkg, isPackage := t.packages[left]
 		members, isType := t.members[left]
 		isOurs := !t.libraries[left] && (isPackage || isType)
-		exists := pkg[right] || members[right] || members["*"]
+		exists := pkg[right] || members[right] || members["*"] // "*": the type embeds another type
 		if !isOurs || exists {
 			return ""
 		}
 		return fmt.Sprintf("names %s.%s, but %s has no %s", left, right, left, right)
 	}
 
+	// A call.
 	if m := callWord.FindStringSubmatch(text); m != nil {
 		if name := m[1]; !t.all[name] && !builtin[name] {
 			return fmt.Sprintf("names the function %s, which does not exist", name)

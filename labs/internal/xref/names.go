@@ -83,7 +83,7 @@ type reporter func(offset int, problem string)
 
 // checkNames returns a problem for each mention of a name or a file that the tree doesn't have.
 func (t Tree) checkNames() (problems []string) {
-	parts := map[string][]passage{}
+	parts := map[string][]passage{} // by file
 	for file, text := range t.Files {
 		parts[file] = passages(file, text)
 	}
@@ -115,6 +115,7 @@ func (t Tree) checkNames() (problems []string) {
 		}
 	}
 
+	// The checks above have marked each word of ForeignFile that a text needs. Report the others.
 	for _, name := range slices.Sorted(maps.Keys(v.foreign)) {
 		if !v.foreign[name] {
 			problems = append(problems, fmt.Sprintf("%s: no text needs %s: remove it", ForeignFile, name))
@@ -146,8 +147,8 @@ var (
 
 // checkPassage reports the unknown names in one passage of a file's text.
 func (v *vocabulary) checkPassage(p passage, text []byte, report reporter) {
-	// unknown reports a name that the tree lacks, unless ForeignFile lists the name.
-	unknown := func(offset int, name, problem string) {
+	// reportUnlisted reports a name that the tree lacks, unless ForeignFile lists the name.
+	reportUnlisted := func(offset int, name, problem string) {
 		if _, listed := v.foreign[name]; listed {
 			v.foreign[name] = true
 		} else {
@@ -158,7 +159,7 @@ func (v *vocabulary) checkPassage(p passage, text []byte, report reporter) {
 	// Check camel-case words and members of types.
 	for _, w := range p.words() {
 		if isCamelCase(w.text) && !v.knows(w, text) {
-			unknown(w.offset, w.text, noSuchName(w.text))
+			reportUnlisted(w.offset, w.text, noSuchName(w.text))
 			continue
 		}
 		name := qualifiedName(w, text)
@@ -166,7 +167,7 @@ func (v *vocabulary) checkPassage(p passage, text []byte, report reporter) {
 			continue
 		}
 		if problem := v.Unknown(name); problem != "" {
-			unknown(w.offset, name, problem)
+			reportUnlisted(w.offset, name, problem)
 		}
 	}
 
@@ -175,7 +176,8 @@ func (v *vocabulary) checkPassage(p passage, text []byte, report reporter) {
 		for _, match := range goFile.FindAllStringIndex(p.text, -1) {
 			file := strings.TrimLeft(p.text[match[0]:match[1]], "./")
 			if !v.suffixes[file] && !placeholder.MatchString(file) {
-				unknown(p.offset+match[0], file, fmt.Sprintf("names the file %s, which does not exist", file))
+				problem := fmt.Sprintf("names the file %s, which does not exist", file)
+				reportUnlisted(p.offset+match[0], file, problem)
 			}
 		}
 	}
@@ -185,12 +187,14 @@ func (v *vocabulary) checkPassage(p passage, text []byte, report reporter) {
 		return
 	}
 	if problem := v.Unknown(p.text); problem != "" && !v.names[p.text] {
-		unknown(p.offset, p.text, problem)
-	} else if match := bareName.FindStringSubmatch(p.text); match != nil {
+		reportUnlisted(p.offset, p.text, problem)
+		return
+	}
+	if match := bareName.FindStringSubmatch(p.text); match != nil {
 		name := match[1]
 		exists := v.names[name] || v.words[strings.ToLower(name)] || v.suffixes[name]
 		if !exists {
-			unknown(p.offset, name, noSuchName(name))
+			reportUnlisted(p.offset, name, noSuchName(name))
 		}
 	}
 }
