@@ -169,16 +169,15 @@ func (r *request) matching(c collection, f filter) iter.Seq2[stored, error] {
 			end = afterAll
 		}
 		keys := client.ScanOptions{Start: []byte(string(c) + start), End: []byte(string(c) + end)}
+		wanted := func(doc bson.D) bool { return sortKey(idOf(doc)) >= f.start && f.matches(doc) }
 		for pair, err := range r.txn.Iterate(r.ctx, keys) {
+			// The caller gets every error, whether it comes from the scan or from decoding.
 			var doc bson.D
 			if err == nil {
 				doc, _, err = cutDocument(pair.Value)
 			}
-			if err == nil {
-				beforeStart := sortKey(idOf(doc)) < f.start
-				if beforeStart || !f.matches(doc) {
-					continue
-				}
+			if err == nil && !wanted(doc) {
+				continue
 			}
 			if !yield(stored{doc, len(pair.Value)}, err) {
 				return

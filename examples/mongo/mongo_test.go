@@ -72,16 +72,16 @@ func TestBankKeepsItsTotalWhenAStoreIsKilled(t *testing.T) {
 
 	// checkTotal is the audit. Its small batches make it read the accounts with several commands.
 	checkTotal := func(ctx context.Context) (any, error) {
-		var all []struct{ Balance int }
+		var found []struct{ Balance int }
 		cursor, err := accounts.Find(ctx, bson.D{}, options.Find().SetBatchSize(3))
 		if err != nil {
 			return nil, err
 		}
-		if err := cursor.All(ctx, &all); err != nil {
+		if err := cursor.All(ctx, &found); err != nil {
 			return nil, err
 		}
 		total := 0
-		for _, account := range all {
+		for _, account := range found {
 			total += account.Balance
 			assert.GreaterOrEqual(t, account.Balance, 0)
 		}
@@ -102,13 +102,16 @@ func TestBankKeepsItsTotalWhenAStoreIsKilled(t *testing.T) {
 			amount := 1 + random.IntN(opening)
 			ifCovered := document("_id", from, "balance", document("$gte", amount))
 			debit, err := accounts.UpdateOne(ctx, ifCovered, document("$inc", document("balance", -amount)))
-			if err == nil && debit.MatchedCount == 1 {
-				_, err = accounts.UpdateByID(ctx, to, document("$inc", document("balance", amount)))
-			}
 			if err != nil {
 				return nil, err
 			}
-			entry := document("from", from, "to", to, "amount", amount, "covered", debit.MatchedCount == 1)
+			covered := debit.MatchedCount == 1
+			if covered {
+				if _, err := accounts.UpdateByID(ctx, to, document("$inc", document("balance", amount))); err != nil {
+					return nil, err
+				}
+			}
+			entry := document("from", from, "to", to, "amount", amount, "covered", covered)
 			return journal.InsertOne(ctx, entry)
 		}
 		all.Go(func() {

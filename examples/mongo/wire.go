@@ -78,7 +78,8 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 		} else {
 			reply = s.handle(ctx, command)
 		}
-		if opcode == opMsg && little.Uint32(body)&flagMoreToCome != 0 {
+		wantsNoReply := opcode == opMsg && little.Uint32(body)&flagMoreToCome != 0
+		if wantsNoReply {
 			continue
 		}
 		if _, err := conn.Write(encodeReply(opcode, id, reply)); err != nil {

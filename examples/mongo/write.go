@@ -154,10 +154,12 @@ func (r *request) update(c collection, docs []stored, f filter, u update, upsert
 	var changed []client.Pair
 	for _, old := range docs {
 		const inserts = false
-		if result.last, err = u.apply(old.doc, inserts); err != nil {
+		doc, err := u.apply(old.doc, inserts)
+		if err != nil {
 			return updated{}, err
 		}
-		after, err := c.encode(result.last)
+		result.last = doc
+		after, err := c.encode(doc)
 		if err != nil {
 			return updated{}, err
 		}

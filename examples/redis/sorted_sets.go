@@ -105,7 +105,7 @@ func zadd(c *call) reply {
 	lastScore := c.null() // the reply with INCR
 	for i, name := range names {
 		score := scores[i]
-		encoded, found := known[name]
+		oldEncoded, found := known[name]
 		if found && has["nx"] {
 			continue
 		}
@@ -113,7 +113,7 @@ func zadd(c *call) reply {
 			continue
 		}
 		if found {
-			old := decodeScore(encoded)
+			old := decodeScore(oldEncoded)
 			if has["incr"] {
 				score += old
 			}
@@ -125,17 +125,17 @@ func zadd(c *call) reply {
 			}
 		}
 		lastScore = c.double(score)
-		if encodeScore(score) == encoded {
+		if encodeScore(score) == oldEncoded {
 			continue // the score stays the same
 		}
 
 		// Write the field, and move the member's entry in the index.
 		if found {
-			c.remove(o, o.indexKey(member{encoded, name}))
+			c.remove(o, o.indexKey(member{oldEncoded, name}))
 		}
 		c.setField(o, known, name, encodeScore(score))
 		c.put(o, o.indexKey(member{encodeScore(score), name}), "")
-		if !found || has["ch"] {
+		if !found || has["ch"] { // CH counts changed members as well as new ones
 			counted++
 		}
 	}
