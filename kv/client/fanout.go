@@ -75,7 +75,7 @@ func (g *group[T]) accepts(at regionLocation, size, maxKeys int) bool {
 func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 	b := c.newBackoff()
 	begun := time.Now()
-	var last error // why the previous round had to be repeated
+	var retryCause error // why the previous round had to be repeated
 	maxKeys := maxGroupKeys
 	for len(items) > 0 {
 		groups, unlocated, later, err := split(ctx, c, j, items, maxKeys)
@@ -91,7 +91,7 @@ func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 		}
 		items = slices.Concat(unlocated, round.failed, later)
 		if round.permanent != nil {
-			return c.timeoutOr(ctx, j.what, last, round.permanent)
+			return c.timeoutOr(ctx, j.what, retryCause, round.permanent)
 		}
 		if len(items) == 0 {
 			return nil
@@ -110,9 +110,9 @@ func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 		if round.slowest.err == nil {
 			continue // no failure needs a backoff; at most a response was too large
 		}
-		last = round.slowest.err
+		retryCause = round.slowest.err
 		if err := c.wait(ctx, b, round.slowest); err != nil {
-			return c.timeoutError(ctx, j.what, last)
+			return c.timeoutError(ctx, j.what, retryCause)
 		}
 	}
 	return nil
@@ -134,7 +134,7 @@ func split[T any](
 ) (groups []*group[T], unlocated, later []T, err error) {
 	open := map[uint64]*group[T]{} // by region id: the newest group, to which items are added
 	for len(items) > 0 {
-		later = items // what is left if an ordered job stops at this item
+		fromHere := items // what is left if an ordered job stops at this item
 		item := items[0]
 		items = items[1:]
 		at, known, err := c.locate(ctx, j.key(item))
@@ -143,15 +143,16 @@ func split[T any](
 		}
 		if !known && j.ordered { // no later item may overtake this one
 			if len(groups) > 0 {
-				return groups, nil, later, nil
+				return groups, nil, fromHere, nil
 			}
-			return nil, later, nil, nil // all items wait for the region of the first one
+			return nil, fromHere, nil, nil // all items wait for the region of the first one
 		}
 		if !known {
 			unlocated = append(unlocated, item)
 			continue
 		}
-		if j.clip != nil {
+
+		if j.clip != nil { // the item is a range; its part beyond this region becomes a new item
 			part, rest, more := j.clip(item, at.Region.Range)
 			if more {
 				items = append(items, rest)
@@ -162,7 +163,7 @@ func split[T any](
 		size := j.size(item)
 		if g == nil || !g.accepts(at, size, maxKeys) {
 			if j.ordered && len(groups) > 0 {
-				return groups, nil, later, nil
+				return groups, nil, fromHere, nil
 			}
 			g = &group[T]{at: at}
 			open[at.Region.ID] = g

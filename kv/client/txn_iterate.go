@@ -97,6 +97,7 @@ func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair,
 				yield(Pair{}, err)
 				return
 			}
+			// The changes of earlier keys come first. These keys have no stored pair.
 			for len(left) > 0 && before(left[0].Key, pair.Key) {
 				if !yieldChange() {
 					return
@@ -112,6 +113,7 @@ func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair,
 				return
 			}
 		}
+		// The remaining changes come after the last stored pair.
 		for len(left) > 0 {
 			if !yieldChange() {
 				return
