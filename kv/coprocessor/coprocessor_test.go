@@ -181,6 +181,22 @@ func run(t *testing.T, snap engine.Snapshot, req Request, resp proto.Message) Re
 	return result
 }
 
+// decodeRows decodes the data of a chunk as rows of width integers.
+func decodeRows(t *testing.T, data []byte, width int) (rows [][]int64) {
+	t.Helper()
+	for len(data) > 0 {
+		row := make([]int64, width)
+		for i := range row {
+			d, rest, err := table.Decode(data)
+			require.NoError(t, err)
+			row[i] = d.Int()
+			data = rest
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
 // pages runs req, and asks for further pages until the result is complete, as TiDB does. It returns
 // the rows of all pages, each as width integers, and the size of each response in bytes.
 func pages(t *testing.T, snap engine.Snapshot, req Request, width int) (rows [][]int64, sizes []int) {
@@ -191,16 +207,7 @@ func pages(t *testing.T, snap engine.Snapshot, req Request, width int) (rows [][
 		require.Nil(t, resp.Error)
 		sizes = append(sizes, len(result.Data))
 		for _, chunk := range resp.Chunks {
-			for b := chunk.RowsData; len(b) > 0; {
-				row := make([]int64, width)
-				for i := range row {
-					d, rest, err := table.Decode(b)
-					require.NoError(t, err)
-					row[i] = d.Int()
-					b = rest
-				}
-				rows = append(rows, row)
-			}
+			rows = append(rows, decodeRows(t, chunk.RowsData, width)...)
 		}
 		if result.Rest == nil {
 			return rows, sizes
@@ -208,10 +215,10 @@ func pages(t *testing.T, snap engine.Snapshot, req Request, width int) (rows [][
 
 		// Ask for the parts of the ranges that were not read.
 		rest := region.Range{Start: result.Rest}
-		ranges := req.Ranges
 		if result.Descending {
 			rest = region.Range{End: result.Rest}
 		}
+		ranges := req.Ranges
 		req.Ranges = nil
 		for _, r := range ranges {
 			if r.Overlaps(rest) {

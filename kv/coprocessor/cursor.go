@@ -35,6 +35,7 @@ func (c *cursor) stop() { c.stopping = true }
 // next returns the next pair, which is valid until the next call, or nil at the end.
 // Errors: txn.KeyIsLockedError, or an error from the snapshot.
 func (c *cursor) next() (*txn.Pair, error) {
+	// Go on until a stop has set c.rest, or until no range is open and none is left to begin.
 	for c.rest == nil && (c.pairs != nil || len(c.ranges) > 0) {
 		if c.pairs == nil {
 			if err := c.beginRange(); err != nil {

@@ -84,6 +84,7 @@ func decodeDecimal(b []byte) (d Datum, size int) {
 	}
 	flip := byte(0x80) // only for the first byte
 	size = 2           // the bytes read so far
+	reserved := whole  // the digits that TiDB reserves before the point
 	var scratch apd.BigInt
 	for _, digits := range groups(make([]int, 0, MaxWords+2), whole, scale) {
 		if len(b) < size+groupBytes[digits] {
@@ -99,14 +100,14 @@ func decodeDecimal(b []byte) (d Datum, size int) {
 			return Datum{}, -1
 		}
 		leadingZeros := group == 0 && value.IsZero()
-		if leadingZeros && whole > 0 {
-			whole -= digits // TiDB drops leading groups of zeros
+		if leadingZeros && reserved > 0 {
+			reserved -= digits // TiDB drops leading groups of zeros
 		}
 		// Append the group's digits: Coeff = Coeff*10^digits + group.
 		value.Coeff.Mul(&value.Coeff, scratch.SetUint64(powersOf10[digits]))
 		value.Coeff.Add(&value.Coeff, scratch.SetUint64(group))
 	}
-	return Datum{Kind: Decimal, Decimal: value, Bits: uint64(whole), Bytes: b[:size]}, size
+	return Datum{Kind: Decimal, Decimal: value, Bits: uint64(reserved), Bytes: b[:size]}, size
 }
 
 // appendDecimal appends the encoding of the decimal d to b.

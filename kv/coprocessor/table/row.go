@@ -56,7 +56,7 @@ func (r *RowDecoder) Decode(key, value []byte) (Row, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !found || c.Handle {
+		if !found || c.Handle { // the handle always comes from the key
 			d, err = r.absent(c, key)
 			if err != nil {
 				return nil, err
