@@ -121,6 +121,18 @@ func (d *deletions) countIn(keys region.Range) uint64 {
 	return uint64(to-from) << d.shift // each key in the sample stands for 1<<shift deleted keys
 }
 
+// overlaps reports whether any of d.ranges overlaps keys, and whether such a range is large enough
+// for a compaction.
+func (d *deletions) overlaps(keys region.Range) (touched, large bool) {
+	for _, r := range d.ranges {
+		if r.keys.Overlaps(keys) {
+			touched = true
+			large = large || r.bytes >= minReclaimBytes
+		}
+	}
+	return touched, large
+}
+
 // tombstones counts the deleted keys of a region since its last compaction.
 type tombstones struct {
 	count uint64
@@ -147,14 +159,7 @@ func (n *Node) reclaimSpace(
 		}
 
 		for _, v := range views() {
-			touched, compacted := false, false
-			for _, r := range d.ranges {
-				if r.keys.Overlaps(v.Region.Range) {
-					touched = true
-					compacted = compacted || r.bytes >= minReclaimBytes
-				}
-			}
-			if touched {
+			if touched, compacted := d.overlaps(v.Region.Range); touched {
 				resized(&v, compacted)
 			}
 		}

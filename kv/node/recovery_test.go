@@ -359,6 +359,16 @@ func (l *loss) changeAllRegions(ctx context.Context, actors *sync.WaitGroup) {
 	}
 }
 
+// failFourthStore takes a random survivor down for good, and returns the id of its store.
+func (l *loss) failFourthStore() uint64 {
+	l.log.Info("a fourth store fails")
+	i := l.random.IntN(len(l.machines))
+	fourth := l.machines[i]
+	fourth.takeDown(forGood, (*process).losePower)
+	l.machines = slices.Delete(l.machines, i, i+1)
+	return fourth.id()
+}
+
 // recover runs the recovery until it succeeds. It injects faults at the POST requests, which stop
 // and resume stores: it interrupts the command, makes the addressed store lose power, or lets a
 // fourth store fail for good.
@@ -374,7 +384,7 @@ func (l *loss) recover(failed []*machine) {
 	untilFourthFails := 1 + l.random.IntN(20)
 	limit, cancel := context.WithTimeout(l.ctx, settleLimit)
 	defer cancel()
-	var err error
+	var err error // the result of the latest attempt
 	for limit.Err() == nil {
 		ctx, interrupt := context.WithCancel(limit)
 		var out bytes.Buffer
@@ -394,11 +404,7 @@ func (l *loss) recover(failed []*machine) {
 			}
 			if untilFourthFails == 0 {
 				untilFourthFails = -1 // it happens only once
-				l.log.Info("a fourth store fails")
-				fourth := l.random.IntN(len(l.machines))
-				l.machines[fourth].takeDown(forGood, (*process).losePower)
-				ids = append(ids, l.machines[fourth].id())
-				l.machines = slices.Delete(l.machines, fourth, fourth+1)
+				ids = append(ids, l.failFourthStore())
 				interrupt()
 				return nil, context.Canceled
 			}
@@ -457,9 +463,9 @@ func (f roundTripper) RoundTrip(req *http.Request) (*http.Response, error) { ret
 // survivingWrites also logs the cases that TestLossOfAMajority counts.
 func (l *loss) survivingWrites() map[*machine]map[string]int {
 	survived := map[*machine]map[string]int{}
-	var regions []region.Region
+	var regions []region.Region // the region of each replica seen so far
 	for _, m := range l.machines {
-		inData := l.valuesInData(m)
+		greatest := l.valuesInData(m) // the values in the log are added below
 		inLog := map[string]int{}
 		log, err := segment.Open("/data/raft", segment.Options{FS: m.syncedDisk()})
 		require.NoError(l.t, err)
@@ -470,6 +476,8 @@ func (l *loss) survivingWrites() map[*machine]map[string]int {
 				require.NoError(l.t, err)
 				l.noteEntry(&entries[0], v.Applied.Index, inLog)
 			}
+
+			// The rest of this loop only logs cases.
 			if slices.Contains(v.Learners, v.Peer.ID) {
 				l.log.Info("a learner survives")
 			}
@@ -486,12 +494,12 @@ func (l *loss) survivingWrites() map[*machine]map[string]int {
 		}
 		require.NoError(l.t, log.Close())
 		for key, value := range inLog {
-			if value > inData[key] {
-				inData[key] = value
+			if value > greatest[key] {
+				greatest[key] = value
 				l.log.Info("saved a write that was only in a log", "key", key, "value", value)
 			}
 		}
-		survived[m] = inData
+		survived[m] = greatest
 	}
 	return survived
 }

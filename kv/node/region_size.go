@@ -189,45 +189,46 @@ type pairIterator struct {
 // keys. If it can't read all pairs, it ends early and stores the reason in *err. The caller checks
 // *err after the loop.
 func allPairs(ctx context.Context, snap engine.Snapshot, keys region.Range, err *error) iter.Seq[pair] {
-	return func(yield func(pair) bool) {
-		var open []pairIterator // the iterators that have not reached their end
-		defer func() {
-			for _, it := range open {
-				_ = it.Close()
-			}
-		}()
-		for _, cf := range engine.ClientCFs {
-			it, failure := snap.Iterator(cf, engine.IterOptions{Lower: keys.Start, Upper: keys.End})
-			if failure != nil {
-				*err = failure
-				return
-			}
-			if it.First() {
-				open = append(open, pairIterator{it, cf})
-				continue
-			}
-			*err = it.Close() // the iterator is empty, or has failed
-			if *err != nil {
-				return
-			}
-		}
+	return func(yield func(pair) bool) { *err = yieldPairs(ctx, snap, keys, yield) }
+}
 
-		for len(open) > 0 && ctx.Err() == nil {
-			least := indexOfLeastKey(open)
-			it := open[least]
-			p := pair{cf: it.cf, key: it.Key(), size: len(it.Key()) + len(it.Value())}
-			if !yield(p) {
-				return
-			}
-			if !it.Next() {
-				open = append(open[:least], open[least+1:]...)
-				if *err = it.Close(); *err != nil {
-					return
-				}
+// yieldPairs does the work of allPairs. It returns nil if yield stops it.
+func yieldPairs(ctx context.Context, snap engine.Snapshot, keys region.Range, yield func(pair) bool) error {
+	var open []pairIterator // the iterators that have not reached their end
+	defer func() {
+		for _, it := range open {
+			_ = it.Close()
+		}
+	}()
+	for _, cf := range engine.ClientCFs {
+		it, err := snap.Iterator(cf, engine.IterOptions{Lower: keys.Start, Upper: keys.End})
+		if err != nil {
+			return err
+		}
+		if it.First() {
+			open = append(open, pairIterator{it, cf})
+			continue
+		}
+		if err := it.Close(); err != nil { // the iterator is empty, or has failed
+			return err
+		}
+	}
+
+	for len(open) > 0 && ctx.Err() == nil {
+		least := indexOfLeastKey(open)
+		it := open[least]
+		p := pair{cf: it.cf, key: it.Key(), size: len(it.Key()) + len(it.Value())}
+		if !yield(p) {
+			return nil
+		}
+		if !it.Next() {
+			open = append(open[:least], open[least+1:]...)
+			if err := it.Close(); err != nil {
+				return err
 			}
 		}
-		*err = ctx.Err()
 	}
+	return ctx.Err()
 }
 
 // indexOfLeastKey returns the index of the first iterator that is at the least key.

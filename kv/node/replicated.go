@@ -249,7 +249,7 @@ const (
 func (n *Node) logLeaders(ctx context.Context, s *raftstore.RaftStore) {
 	leaders := map[uint64]uint64{} // region -> store
 	for {
-		changed := s.Changed()
+		wake := s.Changed() // before Views, so that no change after it is missed
 		changes := 0
 		for _, v := range s.Views() {
 			if old, known := leaders[v.Region.ID]; known && old == v.Leader.StoreID {
@@ -265,13 +265,15 @@ func (n *Node) logLeaders(ctx context.Context, s *raftstore.RaftStore) {
 		if changes > maxLeadersLogged {
 			n.cfg.Logger.Info("the leaders of more regions changed", "regions", changes-maxLeadersLogged)
 		}
+
+		// Pause, so that a busy store can't flood the log. Then wait for the next change.
 		if !every(ctx, logPause) {
 			return
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-changed:
+		case <-wake:
 		}
 	}
 }

@@ -157,10 +157,8 @@ func (s *simulation) checkMajorityIsEnough(random *rand.Rand) {
 	time.Sleep(time.Until(back))
 }
 
-// isNeeded reports whether some region has no majority without the given machine. It takes the
-// members of each region from the running replica that has applied the most. It also returns true
-// if the scheduler knows a region whose only replica is on that machine.
-func (s *simulation) isNeeded(down *machine) bool {
+// newestViews returns, by region id, the view of the running replica that has applied the most.
+func (s *simulation) newestViews() map[uint64]replica.View {
 	newest := map[uint64]replica.View{}
 	for _, m := range s.machines {
 		store := m.store()
@@ -173,14 +171,20 @@ func (s *simulation) isNeeded(down *machine) bool {
 			}
 		}
 	}
+	return newest
+}
 
+// isNeeded reports whether some region has no majority without the given machine. It takes the
+// members of each region from the running replica that has applied the most. It also returns true
+// if the scheduler knows a region whose only replica is on that machine.
+func (s *simulation) isNeeded(down *machine) bool {
 	// hasMajority reports whether a set of voters keeps a majority without the machine. Three or
 	// more voters always survive the loss of one.
 	hasMajority := func(v replica.View, voters []uint64) bool {
 		peer, _ := v.Region.PeerOn(down.id())
 		return !slices.Contains(voters, peer.ID) || len(voters) > 2
 	}
-	for _, v := range newest {
+	for _, v := range s.newestViews() {
 		var voters []uint64
 		for _, p := range v.Region.Peers {
 			if v.Role(p.ID) != replica.Learner {

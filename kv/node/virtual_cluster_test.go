@@ -598,13 +598,14 @@ func (m *machine) replicas() (states []replicaState, err error) {
 		if err != nil {
 			return nil, err
 		}
+		var strayKey error
 		for ok := it.First(); ok; ok = it.Next() {
 			if !slices.ContainsFunc(states, func(s replicaState) bool { return s.Region.Range.Contains(it.Key()) }) {
-				err = fmt.Errorf("none of its replicas has its key %q in %v", it.Key(), cf)
+				strayKey = fmt.Errorf("none of its replicas has its key %q in %v", it.Key(), cf)
 				break
 			}
 		}
-		if err = errors.Join(err, it.Close()); err != nil {
+		if err := errors.Join(strayKey, it.Close()); err != nil {
 			return nil, err
 		}
 	}
