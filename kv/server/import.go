@@ -248,7 +248,7 @@ func restoredVersions(req *importpb.DownloadRequest) iter.Seq2[txn.Version, erro
 				v.CommitTS = ts
 			}
 			isWanted := matches && wanted.Contains(v.Key)
-			if err == nil && !isWanted {
+			if err == nil && !isWanted { // an error is never skipped; its v means nothing
 				continue
 			}
 			if !yield(v, err) {

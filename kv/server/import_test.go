@@ -144,46 +144,66 @@ func local(dir string) *brpb.StorageBackend {
 	return &brpb.StorageBackend{Backend: &brpb.StorageBackend_Local{Local: &brpb.Local{Path: dir}}}
 }
 
-// The test imports random pairs at the timestamps 10, 20, ..., 80, in random order, and repeats
-// some imports. During the import at ts, transaction ts+1 holds a lock that changes no value. That
-// transaction then commits or rolls back. In the end, reads and DuplicateDetect must agree with a
-// model that knows only the imports.
+// importRandomPairs imports random pairs at the timestamps 10, 20, ..., 80, in random order, and
+// repeats some imports. During the import at ts, transaction ts+1 holds a lock that changes no
+// value. That transaction then commits or rolls back. The result has the pairs by timestamp.
+func (b bulkServer) importRandomPairs(rng *rand.Rand, keys []string) map[uint64]map[string][]byte {
+	imports := map[uint64]map[string][]byte{}
+	for _, n := range rng.Perm(8) {
+		ts := uint64(10*n + 10)
+		locked := []byte(keys[rng.IntN(len(keys))])
+		_, err := b.kv.KvPrewrite(b.ctx(), &kvrpcpb.PrewriteRequest{
+			Context:      b.rc,
+			StartVersion: ts + 1,
+			PrimaryLock:  locked,
+			Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Lock, Key: locked}},
+		})
+		require.NoError(b.t, err)
+
+		imports[ts] = map[string][]byte{}
+		for _, key := range keys[rng.IntN(len(keys)):] {
+			// A delete, an empty value, a short one or a long one.
+			values := [][]byte{nil, {}, fmt.Append(nil, ts), bytes.Repeat([]byte{byte(ts)}, 300)}
+			imports[ts][key] = values[rng.IntN(len(values))]
+		}
+		for range 1 + rng.IntN(2) {
+			b.load(ts, imports[ts])
+		}
+
+		commitTS := ts + 2
+		if rng.Uint64N(2) == 0 {
+			commitTS = 0 // the transaction rolls back
+		}
+		_, err = b.kv.KvResolveLock(b.ctx(), &kvrpcpb.ResolveLockRequest{
+			Context:       b.rc,
+			StartVersion:  ts + 1,
+			CommitVersion: commitTS,
+		})
+		require.NoError(b.t, err)
+	}
+	return imports
+}
+
+// duplicates returns the pairs that DuplicateDetect finds, each as `key="value" at timestamp`.
+func (b bulkServer) duplicates(minCommitTS uint64) (found []string) {
+	stream, err := b.imports.DuplicateDetect(b.ctx(),
+		&importpb.DuplicateDetectRequest{Context: b.rc, MinCommitTs: minCommitTS})
+	for _, res := range receiveAll(b.t, stream, err) {
+		for _, p := range res.Pairs {
+			found = append(found, fmt.Sprintf("%s=%q at %d", p.Key, p.Value, p.CommitTs))
+		}
+	}
+	return found
+}
+
+// After random imports among transactions that change no value, reads and DuplicateDetect must
+// agree with a model that knows only the imports.
 func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 	for seed := range uint64(20) {
 		b := newBulkServer(t)
 		rng := rand.New(rand.NewPCG(seed, 0))
 		keys := []string{"a", "b", "c", "d"}
-		imports := map[uint64]map[string][]byte{}
-		for _, n := range rng.Perm(8) {
-			ts := uint64(10*n + 10)
-			key := []byte(keys[rng.IntN(len(keys))])
-			_, err := b.kv.KvPrewrite(b.ctx(), &kvrpcpb.PrewriteRequest{
-				Context:      b.rc,
-				StartVersion: ts + 1,
-				PrimaryLock:  key,
-				Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Lock, Key: key}},
-			})
-			require.NoError(t, err)
-			imports[ts] = map[string][]byte{}
-			for _, key := range keys[rng.IntN(len(keys)):] {
-				// A delete, an empty value, a short one or a long one.
-				values := [][]byte{nil, {}, fmt.Append(nil, ts), bytes.Repeat([]byte{byte(ts)}, 300)}
-				imports[ts][key] = values[rng.IntN(len(values))]
-			}
-			for range 1 + rng.IntN(2) {
-				b.load(ts, imports[ts])
-			}
-			commitTS := ts + 2
-			if rng.Uint64N(2) == 0 {
-				commitTS = 0 // the transaction rolls back
-			}
-			_, err = b.kv.KvResolveLock(b.ctx(), &kvrpcpb.ResolveLockRequest{
-				Context:       b.rc,
-				StartVersion:  ts + 1,
-				CommitVersion: commitTS,
-			})
-			require.NoError(t, err)
-		}
+		imports := b.importRandomPairs(rng, keys)
 
 		// Replay the imports on the model, the oldest first, and compare the reads after each one.
 		const minCommitTS = 40
@@ -217,20 +237,13 @@ func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 		}
 
 		// A key has duplicates if more than one of its puts counts.
-		var wantDuplicates, duplicates []string
+		var wantDuplicates []string
 		for _, key := range keys {
 			if len(puts[key]) > 1 {
 				wantDuplicates = append(wantDuplicates, puts[key]...)
 			}
 		}
-		stream, err := b.imports.DuplicateDetect(b.ctx(),
-			&importpb.DuplicateDetectRequest{Context: b.rc, MinCommitTs: minCommitTS})
-		for _, res := range receiveAll(t, stream, err) {
-			for _, p := range res.Pairs {
-				duplicates = append(duplicates, fmt.Sprintf("%s=%q at %d", p.Key, p.Value, p.CommitTs))
-			}
-		}
-		require.Equal(t, wantDuplicates, duplicates, "seed %d", seed)
+		require.Equal(t, wantDuplicates, b.duplicates(minCommitTS), "seed %d", seed)
 	}
 }
 
