@@ -25,8 +25,8 @@ const (
 // the range. An empty start is the first key. Errors come from the snapshot.
 func FindGarbage(snap engine.Snapshot, start []byte, safePoint uint64) (keys [][]byte, next []byte, err error) {
 	var found keyList
-	var g garbage
-	read := 0
+	var g garbage // judges the records of the current key
+	read := 0     // counts the records of all keys
 	err = mvcc.WalkVersions(snap, mvcc.NewBound(start), nil, func(key mvcc.Key, v mvcc.Version) (bool, error) {
 		read++
 		if !bytes.Equal(key, g.key) { // the first record of another key

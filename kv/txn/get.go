@@ -136,7 +136,7 @@ func BatchGet(snap engine.Snapshot, keys [][]byte, read Read) ([]Pair, error) {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
 	if read.NeedCommitTS {
-		read.Committed = nil
+		read.Committed = nil // a lock does not say when it was committed
 	}
 	var found result
 	for _, key := range keys {
@@ -146,8 +146,8 @@ func BatchGet(snap engine.Snapshot, keys [][]byte, read Read) ([]Pair, error) {
 		}
 		pair := Pair{Key: key, Value: value, Err: err}
 		if err == nil && read.NeedCommitTS {
-			version, _, err := reader.Change(mvcc.NewKey(key), read.TS)
-			pair.CommitTS, pair.Err = version.CommitTS, err
+			version, _, changeErr := reader.Change(mvcc.NewKey(key), read.TS)
+			pair.CommitTS, pair.Err = version.CommitTS, changeErr
 		}
 		if err := found.add(pair); err != nil {
 			return nil, err

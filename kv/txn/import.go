@@ -74,7 +74,8 @@ func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
 		return nil, err
 	}
 	err = mvcc.WalkVersions(snap, lower, upper, func(key mvcc.Key, v mvcc.Version) (bool, error) {
-		if skips(key, v.LastChange) && v.CommitTS > imported[string(key)] {
+		aboveImport := v.CommitTS > imported[string(key)] // an older record rightly ignores the import
+		if aboveImport && skips(key, v.LastChange) {
 			v.LastChange = mvcc.LastChange{}
 			mvcc.PutWrite(batch, key, v.CommitTS, v.Write)
 		}

@@ -122,7 +122,7 @@ func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
 			delay += time.Duration(c.Random.IntN(50)) * time.Millisecond
 		}
 		time.Sleep(delay)
-		delay = 0
+		delay = 0 // the delay applies only to this attempt, and not to a retry
 		return nil
 	})
 	return c.count("transactions", err)

@@ -110,7 +110,8 @@ func BenchmarkTransactions(b *testing.B) {
 	t.printTransactions()
 }
 
-// transactWith returns system.transact for our stores.
+// transactWith returns system.transact for our stores. That function reports whether the
+// transaction has committed. An abort because of another transaction is not an error.
 func transactWith(
 	ctx context.Context, c *client.Client, mode client.CommitMode,
 ) func(int, workload, [][]byte) (bool, error) {
@@ -192,10 +193,10 @@ func (t *table) printTransactions() {
 			fmt.Printf("| %v | %d |", w, clients)
 			for _, name := range []string{"etcd", "two-phase", "async", "one-phase"} {
 				if r := t.find(name, w.String(), clients); r != nil {
-					fmt.Printf(" %.0f/s, %.2f ms, %.0f %%",
-						r.median(func(round int) float64 { return r.paces[round].rate * (1 - r.paces[round].aborted) }),
-						r.median(func(round int) float64 { return micros(r.paces[round].p50) / 1000 }),
-						r.median(func(round int) float64 { return 100 * r.paces[round].aborted }))
+					commits := r.medianOf(func(p pace) float64 { return p.rate * (1 - p.aborted) })
+					millis := r.medianOf(func(p pace) float64 { return micros(p.p50) / 1000 })
+					percentAborted := r.medianOf(func(p pace) float64 { return 100 * p.aborted })
+					fmt.Printf(" %.0f/s, %.2f ms, %.0f %%", commits, millis, percentAborted)
 				}
 				fmt.Print(" |")
 			}

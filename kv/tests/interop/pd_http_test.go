@@ -56,6 +56,7 @@ func TestPDHTTPClient(t *testing.T) {
 	awaitRegion := func(t *testing.T, key string, is func(*pdhttp.RegionInfo) bool) (r *pdhttp.RegionInfo) {
 		t.Helper()
 		eventually(t, recovery, "the region has changed", func() bool {
+			var err error
 			r, err = pd.GetRegionByKey(ctx, []byte(key))
 			return err == nil && is(r)
 		})
@@ -131,6 +132,7 @@ func TestPDHTTPClient(t *testing.T) {
 		check(t, cluster.KillScheduler(follower))
 		var health []pdhttp.Health
 		eventually(t, recovery, "etcd has a leader", func() bool {
+			var err error
 			health, err = pd.GetHealthStatus(ctx)
 			return err == nil
 		})

@@ -140,19 +140,24 @@ func rowsOf(ctx context.Context, conn *sql.Conn, statement string) (lines []stri
 		err = rows.Scan(targets...)
 		fields := make([]string, len(values))
 		for i, v := range values {
-			fields[i] = "NULL"
-			if v.Valid {
-				fields[i] = strconv.Quote(v.String)
-			}
-			f, parseErr := strconv.ParseFloat(v.String, 64)
-			isFloat := parseErr == nil && types[i].DatabaseTypeName() == "DOUBLE"
-			if isFloat && summed.MatchString(types[i].Name()) {
-				fields[i] = fmt.Sprintf("%.10g", f)
-			}
+			fields[i] = valueText(v, types[i])
 		}
 		lines = append(lines, strings.Join(fields, " "))
 	}
 	return lines, errors.Join(err, rows.Err())
+}
+
+// valueText returns one value of a row in the form that rowsOf describes.
+func valueText(v sql.NullString, column *sql.ColumnType) string {
+	if !v.Valid {
+		return "NULL"
+	}
+	f, err := strconv.ParseFloat(v.String, 64)
+	isFloat := err == nil && column.DatabaseTypeName() == "DOUBLE"
+	if isFloat && summed.MatchString(column.Name()) {
+		return fmt.Sprintf("%.10g", f)
+	}
+	return strconv.Quote(v.String)
 }
 
 // summed matches the name of a result column such as "SUM(f64)" or "AVG(f32)".
@@ -187,6 +192,20 @@ func (q query) run(ctx context.Context, conn *sql.Conn) (a answer, err error) {
 		return a, nil // an error of TiDB is the whole answer
 	}
 
+	a.Warnings, err = q.warningCodes(ctx, conn)
+	if q.writes && err == nil {
+		table := strings.Fields(q.text)[1] // the word after UPDATE
+		a.Rows, err = rowsOf(ctx, conn, "SELECT id FROM "+table+" WHERE large = 'changed'")
+	}
+	if !q.ordered {
+		slices.Sort(a.Rows)
+	}
+	return a, err
+}
+
+// warningCodes returns the codes of the warnings that the query has just caused on conn, sorted and
+// without duplicates. It leaves out the warnings in which the two servers may differ.
+func (q query) warningCodes(ctx context.Context, conn *sql.Conn) (codes []string, err error) {
 	warnings, err := rowsOf(ctx, conn, "SHOW WARNINGS")
 	ignoresDivisionByZero := q.writes && !strings.Contains(q.settings, "DIVISION_BY_ZERO")
 	for _, w := range warnings {
@@ -198,20 +217,11 @@ func (q query) run(ctx context.Context, conn *sql.Conn) (a answer, err error) {
 			// Skip this division by zero. TiDB itself ignores it, but its protocol can only tell a
 			// store to warn.
 		default:
-			a.Warnings = append(a.Warnings, code)
+			codes = append(codes, code)
 		}
 	}
-	slices.Sort(a.Warnings)
-	a.Warnings = slices.Compact(a.Warnings)
-
-	if q.writes && err == nil {
-		table := strings.Fields(q.text)[1] // the word after UPDATE
-		a.Rows, err = rowsOf(ctx, conn, "SELECT id FROM "+table+" WHERE large = 'changed'")
-	}
-	if !q.ordered {
-		slices.Sort(a.Rows)
-	}
-	return a, err
+	slices.Sort(codes)
+	return slices.Compact(codes), err
 }
 
 // differences describes how two answers differ, in a few lines; it is empty if they don't.
@@ -285,16 +295,17 @@ type tally struct {
 func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], n int) error {
 	q := generate(*querySeed, n)
 	var answers, plans pair[answer]
-	for side, q := range []query{q, q.forReference()} {
+	for side, variant := range []query{q, q.forReference()} {
 		conn, err := dbs[side].Conn(t.Context())
 		if err != nil {
 			return err
 		}
 		defer conn.Close()
-		answers[side], err = q.run(t.Context(), conn)
-		if err == nil {
-			plans[side], err = ask(t.Context(), conn, "EXPLAIN "+q.text)
+		answers[side], err = variant.run(t.Context(), conn)
+		if err != nil {
+			return fmt.Errorf("query %d: %w", n, err)
 		}
+		plans[side], err = ask(t.Context(), conn, "EXPLAIN "+variant.text)
 		if err != nil {
 			return fmt.Errorf("query %d: %w", n, err)
 		}

@@ -86,7 +86,8 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 	})
 
 	var workers sync.WaitGroup
-	var stopped, resting atomic.Bool
+	var stopped atomic.Bool // ends the workers
+	var resting atomic.Bool // pauses the workers, so that a slow change can finish
 	defer stopped.Store(true)
 	for i := range 4 {
 		rng := rand.New(rand.NewPCG(uint64(i), 0))

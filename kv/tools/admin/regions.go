@@ -243,7 +243,8 @@ func (r Regions) find(ctx context.Context, regionID uint64) (scheduler.RegionInf
 
 // retry repeats try while try returns ErrRetry. When ctx ends, retry reports the last error that
 // try returned while ctx was still active. A later error would only say that ctx has ended.
-func retry(ctx context.Context, try func() error) (last error) {
+func retry(ctx context.Context, try func() error) error {
+	var last error // the error to report when ctx ends
 	for {
 		err := try()
 		if err == nil {

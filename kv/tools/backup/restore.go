@@ -224,7 +224,7 @@ func (j Job) split(ctx context.Context, m *Manifest) error {
 	if len(keys) > 0 {
 		keys = keys[1:] // the first file uses the region that exists
 	}
-	var scatterErr error
+	var scatterErr error // the first failure ends the scattering, but the splits go on
 	for part := range slices.Chunk(keys, splitsAtOnce) {
 		created, _, err := j.Client.Scheduler().SplitRegions(ctx, part)
 		if err != nil {
@@ -332,8 +332,11 @@ func (j Job) compare(ctx context.Context, f File) error {
 		}
 		return nil // the pair is missing because it has expired
 	})
-	if err == nil && more {
+	if err != nil {
+		return err
+	}
+	if more {
 		return differs(got.Key) // the cluster has a pair left over
 	}
-	return err
+	return nil
 }

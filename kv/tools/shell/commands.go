@@ -137,13 +137,15 @@ func (c command) parse(words []Word) (input, error) {
 		// A flag's value follows "=", or is the next word.
 		name, value, hasValue := strings.Cut(name, "=")
 		at := slices.IndexFunc(c.flags, func(f flag) bool { return f.name == name })
-		switch {
-		case at < 0:
+		if at < 0 {
 			return input{}, fmt.Errorf("%s has no flag --%s (quote a key that begins with --); usage: %s",
 				c.name, name, c.usage())
-		case c.flags[at].value == "" && hasValue:
+		}
+		takesValue := c.flags[at].value != ""
+		switch {
+		case !takesValue && hasValue:
 			return input{}, fmt.Errorf("--%s takes no value; usage: %s", name, c.usage())
-		case c.flags[at].value != "" && !hasValue:
+		case takesValue && !hasValue:
 			i++
 			if i == len(words) {
 				return input{}, fmt.Errorf("--%s needs a value, %s; usage: %s", name, c.flags[at].value, c.usage())
