@@ -69,11 +69,12 @@ none. The exit status is 1 while a test fails after your repair.`,
 			if err != nil {
 				return err
 			}
-			h, err := findHunt(here)
+			h, err := findHunt(here) // nil if no hunt has begun
+			if err != nil {
+				return err
+			}
 			out := cmd.OutOrStdout()
 			switch {
-			case err != nil:
-				return err
 			case answer && (h == nil || len(args) > 0):
 				return errors.New("only a hunt that has begun has an answer: run make hunt STAGE=... first, " +
 					"and then make hunt ANSWER=1")

@@ -74,11 +74,12 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 				return err
 			}
 			run.killers.write(here.Root)
-			err = mutant.Table(cmd.OutOrStdout(), results)
-			if jsonFile != "" {
-				err = cmp.Or(err, writeCorpusJSON(jsonFile, kind, results))
+			tableErr := mutant.Table(cmd.OutOrStdout(), results)
+			var jsonErr error
+			if jsonFile != "" { // write the file even if the table could not be printed
+				jsonErr = writeCorpusJSON(jsonFile, kind, results)
 			}
-			if err != nil {
+			if err := cmp.Or(tableErr, jsonErr); err != nil {
 				return err
 			}
 			if !mutant.Good(results) {

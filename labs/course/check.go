@@ -67,7 +67,8 @@ func checkOptimization(s Stage, earlier []Stage, report func(Stage, string, ...a
 		if t.Budget {
 			budgets += t.Points
 		}
-		if _, ok := t.Repeated(earlier); t.Repeats != "" && !ok {
+		_, repeatsEarlier := t.Repeated(earlier)
+		if t.Repeats != "" && !repeatsEarlier {
 			report(s, "test %s repeats %s, which is no earlier stage", t.Name, t.Repeats)
 		}
 	}

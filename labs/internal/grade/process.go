@@ -256,6 +256,7 @@ func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct
 		case <-ctx.Done():
 			e.cancelled = true
 		case <-poll.C:
+			// Reading the whole group is slow, so most rounds check only the memory of p.
 			group := groupState{memory: processMemory(p.Pid), processes: 1}
 			if round%groupPollEvery == 0 {
 				group = stateOf(p.Pid)
@@ -269,7 +270,8 @@ func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct
 				e.processes = group.processes
 			case took.sum >= limit || took.now >= busyFactor*limit:
 				e.timedOut = true
-				e.busy = took.sum < limit
+				e.busy = took.sum < limit // the test has mostly waited for a busy machine
+				// Give the process some time to print its stack traces and end by itself.
 				requestStackTraces(p)
 				select {
 				case err := <-dead:

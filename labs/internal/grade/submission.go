@@ -227,7 +227,7 @@ func packageDir(name string, files, course overlay.Files, dirs map[string]bool) 
 			}
 		}
 		if shared == most {
-			ok = false
+			ok = false // a tie, unless a later directory shares more
 		} else if shared > most {
 			best = dir
 			most = shared

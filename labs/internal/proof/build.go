@@ -161,7 +161,8 @@ func checkFirst(ctx context.Context, p *prover, s course.Stage) ([]string, error
 		if err != nil {
 			return []string{err.Error()}, nil
 		}
-		s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool { return t.Name != found[1] })
+		test := found[1]
+		s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool { return t.Name != test })
 		return p.runTests(ctx, stubs, s, passes)
 	}
 	return []string{s.Handout + " names no first test"}, nil

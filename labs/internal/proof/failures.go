@@ -173,8 +173,9 @@ func (f *follower) follow(ctx context.Context, command, output, failure string) 
 	}
 	for _, next := range f.read(command, output) {
 		// A command that repeats the test runs once for each mutant. Any other runs only once.
+		repeatsTest := repeatsFailure.MatchString(next)
 		key := next
-		if repeatsFailure.MatchString(next) {
+		if repeatsTest {
 			key = f.environment + " " + next
 		}
 		if f.done[key] {
@@ -182,10 +183,11 @@ func (f *follower) follow(ctx context.Context, command, output, failure string) 
 		}
 		f.done[key] = true
 
+		// An interactive command would never end, so make only checks that it has such a target.
 		terminating := interactive.ReplaceAllString(next, "make --dry-run $1 ")
 		again, failed := f.run(ctx, terminating)
 		switch {
-		case !repeatsFailure.MatchString(next):
+		case !repeatsTest:
 			if failed {
 				f.report(command, "prints "+next+", which fails", again)
 			}

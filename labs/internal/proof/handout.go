@@ -200,9 +200,9 @@ func (p *prover) starterNames() (*nameTable, error) {
 
 	// The starter's version of those packages may declare something else with a helper's name. Then
 	// a handout or a comment may use that name.
-	tree = maps.Clone(tree)
-	maps.DeleteFunc(tree, func(file string, _ []byte) bool { return !dirs[path.Dir(file)] })
-	given := xref.DeclarationsOf(tree)
+	stagePackages := maps.Clone(tree)
+	maps.DeleteFunc(stagePackages, func(file string, _ []byte) bool { return !dirs[path.Dir(file)] })
+	given := xref.DeclarationsOf(stagePackages)
 	maps.DeleteFunc(p.names.absent, func(name string, _ bool) bool { return given.Has(name) })
 	return p.names, nil
 }

@@ -52,7 +52,7 @@ func (t Tree) vocabulary(parts map[string][]passage) *vocabulary {
 	for line := range strings.Lines(string(t.Files[ForeignFile])) {
 		line, _, _ = strings.Cut(line, "#")
 		for _, name := range strings.Fields(line) {
-			v.foreign[name] = false
+			v.foreign[name] = false // listed, but no text has needed it yet
 		}
 	}
 	return v

@@ -101,9 +101,10 @@ func (p *Player) run(r request) {
 		w := lockwait.Wait{ID: uint64(len(p.requests)), Key: []byte(keys[0]), LockedBy: p.lock(keys[0]).StartTS}
 		w.StartTS, _ = strconv.ParseUint(words[1], 10, 64)
 		waits = p.queue.Add(w) == nil
-		result = "Deadlock"
 		if waits {
 			result = fmt.Sprint("waits for ", w.LockedBy)
+		} else {
+			result = "Deadlock"
 		}
 	}
 

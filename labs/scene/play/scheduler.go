@@ -23,18 +23,23 @@ type scheduler struct {
 	late     []cluster.RegionInfo // the delayed heartbeats of regions
 }
 
+// startScheduler creates the scheduler's view of the cluster, and registers all stores in it.
+func (p *storePlayer) startScheduler() {
+	var err error
+	p.view, err = cluster.New(cluster.Meta{ClusterID: storetest.ClusterID, Bootstrapped: true}, nil)
+	must(err)
+	for _, s := range p.Stores {
+		change, err := p.view.PutStore(cluster.Store{ID: s.ID, Address: fmt.Sprintf("store%d:1", s.ID)})
+		must(err)
+		p.view.Commit(change)
+	}
+}
+
 // report sends the heartbeats of a store, and of the regions that it leads. With --region=R, only
 // the region R sends a heartbeat. With --late, the heartbeats of regions are delayed.
 func (p *storePlayer) report(s *storetest.Store, options map[string]string) {
-	if p.view == nil { // the first report starts the scheduler, and registers all stores
-		var err error
-		p.view, err = cluster.New(cluster.Meta{ClusterID: storetest.ClusterID, Bootstrapped: true}, nil)
-		must(err)
-		for _, s := range p.Stores {
-			change, err := p.view.PutStore(cluster.Store{ID: s.ID, Address: fmt.Sprintf("store%d:1", s.ID)})
-			must(err)
-			p.view.Commit(change)
-		}
+	if p.view == nil { // this is the first report
+		p.startScheduler()
 	}
 
 	p.now += 1000
