@@ -221,14 +221,7 @@ func result(ctx context.Context, db *mongo.Database, command bson.D) (lines []st
 	var reply bson.Raw
 	var err error
 	if command[0].Key == "find" {
-		var cursor *mongo.Cursor
-		if cursor, err = db.RunCommandCursor(ctx, command); err == nil {
-			cursor.SetBatchSize(3) // small, so that many finds need getMore
-			for cursor.Next(ctx) {
-				lines = append(lines, asJSON(cursor.Current))
-			}
-			err = cursor.Err()
-		}
+		lines, err = foundDocuments(ctx, db, command)
 	} else {
 		reply, err = db.RunCommand(ctx, command).Raw()
 	}
@@ -244,6 +237,20 @@ func result(ctx context.Context, db *mongo.Database, command bson.D) (lines []st
 		}
 	}
 	return lines
+}
+
+// foundDocuments runs a find command, and returns its documents as JSON. After an error it returns
+// the documents that came before the error.
+func foundDocuments(ctx context.Context, db *mongo.Database, command bson.D) (docs []string, err error) {
+	cursor, err := db.RunCommandCursor(ctx, command)
+	if err != nil {
+		return nil, err
+	}
+	cursor.SetBatchSize(3) // small, so that many finds need getMore
+	for cursor.Next(ctx) {
+		docs = append(docs, asJSON(cursor.Current))
+	}
+	return docs, cursor.Err()
 }
 
 // Several streams of commands run at once, each in its own database and with its own generator.

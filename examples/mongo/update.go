@@ -185,11 +185,11 @@ func (c change) apply(value any, path []string) (any, error) {
 	case index > max(len(array), maxPadding):
 		return nil, badValue.errorf("can't extend an array to index %d", index)
 	}
-	var inner any = missing{}
+	var old any = missing{}
 	if index < len(array) {
-		inner = array[index]
+		old = array[index]
 	}
-	inner, err := c.apply(inner, path[1:])
+	inner, err := c.apply(old, path[1:])
 	if inner == (missing{}) {
 		inner = nil // a removed element becomes null, so the others keep their indexes
 	}

@@ -124,8 +124,8 @@ const (
 // longDouble returns a number for addFloats, or refuses the command with errText.
 func (c *call) longDouble(text, errText string) *big.Float {
 	if len(text) < longDoubleBytes {
-		text, ordinary, valid := goFloat(text)
-		f, _, err := big.ParseFloat(text, 0, longDoubleBits, big.ToNearestEven)
+		translated, ordinary, valid := goFloat(text)
+		f, _, err := big.ParseFloat(translated, 0, longDoubleBits, big.ToNearestEven)
 		if valid && err == nil {
 			if !ordinary {
 				return f // zero or infinity, as written
