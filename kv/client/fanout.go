@@ -220,6 +220,7 @@ func (r *round[T]) record(j *job[T], begun time.Time, items []T, o outcome) {
 		r.undetermined = fmt.Errorf("%w: %w", ErrUndetermined, o.err)
 	}
 	if o.err == nil {
+		// The job may find an error in the response. Below, it counts as the request's error.
 		o.err = j.done(items, o.res)
 		if errors.Is(o.err, ErrUndetermined) {
 			r.undetermined = o.err

@@ -51,27 +51,35 @@ func (c *Client) cancelIfReplaced(ctx context.Context, cancel context.CancelFunc
 // leader in the cache. If not, it takes at least probeInterval, which paces the caller's loop.
 func (c *Client) replaced(at regionLocation) bool {
 	next := time.Now().Add(probeInterval)
-	if _, err := c.probe(at); err != nil { // at.Peer doesn't respond, so ask the other peers
-		for _, peer := range at.Region.Peers {
-			if peer == at.Peer {
-				continue
-			}
-			regionErr, err := c.probe(regionLocation{Region: at.Region, Peer: peer})
-			if err != nil {
-				continue
-			}
-			// Only a leader responds without a region error. A changed epoch is a reason to give up
-			// too, because the attempt has the old epoch and would fail anyway.
-			leads := regionErr == nil
-			epochChanged := regionErr.GetEpochNotMatch() != nil
-			if leads || epochChanged {
-				c.updateCache(at, errorAction{cause: &region.NotLeaderError{RegionID: at.Region.ID, Leader: peer}})
-				return true
-			}
+	if _, err := c.probe(at); err != nil { // at.Peer doesn't respond
+		if peer, found := c.findSuccessor(at); found {
+			c.updateCache(at, errorAction{cause: &region.NotLeaderError{RegionID: at.Region.ID, Leader: peer}})
+			return true
 		}
 	}
 	_ = c.sleep(c.ctx, time.Until(next))
 	return false
+}
+
+// findSuccessor probes the peers other than at.Peer, and returns the first one that leads or that
+// knows another epoch. A changed epoch is a reason to give up at.Peer too, because the attempt has
+// the old epoch and would fail anyway.
+func (c *Client) findSuccessor(at regionLocation) (successor region.Peer, found bool) {
+	for _, peer := range at.Region.Peers {
+		if peer == at.Peer {
+			continue
+		}
+		regionErr, err := c.probe(regionLocation{Region: at.Region, Peer: peer})
+		if err != nil {
+			continue
+		}
+		leads := regionErr == nil // only a leader responds without a region error
+		epochChanged := regionErr.GetEpochNotMatch() != nil
+		if leads || epochChanged {
+			return peer, true
+		}
+	}
+	return region.Peer{}, false
 }
 
 // probe sends a peer a scan with the limit 0, which costs almost nothing. It returns the region
