@@ -199,6 +199,8 @@ func (r *Reader) Next() (p Pair, _ error) {
 // a file that was replaced.
 func (r *Reader) Summary() Summary { return r.tally.summary() }
 
+// next reads one record. keyField and valueField are the record's first two numbers: a length plus
+// one, or 0 with a special meaning (see the top of this file).
 func (r *Reader) next() (Pair, error) {
 	keyField, err := r.number()
 	if err != nil {

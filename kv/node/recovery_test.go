@@ -560,7 +560,9 @@ func (l *loss) noteEntry(e *raft.Entry, applied uint64, greatest map[string]int)
 			}
 		}
 	case command.Split, command.PrepareMerge, command.CommitMerge:
-		if _, prepares := c.(command.PrepareMerge); prepares && e.Index == applied {
+		// TestLossOfAMajority looks for these lines, to see which cases its runs have reached.
+		_, prepares := c.(command.PrepareMerge)
+		if prepares && e.Index == applied {
 			l.log.Info("a frozen source survives")
 		} else if e.Index > applied {
 			l.log.Info("a survivor has a split or merge that is not applied")

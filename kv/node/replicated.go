@@ -82,11 +82,13 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 		return nil, err
 	}
 	created, err := n.registration.join(ctx)
-	if err == nil && created {
-		err = store.Bootstrap(log, data, n.registration.firstRegion(), n.StoreID())
-	}
 	if err != nil {
 		return nil, err
+	}
+	if created {
+		if err := store.Bootstrap(log, data, n.registration.firstRegion(), n.StoreID()); err != nil {
+			return nil, err
+		}
 	}
 
 	// An unfinished recovery must end before the replicas run.

@@ -95,12 +95,14 @@ func (s *replicatedStore) splitIfLarge(ctx context.Context, v *replica.View, lim
 	if err != nil {
 		return err
 	}
-	if m.parts == nil && !m.needsScan(grown, limits.max) {
+	// If an earlier split has failed, m still has its parts. That split is repeated without a scan.
+	hasParts := m.parts != nil
+	if !hasParts && !m.needsScan(grown, limits.max) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, splitLimit)
 	defer cancel()
-	if m.parts == nil { // a split that failed is tried again without a scan
+	if !hasParts {
 		m, err = s.scanForSplit(ctx, v, limits)
 		if err != nil {
 			return err

@@ -5,6 +5,7 @@ package node
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -139,19 +140,17 @@ func TestEveryRegionGetsItsReplicas(t *testing.T) {
 		cfg.DataDir = t.TempDir()
 		nodes = append(nodes, start(t, cfg))
 	}
-	require.Eventually(t, func() bool {
-		for _, n := range nodes {
-			regions := statusOf(t, n).Regions
-			if len(regions) != 3 {
-				return false
-			}
-			for _, r := range regions {
-				if len(r.Stores) != 3 || r.Installing {
-					return false
-				}
+	lacksReplicas := func(n *Node) bool {
+		regions := statusOf(t, n).Regions
+		for _, r := range regions {
+			if len(r.Stores) != 3 || r.Installing {
+				return true
 			}
 		}
-		return true
+		return len(regions) != 3
+	}
+	require.Eventually(t, func() bool {
+		return !slices.ContainsFunc(nodes, lacksReplicas)
 	}, stepLimit, 50*time.Millisecond)
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"tinykv/kv/node/statusapi"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/sys/listener"
 )
 
@@ -37,25 +38,7 @@ func (n *Node) status(s storage) (statusapi.Status, error) {
 		Status:    n.statusAddr,
 	}
 	for _, v := range s.Views() {
-		r := statusapi.RegionStatus{
-			ID:          v.Region.ID,
-			Peer:        v.Peer.ID,
-			LeaderStore: v.Leader.StoreID,
-			Term:        v.Term,
-			Applied:     v.Applied.Index,
-			Truncated:   v.Truncated.Index,
-			Last:        v.Last,
-			Installing:  v.Installing,
-			Role:        v.State.String(),
-			Committed:   v.Committed,
-		}
-		for _, p := range v.Region.Peers {
-			if slices.Contains(v.Learners, p.ID) {
-				r.Learners = append(r.Learners, p.StoreID)
-			} else {
-				r.Stores = append(r.Stores, p.StoreID)
-			}
-		}
+		r := describeReplica(&v)
 		if replicated, ok := s.(*replicatedStore); ok {
 			r.Checksum = replicated.checksum(r.ID)
 		}
@@ -69,6 +52,30 @@ func (n *Node) status(s storage) (statusapi.Status, error) {
 		status.Regions = append(status.Regions, r)
 	}
 	return status, nil
+}
+
+// describeReplica returns the part of a region's status that is in the replica's view.
+func describeReplica(v *replica.View) statusapi.RegionStatus {
+	r := statusapi.RegionStatus{
+		ID:          v.Region.ID,
+		Peer:        v.Peer.ID,
+		LeaderStore: v.Leader.StoreID,
+		Term:        v.Term,
+		Applied:     v.Applied.Index,
+		Truncated:   v.Truncated.Index,
+		Last:        v.Last,
+		Installing:  v.Installing,
+		Role:        v.State.String(),
+		Committed:   v.Committed,
+	}
+	for _, p := range v.Region.Peers {
+		if slices.Contains(v.Learners, p.ID) {
+			r.Learners = append(r.Learners, p.StoreID)
+		} else {
+			r.Stores = append(r.Stores, p.StoreID)
+		}
+	}
+	return r
 }
 
 func (n *Node) statusPage(s storage) *http.ServeMux {

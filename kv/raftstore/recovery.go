@@ -62,28 +62,31 @@ func Rebuild(disks Options, plan recovery.Plan) error {
 
 	// Create the logs of the new regions.
 	var logs raftlog.Batch
-	stay := map[uint64]bool{} // the ids of the regions whose peers are not removed
 	for _, r := range own {
 		logs.Create(r.ID, r.start, raft.HardState{Term: r.start.Term, Commit: r.start.Index})
-		stay[r.ID] = true
-	}
-	for _, id := range plan.Keep {
-		stay[id] = true
 	}
 	if err := disks.Log.Write(&logs, engine.Synced); err != nil {
 		return err
 	}
 
-	// Turn all other peers into tombstones.
+	// The peers of the new regions and of the kept regions stay. Turn all others into tombstones.
+	stay := map[uint64]bool{} // by region id
+	for _, r := range own {
+		stay[r.ID] = true
+	}
+	for _, id := range plan.Keep {
+		stay[id] = true
+	}
 	peers, err := readPeers(disks)
 	if err != nil {
 		return err
 	}
 	for _, p := range peers {
-		if !stay[p.Region.ID] {
-			if err := disks.Data.Write(tombstoneBatch(p.Record, own), engine.Buffered); err != nil {
-				return err
-			}
+		if stay[p.Region.ID] {
+			continue
+		}
+		if err := disks.Data.Write(tombstoneBatch(p.Record, own), engine.Buffered); err != nil {
+			return err
 		}
 	}
 
@@ -93,7 +96,7 @@ func Rebuild(disks Options, plan recovery.Plan) error {
 			return err
 		}
 	}
-	return disks.Data.Write(new(engine.Batch), engine.Synced)
+	return disks.Data.Write(new(engine.Batch), engine.Synced) // makes the buffered writes durable
 }
 
 // ownRegion is a new region or a spare that this store creates.

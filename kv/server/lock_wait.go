@@ -147,6 +147,8 @@ func (s *Server) waitBriefly(
 	if err == nil && !stays {
 		return true
 	}
+
+	// The lock is still there, or ctx has ended during the check. The select handles both cases.
 	select {
 	case <-w.woken:
 		s.metrics.waited(kind, waitReleased)

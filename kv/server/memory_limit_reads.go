@@ -75,7 +75,7 @@ func (s *limitedSnapshot) Get(cf engine.CF, key []byte) (value []byte, err error
 		again, probeErr := s.probe(func() bool {
 			value, err = s.Snapshot.Get(cf, key)
 			if err != nil {
-				return true
+				return true // there is no value, so there is nothing to wait for
 			}
 			fits := s.reservation.count(cf, key, value)
 			if !fits {
@@ -169,16 +169,19 @@ func (it *limitedIterator) move(step func(engine.Iterator) bool) (valid bool) {
 	if !s.reservation.needsSlot() {
 		return step(it.Iterator)
 	}
-	var key []byte
+
+	// Step to the next pair. If that pair makes the response too large, drop it by closing the
+	// iterator, and remember its key.
+	var dropped []byte
 	again, err := s.probe(func() bool {
 		valid = step(it.Iterator)
 		if !valid {
-			return true
+			return true // there is no pair, so there is nothing to wait for
 		}
 		if fits := s.reservation.count(it.cf, it.Key(), it.Value()); fits {
 			return true
 		}
-		key = bytes.Clone(it.Key())
+		dropped = bytes.Clone(it.Key())
 		it.stopped = it.Iterator.Close()
 		it.Iterator = closedIterator{}
 		return false
@@ -200,7 +203,7 @@ func (it *limitedIterator) move(step func(engine.Iterator) bool) (valid bool) {
 		return false
 	}
 	it.Iterator = reopened
-	return reopened.SeekGE(key)
+	return reopened.SeekGE(dropped)
 }
 
 // closedIterator replaces an iterator that was closed, so that its memory can be collected. It is

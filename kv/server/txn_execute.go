@@ -144,6 +144,7 @@ func (s *Server) executeOnRegion(
 			return err
 		}
 
+		// One batch may not hold all the work for these keys, so repeat f while it reports more.
 		more := len(keys) > 0
 		for more {
 			err := s.execute(ctx, rc, access, keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {

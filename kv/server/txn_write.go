@@ -380,14 +380,21 @@ func (s *Server) UnsafeDestroyRange(
 		return nil, errOpenRange
 	}
 	whole := region.Range{Start: mvcc.NewBound(req.GetStartKey()), End: mvcc.NewBound(req.GetEndKey())}
+	destroyIn := func(rc *kvrpcpb.Context) error {
+		r, err := leader.Region(ctx, rc)
+		if err != nil {
+			return err
+		}
+		keys := r.Range.Intersect(whole)
+		if keys.IsEmpty() {
+			return nil
+		}
+		return s.storage.Write(ctx, rc, deleteVersions(keys))
+	}
+
 	var firstErr error
 	for _, rc := range leader.Contexts() {
-		r, err := leader.Region(ctx, rc)
-		if err == nil {
-			if keys := r.Range.Intersect(whole); !keys.IsEmpty() {
-				err = s.storage.Write(ctx, rc, deleteVersions(keys))
-			}
-		}
+		err := destroyIn(rc)
 		if firstErr == nil {
 			firstErr = err
 		}

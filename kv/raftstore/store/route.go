@@ -178,6 +178,8 @@ func (s *Store) receive(msg *replica.Message) {
 		s.receiveStoreMessage(msg)
 		return
 	}
+
+	// Either the store or the peer may refuse the message. Both refusals are handled alike.
 	p, err := s.targetPeer(msg)
 	if err == nil {
 		if !p.awake && p.Wakes(msg) {
