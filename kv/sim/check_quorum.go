@@ -42,7 +42,7 @@ func (r *replicaState) hasQuorum(state *regionmodel.State, condition peerConditi
 // not have applied the last change of the members yet.
 func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionmodel.State) {
 	hasEntry := func(q *replicaState, beforeRemoval *durable) bool {
-		if beforeRemoval != nil {
+		if beforeRemoval != nil { // the peer's log was removed, so only its last position is known
 			return beforeRemoval.last.Index >= e.Index && beforeRemoval.last.Term >= e.Term
 		}
 		if q.durable.last.Index < e.Index {
@@ -53,6 +53,7 @@ func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionmodel.Stat
 		}
 		term, err := q.p.Log.Term(q.id, e.Index)
 		if err != nil {
+			// The term is unknown. Assume the best if the log is compacted or the disk is damaged.
 			return errors.Is(err, raft.ErrCompacted) || q.p.corrupted
 		}
 		return term == e.Term

@@ -429,6 +429,7 @@ func changeCreated(effects effectList, change func(b *engine.Batch, created repl
 func changeMerges(
 	f *faultyStore, effects effectList, change func(b *engine.Batch, source, target *replicaState),
 ) effectList {
+	// A merge shows as a removed view of its source. Its batch is the last write before that view.
 	var data *engine.Batch
 	for _, e := range effects {
 		switch e := e.(type) {

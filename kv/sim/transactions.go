@@ -177,6 +177,8 @@ func (t *transactor) randomOps(ctx context.Context, core *percolator.Transaction
 	shuffled := t.rnd.Perm(txnKeys)
 	count := 1 + t.rnd.IntN(txnKeys)
 	chosen := shuffled[:count]
+
+	// One transaction in six first locks its keys, and one in six first reads all keys.
 	switch t.rnd.IntN(6) {
 	case 0:
 		t.c.cover("transaction locks keys")
@@ -271,6 +273,8 @@ func (c *Cluster) endTransactions() {
 		}
 		return ""
 	})
+
+	// One more client ends the locks, and then tries to read all keys until it succeeds.
 	last := c.newTransactor(func(t *transactor) {
 		t.endLocks()
 		for {
@@ -288,6 +292,7 @@ func (c *Cluster) endTransactions() {
 		}
 		return "a client can't end the locks that others have left, and read all keys"
 	})
+
 	for _, a := range isolation.Check(c.transactions) {
 		if !a.Allowed {
 			c.fail("isolation", "%v", a)

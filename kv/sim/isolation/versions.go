@@ -224,11 +224,12 @@ func (c *checker) findLostUpdates(key string, readers map[int][]read) {
 			}
 		}
 		if len(writers) > 1 {
-			read := Op{Key: key}
-			if version != 0 {
-				read.Values = []int{version}
+			sharedRead := Op{Key: key}
+			if version != 0 { // 0 means that the key had no value
+				sharedRead.Values = []int{version}
 			}
-			text := fmt.Sprintf("after %v each transaction wrote %s, and only one of the writes counts", read, key)
+			text := fmt.Sprintf("after %v each transaction wrote %s, and only one of the writes counts",
+				sharedRead, key)
 			c.report("lost update", text, writers...)
 		}
 	}
