@@ -257,22 +257,27 @@ func TestTTL(t *testing.T) {
 	h.requireOK(failed)
 	h.requirePairs([]pair{l, m}, got)
 
-	// A successful swap sets a new time to live. A swap that expects the value of an expired pair
-	// fails.
-	s, failed = h.swap(swap{key: "l", previous: "v", value: "v", ttl: 9000})
+	checkSwapsWithTTL(h)
+	h.requireAllClosed()
+}
+
+// checkSwapsWithTTL checks that a successful swap sets a new time to live, and that a swap fails if
+// it expects the value of an expired pair. It assumes that l is live, and that k has expired.
+func checkSwapsWithTTL(h *harness) {
+	renewed, failed := h.swap(swap{key: "l", previous: "v", value: "v", ttl: 9000})
 	h.requireOK(failed)
 	h.step(`RawGetKeyTTL("l")`)
-	rt, err = h.kv.RawGetKeyTTL(h.ctx(), &kvrpcpb.RawGetKeyTTLRequest{Key: []byte("l")})
+	rt, err := h.kv.RawGetKeyTTL(h.ctx(), &kvrpcpb.RawGetKeyTTLRequest{Key: []byte("l")})
 	h.requireOK(failureOf(rt, err))
-	if !s.GetSucceed() || rt.GetTtl() > 9000 || rt.GetTtl() < 8000 {
+	if !renewed.GetSucceed() || rt.GetTtl() > 9000 || rt.GetTtl() < 8000 {
 		h.fail("succeed true, then 9000 seconds, or a few fewer: a swap to the same value renews its time to live",
-			fmt.Sprintf("succeed %v, %d seconds", s.GetSucceed(), rt.GetTtl()))
+			fmt.Sprintf("succeed %v, %d seconds", renewed.GetSucceed(), rt.GetTtl()))
 	}
-	s, failed = h.swap(swap{key: "k", previous: "v", value: "w"})
-	if failed.any() || s.GetSucceed() || !s.GetPreviousNotExist() {
-		h.fail("succeed false, previous_not_exist true: the pair has expired", fmt.Sprint(s))
+
+	refused, failed := h.swap(swap{key: "k", previous: "v", value: "w"})
+	if failed.any() || refused.GetSucceed() || !refused.GetPreviousNotExist() {
+		h.fail("succeed false, previous_not_exist true: the pair has expired", fmt.Sprint(refused))
 	}
-	h.requireAllClosed()
 }
 
 // TestChecksum checks RawChecksum for several lists of ranges. The checksum is the XOR of the

@@ -378,22 +378,8 @@ func TestConcurrentCompareAndSwapLosesNoUpdate(t *testing.T) {
 	failures := make(chan string, clients)
 	for range clients {
 		wg.Go(func() {
-			current := "0" // the last value that this client has seen
-			for done := 0; done < times; {
-				n := 0
-				fmt.Sscan(current, &n)
-				next := fmt.Sprint(n + 1)
-				r, err := h.kv.RawCompareAndSwap(ctx, swap{key: "n", previous: current, value: next}.request())
-				if failed := failureOf(r, err); failed.any() {
-					failures <- failed.String()
-					return
-				}
-				if r.GetSucceed() {
-					done++
-					current = next
-				} else {
-					current = string(r.GetPreviousValue())
-				}
+			if failed := h.increment(ctx, "n", times); failed.any() {
+				failures <- failed.String()
 			}
 		})
 	}
@@ -405,6 +391,28 @@ func TestConcurrentCompareAndSwapLosesNoUpdate(t *testing.T) {
 	}
 	h.requireValue("", "n", fmt.Sprint(clients*times))
 	h.requireAllClosed()
+}
+
+// increment adds 1 to the number at key, the given number of times. It repeats each swap that
+// another client has overtaken, and stops at the first request that fails.
+func (h *harness) increment(ctx context.Context, key string, times int) failure {
+	current := "0" // the last value that this client has seen
+	for done := 0; done < times; {
+		n := 0
+		fmt.Sscan(current, &n)
+		next := fmt.Sprint(n + 1)
+		r, err := h.kv.RawCompareAndSwap(ctx, swap{key: key, previous: current, value: next}.request())
+		if failed := failureOf(r, err); failed.any() {
+			return failed
+		}
+		if r.GetSucceed() {
+			done++
+			current = next
+		} else {
+			current = string(r.GetPreviousValue())
+		}
+	}
+	return failure{}
 }
 
 // TestCompareAndSwapReleasesItsLatch lets swaps of one key fail in each possible way. If one of

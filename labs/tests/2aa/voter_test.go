@@ -181,19 +181,7 @@ func TestHigherTermMakesFollower(t *testing.T) {
 	for _, role := range roles {
 		for _, tt := range messages {
 			c := newCluster(t, terms)
-			var n *node
-			switch role {
-			case raft.StateFollower:
-				n = c.StartEmpty(1, votersUpTo(3))
-			case raft.StatePreCandidate:
-				n = c.StartEmpty(1, votersUpTo(3))
-				n.MustCampaign()
-			case raft.StateCandidate:
-				n = c.StartEmpty(1, votersUpTo(3), noPreVote)
-				n.MustCampaign()
-			default:
-				n = c.StartAll(votersUpTo(3)).Elect(1)
-			}
+			n := startInRole(c, role)
 			n.Receive(tt.m)
 			if n.Role() != raft.StateFollower || n.Term() != 7 || n.Lead() != tt.lead {
 				c.Broken(fmt.Sprintf("a %v becomes a follower in term 7 with leader %d", role, tt.lead), n.Describe())
@@ -203,6 +191,24 @@ func TestHigherTermMakesFollower(t *testing.T) {
 			}
 		}
 	}
+}
+
+// startInRole starts node 1 of three voters, and gives it the role.
+func startInRole(c *cluster, role raft.StateType) *node {
+	c.T.Helper()
+	switch role {
+	case raft.StateFollower:
+		return c.StartEmpty(1, votersUpTo(3))
+	case raft.StatePreCandidate:
+		n := c.StartEmpty(1, votersUpTo(3))
+		n.MustCampaign()
+		return n
+	case raft.StateCandidate:
+		n := c.StartEmpty(1, votersUpTo(3), noPreVote)
+		n.MustCampaign()
+		return n
+	}
+	return c.StartAll(votersUpTo(3)).Elect(1)
 }
 
 // Only a higher term deposes a leader.

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/labs/tests/raftharness"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
 )
@@ -248,24 +249,7 @@ func TestReadyIsImmutable(t *testing.T) {
 	n := c.StartEmpty(1, voters(1, 2, 3))
 	n.MustStep(app(2, 1, 0, 0, 1, entries(0, 1, 1, 1)...))
 	rd := n.TakeReady()
-	stored := formatEntries(rd.Entries)
-	applied := formatEntries(rd.CommittedEntries)
-	sent := formatReady(&rd)
-
-	// The function same checks that rd still has the content that was recorded in the three
-	// variables above.
-	same := func(when string) {
-		t.Helper()
-		if got := formatEntries(rd.Entries); got != stored {
-			c.Brokenf("Entries are unchanged: "+stored, "after %s: %s", when, got)
-		}
-		if got := formatEntries(rd.CommittedEntries); got != applied {
-			c.Brokenf("CommittedEntries are unchanged: "+applied, "after %s: %s", when, got)
-		}
-		if got := formatReady(&rd); got != sent {
-			c.Brokenf("the Ready is unchanged: "+sent, "after %s: %s", when, got)
-		}
-	}
+	same := watchReady(c, &rd)
 	n.MustStep(app(3, 2, 1, 1, 1, entries(1, 2, 2)...))
 	same("a truncation")
 	// A caller may append to its slices. That must not change the log.
@@ -298,9 +282,7 @@ func TestReadyIsImmutable(t *testing.T) {
 	p.AckAll(2, 3)
 	p.MustPropose("a")
 	rd = p.TakeReady()
-	stored = formatEntries(rd.Entries)
-	applied = formatEntries(rd.CommittedEntries)
-	sent = formatReady(&rd)
+	same = watchReady(c, &rd)
 	p.MustPropose("b")
 	p.MustStep(raft.Message{Type: raft.MsgVoteResp, From: 3, Term: 9, Reject: true})
 	previous := rd.Entries[0].Index - 1
@@ -313,6 +295,26 @@ func TestReadyIsImmutable(t *testing.T) {
 	same("the next Ready")
 	if last, _ := p.Disk.LastIndex(); last != rd.Entries[0].Index {
 		c.Brokenf(fmt.Sprintf("the new leader's log, up to %d", rd.Entries[0].Index), "the disk ends at %d", last)
+	}
+}
+
+// watchReady records the content of rd. The returned function fails the test if that content has
+// changed; its argument names what has happened meanwhile.
+func watchReady(c *raftharness.Cluster, rd *raft.Ready) (same func(when string)) {
+	stored := formatEntries(rd.Entries)
+	applied := formatEntries(rd.CommittedEntries)
+	sent := formatReady(rd)
+	return func(when string) {
+		c.T.Helper()
+		if got := formatEntries(rd.Entries); got != stored {
+			c.Brokenf("Entries are unchanged: "+stored, "after %s: %s", when, got)
+		}
+		if got := formatEntries(rd.CommittedEntries); got != applied {
+			c.Brokenf("CommittedEntries are unchanged: "+applied, "after %s: %s", when, got)
+		}
+		if got := formatReady(rd); got != sent {
+			c.Brokenf("the Ready is unchanged: "+sent, "after %s: %s", when, got)
+		}
 	}
 }
 

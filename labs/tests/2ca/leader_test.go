@@ -127,9 +127,9 @@ func untilSnapshot(n *node) raft.Message {
 			rejection := rejectionBy3(n, m.Index, 1)
 			rejection.Context = m.Context
 			n.MustStep(rejection)
-			for _, m := range to(3, n.HandleReadies()) {
-				if m.Type == raft.MsgSnap {
-					return m
+			for _, retry := range to(3, n.HandleReadies()) {
+				if retry.Type == raft.MsgSnap {
+					return retry
 				}
 			}
 		}

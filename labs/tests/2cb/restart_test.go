@@ -149,11 +149,11 @@ func crashAt(t *testing.T, id uint64, keep storetest.Keep, n int) bool {
 	c, leader := newCluster(t, restarts)
 	writePairs(c, leader, 0, manyEntries+4)
 	s := c.Store(id)
-	check := c.Before // the hook of checkTruncations
-	effects := 0      // counts the effects of s
-	c.Before = func(o *storetest.Store, e store.Effect) {
-		check(o, e)
-		if o != s {
+	previousHook := c.Before // the hook of checkTruncations
+	effects := 0             // counts the effects of s
+	c.Before = func(actor *storetest.Store, e store.Effect) {
+		previousHook(actor, e)
+		if actor != s {
 			return
 		}
 		effects++

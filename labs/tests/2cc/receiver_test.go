@@ -247,34 +247,41 @@ func TestLargeStreamIsRefused(t *testing.T) {
 		{most: size / 2, fits: false},
 		{most: 1, fits: false},
 	} {
-		expect := expected
-		expect.MaxBytes = tt.most
-		if tt.fits {
-			_, complete, err := receive(f.newStorage(), expect, chunks...)
-			f.check(complete && err == nil,
-				fmt.Sprintf("the receiver accepts %d bytes with a limit of %d", size, tt.most),
-				"%s", explain.Error(err))
+		if !tt.fits {
+			f.checkTooLarge(chunks, tt.most)
 			continue
 		}
-
-		storage := f.newStorage()
-		r := snapshot.NewReceiver(storage, expect)
-		var err error
-		for _, chunk := range chunks {
-			if uint64(storage.Used())+uint64(len(chunk)) > tt.most {
-				chunk = slices.Clone(chunk)
-				chunk[len(chunk)/2] ^= 1 // damage too: the receiver must check the size first
-			}
-			if _, err = r.Accept(slices.Clone(chunk)); err != nil {
-				break
-			}
-			f.check(uint64(storage.Used()) <= tt.most, fmt.Sprintf("the receiver stores at most %d bytes", tt.most),
-				"%d bytes", storage.Used())
-		}
-		f.check(errors.Is(err, snapshot.ErrTooLarge) && storage.Used() == 0,
-			"a chunk that exceeds the limit is ErrTooLarge, even if it is damaged, and the file is discarded",
-			"%s, %d bytes are left", explain.Error(err), storage.Used())
+		expect := expected
+		expect.MaxBytes = tt.most
+		_, complete, err := receive(f.newStorage(), expect, chunks...)
+		f.check(complete && err == nil,
+			fmt.Sprintf("the receiver accepts %d bytes with a limit of %d", size, tt.most),
+			"%s", explain.Error(err))
 	}
+}
+
+// checkTooLarge checks that a receiver with a limit of maxBytes refuses the chunks, and never
+// stores more than that limit.
+func (f *fixture) checkTooLarge(chunks []snapshot.Chunk, maxBytes uint64) {
+	expect := expected
+	expect.MaxBytes = maxBytes
+	storage := f.newStorage()
+	r := snapshot.NewReceiver(storage, expect)
+	var err error
+	for _, chunk := range chunks {
+		if uint64(storage.Used())+uint64(len(chunk)) > maxBytes {
+			chunk = slices.Clone(chunk)
+			chunk[len(chunk)/2] ^= 1 // damage too: the receiver must check the size first
+		}
+		if _, err = r.Accept(slices.Clone(chunk)); err != nil {
+			break
+		}
+		f.check(uint64(storage.Used()) <= maxBytes, fmt.Sprintf("the receiver stores at most %d bytes", maxBytes),
+			"%d bytes", storage.Used())
+	}
+	f.check(errors.Is(err, snapshot.ErrTooLarge) && storage.Used() == 0,
+		"a chunk that exceeds the limit is ErrTooLarge, even if it is damaged, and the file is discarded",
+		"%s, %d bytes are left", explain.Error(err), storage.Used())
 }
 
 // After its first error, a receiver discards the file and refuses all further chunks.

@@ -338,16 +338,12 @@ func TestEarlyVoteRequestsAreAnswered(t *testing.T) {
 // messages for made-up regions.
 func TestNewestVoteRequestsAreKept(t *testing.T) {
 	request := vote(raft.MsgVote, 2, 3, 9)
-	// The function named other returns a message for the made-up region 50+i. The function named
-	// many returns n such messages.
-	other := func(i int, kind raft.MessageType) replica.Message {
-		m := vote(kind, 2, 3, 9)
-		m.RegionID = 50 + uint64(i)
-		return m
-	}
+	// many returns one message for each of n made-up regions, whose ids begin at 50.
 	many := func(n int, kind raft.MessageType) (list []replica.Message) {
 		for i := range n {
-			list = append(list, other(i, kind))
+			m := vote(kind, 2, 3, 9)
+			m.RegionID = 50 + uint64(i)
+			list = append(list, m)
 		}
 		return list
 	}

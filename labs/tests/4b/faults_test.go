@@ -121,7 +121,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			}
 			defer snap.Close() // if the call panics, the engine must not wait for the snapshot
 			disk := &spy.Snapshot{Snapshot: snap, FailAt: failAt, Once: true}
-			err = call(disk)
+			callErr := call(disk)
 			open := disk.Open
 			_ = disk.Close()
 
@@ -132,7 +132,8 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			if !disk.Failed {
 				break // the call makes fewer than failAt reads
 			}
-			h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk, and no batch", "%s", explain.Error(err))
+			h.Check(errors.Is(callErr, spy.ErrDisk), "the error of the disk, and no batch",
+				"%s", explain.Error(callErr))
 		}
 	}
 }

@@ -111,7 +111,7 @@ func (r *recorder) Prewrite(_ context.Context, req txn.PrewriteRequest) (result 
 func (r *recorder) prewriteAll(req txn.PrewriteRequest) (result percolator.Prewritten) {
 	left := req.Mutations
 	for len(left) > 0 { // each round takes the mutations of one region
-		letter := left[0].Key[0]
+		letter := left[0].Key[0] // keys with the same first letter are in the same region
 		var part percolator.Part
 		var rest []txn.Mutation
 		for _, m := range left {
@@ -128,7 +128,7 @@ func (r *recorder) prewriteAll(req txn.PrewriteRequest) (result percolator.Prewr
 		}
 		switch {
 		case len(part.Locked) > 0:
-		// The part is not prewritten, so it gets no timestamp.
+			// The part is not prewritten, so it gets no timestamp.
 		case percolator.PrewritePart(req, part.Mutations).OnePC:
 			part.OnePCCommitTS = req.MinCommitTS
 		case req.AsyncCommit:

@@ -354,6 +354,7 @@ func (s *searcher) lead(from *cluster, leader, voter, commands int) {
 	}
 	c.propose(g[0], commands)
 
+	// Round 0 passes no messages: it visits the state right after the proposals.
 	for round := 0; round <= maxRounds; round++ {
 		if round == 1 {
 			c.say("messages pass between %v", g)

@@ -361,28 +361,34 @@ func (c *cluster) load(words ...string) {
 // commit is true, they commit the values 1 to n. Otherwise each one dies before it has a commit
 // timestamp, and a reader rolls it back.
 func (c *cluster) crowd(key string, n int, commit bool) {
+	fate := "die and are rolled back"
+	if commit {
+		fate = "commit"
+	}
 	steps := c.Steps()
 	for i := range n {
 		if commit {
 			c.load(key, fmt.Sprint(i+1))
 		} else {
-			k := c.begin().write(key, "never")
-			step := k.background(func() { _, _ = k.commit() })
-			for !k.wantsTime { // the client dies when it asks for its commit timestamp
-				if more := step(); !more {
-					break
-				}
-			}
-			c.expire()
-			got := c.begin().read(key)
-			c.require(atomic, got != "never",
-				"no value of a transaction without a commit timestamp", "its value")
+			c.dieAndRollBack(key)
 		}
 		c.ForgetSteps(steps)
-		fate := "die and are rolled back"
-		if commit {
-			fate = "commit"
-		}
 		c.Logf("transactions on %.40q that %s: %d", key, fate, i+1)
 	}
+}
+
+// dieAndRollBack runs a transaction that writes the key and dies before it has a commit timestamp.
+// Then its locks expire, and a reader rolls it back.
+func (c *cluster) dieAndRollBack(key string) {
+	k := c.begin().write(key, "never")
+	step := k.background(func() { _, _ = k.commit() })
+	for !k.wantsTime { // the client dies when it asks for its commit timestamp
+		if more := step(); !more {
+			break
+		}
+	}
+	c.expire()
+	got := c.begin().read(key)
+	c.require(atomic, got != "never",
+		"no value of a transaction without a commit timestamp", "its value")
 }

@@ -468,7 +468,7 @@ func TestErrorsOfTheEngineAreReturned(t *testing.T) {
 		c.begin().expect(snapshot, "a", "old")
 		for _, r := range c.sent {
 			for n := 0; ; n++ {
-				left := n
+				left := n // the reads that still succeed; negative once a read has failed
 				c.wrap = func(s engine.Snapshot) engine.Snapshot { return failing{s, &left} }
 				_, err := c.execute(r)
 				if left >= 0 { // the request has ended before the read that fails

@@ -137,10 +137,15 @@ func (m *member) compareReads(answers []raft.ReadState) {
 	m.check(!m.answerDue || len(answers) > 0, "2ac.2 5c.1", "the response to its batch answers the reads of that batch")
 	m.responses = nil
 	m.answerDue = false
+	m.checkWaitingReads()
+}
 
-	// A leader serves reads once it has committed an entry of its term. At the first Ready after
-	// that, the model notes the newest round for each waiting read. When a quorum has responded to
-	// that round, the read must not wait any longer.
+// checkWaitingReads checks that a leader keeps no read waiting that it could answer.
+//
+// A leader serves reads once it has committed an entry of its term. At the first Ready after that,
+// the model notes the newest round for each waiting read. When a quorum has responded to that
+// round, the read must not wait any longer.
+func (m *member) checkWaitingReads() {
 	if !m.leads() || m.commit < m.termStart {
 		return
 	}

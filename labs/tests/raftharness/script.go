@@ -279,7 +279,8 @@ func (w *world) leader() (newest *member) {
 // happens.
 func (w *world) run(rounds int) {
 	limit := rounds
-	if rounds == untilIdle && w.grows != 0 {
+	isLargeCase := w.grows != 0
+	if rounds == untilIdle && isLargeCase {
 		limit += 5 * int(w.serial) // five more rounds for each request so far
 	}
 	for range limit {

@@ -120,14 +120,20 @@ func (s *search) run() (states int, path []step, want, got string) {
 		step       // the step from that state to this one
 	}
 	queue := []node{{state: s.start}}
+	pathTo := func(i int) (steps []step) { // from the start to the state at position i
+		for at := i; at > 0; at = queue[at].parent {
+			steps = append(steps, queue[at].step)
+		}
+		slices.Reverse(steps)
+		return steps
+	}
+
+	// Search breadth first, so the path to a failure is as short as possible.
 	seen := map[state]bool{s.start: true}
 	for i := 0; i < len(queue) && i < maxStates; i++ {
 		want, got = s.check(&queue[i].state)
 		if want != "" {
-			for at := i; at > 0; at = queue[at].parent {
-				path = append(path, queue[at].step)
-			}
-			slices.Reverse(path)
+			path = pathTo(i)
 			break
 		}
 		for _, step := range allSteps {

@@ -130,7 +130,7 @@ func (w *world) silenceLeaders() {
 	if w.c.OneIn(2) && !w.c.Large() {
 		w.sayf("from now on the network loses all messages but the heartbeats of stores")
 		w.Network = onlyStoreHeartbeats
-		heard = ticks
+		heard = ticks // these heartbeats are signs of life until the end
 	} else {
 		w.sayf("from now on the network loses all messages")
 		w.Network = storetest.DropAll
@@ -142,7 +142,7 @@ func (w *world) silenceLeaders() {
 		if now < electionTicks && w.c.OneIn(2) {
 			w.disturb(disturbed.region, disturbed.peer)
 			w.add(", after " + count(now, "tick"))
-			disturbed.heard = min(disturbed.heard, now)
+			disturbed.heard = min(disturbed.heard, now) // awake, it ignores the heartbeats of stores
 			w.run(untilIdle)
 		}
 		w.tick(1)
