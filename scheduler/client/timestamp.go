@@ -138,28 +138,28 @@ func (b *batcher) run() {
 // the Client was closed.
 func (b *batcher) nextBatch() []timestampRequest {
 	var batch []timestampRequest
-	for {
-		var req timestampRequest
-		if len(batch) == 0 {
-			select {
-			case req = <-b.requests:
-			case <-b.client.ctx.Done():
-				return nil
-			}
-		} else {
-			select {
-			case req = <-b.requests:
-			default:
-				return batch
-			}
-		}
+	add := func(req timestampRequest) {
 		if req.ctx.Err() == nil { // skip callers that have given up
 			batch = append(batch, req)
 		}
-		if len(batch) == maxTimestampBatch {
+	}
+	for len(batch) == 0 {
+		select {
+		case req := <-b.requests:
+			add(req)
+		case <-b.client.ctx.Done():
+			return nil
+		}
+	}
+	for len(batch) < maxTimestampBatch {
+		select {
+		case req := <-b.requests:
+			add(req)
+		default:
 			return batch
 		}
 	}
+	return batch
 }
 
 // tsoStream is the stream to the leader, opened by the first request.

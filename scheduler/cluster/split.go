@@ -43,10 +43,12 @@ func (c *Cluster) CheckSplit(r region.Region, count int) error {
 // ReportSplit assumes that the store that led the old region leads all parts. If that is wrong,
 // their heartbeats correct it. Errors: ErrNotBootstrapped, ErrInvalid.
 func (c *Cluster) ReportSplit(parts []region.Region) (changed bool, err error) {
-	// Find the record of the region that was split. One of the parts has kept its id.
+	// Find the record of the region that was split. One of the parts has kept its id. If several
+	// parts are known already, the first one with a leader counts.
 	var before RegionInfo
 	for _, r := range parts {
-		if known := c.regions.byID[r.ID]; known != nil && before.Leader.StoreID == 0 {
+		foundLeader := before.Leader.StoreID != 0
+		if known := c.regions.byID[r.ID]; known != nil && !foundLeader {
 			before = *known
 		}
 	}

@@ -154,9 +154,9 @@ func (a *api) split(r *http.Request, req *operatorRequest) (any, error) {
 		return nil, err
 	}
 	res, err := a.server.SplitRegions(r.Context(), call)
-	if e := res.GetHeader().GetError(); e != nil {
-		err = errors.New(e.GetMessage())
-	}
 	result := fmt.Sprintf("split at %d%% of the keys; new regions: %v", res.GetFinishedPercentage(), res.GetRegionsId())
+	if refusal := res.GetHeader().GetError(); refusal != nil {
+		return result, errors.New(refusal.GetMessage())
+	}
 	return result, err
 }

@@ -96,18 +96,7 @@ func storeReport(ctx context.Context) (report cluster.StoreReport) {
 func (s *Server) sendHealth(
 	ctx context.Context, stores []cluster.StoreInfo, previous *cluster.StoreInfo, mustReport bool,
 ) {
-	// Keep only this store's problems. Leave out the problems that this heartbeat may have ended:
-	// the store's silence, and the problems in its previous report.
-	health := slices.DeleteFunc(slices.Clone(*s.health.Load()), func(p cluster.Problem) bool {
-		isSilence := p.Kind == cluster.Disconnected || p.Kind == cluster.Down
-		return p.Store != previous.Store.ID || isSilence || previous.Stats.Problems.Has(p.Kind)
-	})
-	for i, p := range health {
-		if len(p.Regions) > 0 { // the list of regions may be too long for metadata
-			health[i].What = p.Subject() + ": " + p.What
-			health[i].Regions = nil
-		}
-	}
+	health := s.problemsOf(previous)
 	for _, other := range stores {
 		if other.Store.ID == previous.Store.ID || other.Store.State == cluster.Tombstone {
 			continue
@@ -122,4 +111,21 @@ func (s *Server) sendHealth(
 	data, _ := json.Marshal(health)
 	// SetTrailer fails if ctx doesn't belong to a gRPC call.
 	_ = grpc.SetTrailer(ctx, metadata.Pairs(cluster.HealthKey, string(data)))
+}
+
+// problemsOf returns a store's own problems from the last round of watchHealth. The argument
+// describes the store before its current heartbeat. The result leaves out the problems that this
+// heartbeat may have ended: the store's silence, and the problems in its previous report.
+func (s *Server) problemsOf(previous *cluster.StoreInfo) []cluster.Problem {
+	health := slices.DeleteFunc(slices.Clone(*s.health.Load()), func(p cluster.Problem) bool {
+		isSilence := p.Kind == cluster.Disconnected || p.Kind == cluster.Down
+		return p.Store != previous.Store.ID || isSilence || previous.Stats.Problems.Has(p.Kind)
+	})
+	for i, p := range health {
+		if len(p.Regions) > 0 { // the list of regions may be too long for metadata
+			health[i].What = p.Subject() + ": " + p.What
+			health[i].Regions = nil
+		}
+	}
+	return health
 }

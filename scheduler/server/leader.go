@@ -73,12 +73,11 @@ func newLeader(ctx context.Context, leadership Leadership, opts *Options, m *met
 	// Complete the records for a recovery or for a new cluster, and check them.
 	switch {
 	case opts.Recover != nil:
-		err = opts.Recover.apply(found, opts.Now())
+		if err := opts.Recover.apply(found, opts.Now()); err != nil {
+			return nil, err
+		}
 	case found.meta.ClusterID == 0:
 		found.meta.ClusterID = opts.ClusterID
-	}
-	if err != nil {
-		return nil, err
 	}
 	found.meta.API = cmp.Or(found.meta.API, opts.API, cluster.TxnAPI)
 	if err := checkAPI(found.meta, opts.API); err != nil {

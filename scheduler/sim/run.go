@@ -71,22 +71,22 @@ func (r *run) play(out io.Writer) (violations error) {
 		end := time.Duration(i+1) * r.phase
 		minimal := e.apply(r)
 		r.passUntil(end - r.phase/10)
-		early := r.Moves + r.Transfers
+		workBeforeLastTenth := r.Moves + r.Transfers
 		r.passUntil(end)
 		moves := r.Moves - movesBefore
 		transfers := r.Transfers - transfersBefore
 
 		// Print the event's row of the table.
 		s := r.sample()
-		least := "-"
+		minimalText := "-"
 		ratio := "-"
 		if minimal > 0 {
 			made += moves
 			needed += minimal
-			least = fmt.Sprint(minimal)
+			minimalText = fmt.Sprint(minimal)
 			ratio = fmt.Sprintf("%.2f", float64(moves)/float64(minimal))
 		}
-		fmt.Fprintf(out, row, e.name, moves, least, ratio, transfers, r.View.RegionCount(),
+		fmt.Fprintf(out, row, e.name, moves, minimalText, ratio, transfers, r.View.RegionCount(),
 			fmt.Sprintf("%.1f to %.1f", s.emptiest, s.fullest))
 
 		// Check S2 to S4.
@@ -95,7 +95,7 @@ func (r *run) play(out io.Writer) (violations error) {
 				violations = errors.Join(violations, fmt.Errorf("after %s: %s", e.name, fmt.Sprintf(format, args...)))
 			}
 		}
-		late := r.Moves + r.Transfers - early
+		late := r.Moves + r.Transfers - workBeforeLastTenth
 		misplaced := r.misplaced()
 		// A few late moves are normal, because sizes keep changing.
 		check(late <= 2+r.stores/100, "%d moves and transfers in the last tenth of the time (S2)", late)
