@@ -67,17 +67,7 @@ func blocks(t *testing.T, language string) (lines []string) {
 // has the comment "# fails" after it.
 func TestReadmeCommandsRun(t *testing.T) {
 	dir := newClone(t)
-
-	// The "console" block shows a session in the shell of "make play". Split it into what the user
-	// types and what the shell prints.
-	var typed, printed strings.Builder
-	for _, line := range blocks(t, "console") {
-		if command, ok := strings.CutPrefix(line, "tinykv> "); ok {
-			fmt.Fprintln(&typed, command)
-		} else {
-			fmt.Fprintln(&printed, line)
-		}
-	}
+	typed, printed := consoleSession(t)
 
 	// The README's commands end in a new workspace of a learner. There the test also exports the
 	// book, because that command fails if a page links to a file that the workspace lacks.
@@ -94,7 +84,7 @@ func TestReadmeCommandsRun(t *testing.T) {
 			continue
 		}
 		cmd := script(t, dir, command)
-		cmd.Stdin = strings.NewReader(typed.String())
+		cmd.Stdin = strings.NewReader(typed)
 		output, err := cmd.CombinedOutput()
 		if strings.HasPrefix(comment, " fails") { // an exercise that the learner has yet to solve
 			require.Error(t, err, "%s", output)
@@ -103,10 +93,25 @@ func TestReadmeCommandsRun(t *testing.T) {
 		}
 		require.NoError(t, err, "%s", output)
 		if command == "make play" {
-			assert.True(t, strings.HasSuffix(string(output), printed.String()),
-				"want at the end:\n%s\ngot:\n%s", &printed, output)
+			assert.True(t, strings.HasSuffix(string(output), printed),
+				"want at the end:\n%s\ngot:\n%s", printed, output)
 		}
 	}
+}
+
+// consoleSession returns what the user types and what the shell prints in the README's "console"
+// block. That block shows a session in the shell of "make play".
+func consoleSession(t *testing.T) (typed, printed string) {
+	t.Helper()
+	var input, output strings.Builder
+	for _, line := range blocks(t, "console") {
+		if command, ok := strings.CutPrefix(line, "tinykv> "); ok {
+			fmt.Fprintln(&input, command)
+		} else {
+			fmt.Fprintln(&output, line)
+		}
+	}
+	return input.String(), output.String()
 }
 
 // clientProgram is the format of a program around the README's Go code. Its arguments are the
