@@ -122,6 +122,7 @@ func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []strin
 		isOfKind := func(shown session) bool { return (shown.mistake != "") == withMistake }
 		if !slices.ContainsFunc(sessions, isOfKind) {
 			problems = append(problems, s.Handout+" needs a session with make play, and one with a mistake in the code")
+			break
 		}
 	}
 
