@@ -1,5 +1,5 @@
 // Tests of Progress, Summary and Last. Many use the report that sample returns (report_test.go).
-// In that report, stage 1a has one test for each outcome except "not built". Only TestRight passes.
+// In that report, stage 1a has one test for each outcome except "not built". Only one test passes.
 
 package report_test
 
