@@ -65,6 +65,8 @@ func (s *Server) GetGCSafePoint(
 }
 
 // UpdateGCSafePoint advances the safe point and returns it. The safe point never moves back.
+// As in PD, the call doesn't look at the services. The collector must first register as
+// cluster.GCWorker (UpdateServiceGCSafePoint), and must not pass the MinSafePoint that it gets.
 func (s *Server) UpdateGCSafePoint(
 	_ context.Context, req *pdpb.UpdateGCSafePointRequest,
 ) (*pdpb.UpdateGCSafePointResponse, error) {

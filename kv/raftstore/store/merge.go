@@ -66,10 +66,15 @@ func (s *Store) advanceMerges() {
 	}
 }
 
-// advanceMergeIfSafe calls advanceMerge, unless a rollback could be wrong. A rollback could be
-// wrong if the target may have dropped the source from its list Merged (MayBeForgottenBy). Then the
-// source needs other evidence. If the merge was committed, some store has ended its peer of the
-// source, and that peer no longer responds. So the source goes on only if all its peers respond.
+// advanceMergeIfSafe calls advanceMerge, unless that could roll back a merge that was committed.
+//
+// A target lists the sources of its merges in Merged. advanceMerge rolls a merge back if the target
+// has changed and doesn't list the source. But the list keeps only the newest sources, so after
+// many further merges a missing source proves nothing (MayBeForgottenBy).
+//
+// Then the peers of the source tell whether the merge was committed. If it was, some store has
+// ended its peer of the source, and that peer no longer responds. So the source goes on only if all
+// its peers respond.
 func (s *Store) advanceMergeIfSafe(p *peer) error {
 	target, err := s.lastRegion(p.Merging().Target)
 	if err != nil {
@@ -172,8 +177,9 @@ func (s *Store) lastRegion(id uint64) (region.Region, error) {
 	return rec.Region, err
 }
 
-// removeMerged ends the peers of the regions that were merged into the region of p, after p's
-// Ready.
+// removeMerged runs after a Ready of p, and ends the peers that p has replaced. These are the peers
+// of the regions that were merged into the region of p. If p has accepted a snapshot, they also
+// include its spare copies (see replacedBySnapshot).
 func (s *Store) removeMerged(p *peer, w *replica.Work) {
 	version := p.Region().Epoch.Version
 	if version == p.mergedSeen {
@@ -202,7 +208,8 @@ func (s *Store) removeMerged(p *peer, w *replica.Work) {
 }
 
 // replacedBySnapshot returns the regions whose peers here end when a snapshot of r is accepted: the
-// sources of its merges, and the spare copies of its keys. They keep their data until then.
+// sources of its merges, and the spare copies of its keys. They keep their data until then. A spare
+// copy is a peer that a recovery has left in place, until its keys have enough replicas again.
 func (s *Store) replacedBySnapshot(r region.Region) []uint64 {
 	ids := slices.Clip(r.Merged)
 	for _, p := range s.peers {
