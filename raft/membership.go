@@ -114,10 +114,11 @@ func (c *membership) members() []uint64 {
 }
 
 // apply returns the configuration that results from the change cc. The old configuration c and its
-// lists must not change (M4). The helpers insertSorted and [remove] return new lists.
+// lists must not change (rule M4 in this file). The helpers insertSorted and [remove] return new
+// lists.
 //
 // First check c and cc. The error is ErrBadConfChange in each of these cases:
-//   - c has no voters: this node doesn't know any configuration yet (M1).
+//   - c has no voters: this node doesn't know any configuration yet (rule M1).
 //   - c is joint, and cc.Changes is not empty.
 //   - c is not joint, and cc.Changes is empty.
 //   - An element of cc.Changes has the NodeID None, or an unknown Type.
@@ -236,8 +237,9 @@ func symmetricDifference(a, b []uint64) int {
 	return n
 }
 
-// assumedConfIndex returns the first value of pendingConfIndex for a new leader. The leader accepts
-// no new configuration change until it has applied the entry at that index.
+// assumedConfIndex returns the index with which a new leader initializes its field
+// pendingConfIndex. The leader accepts no new configuration change until it has applied the entry
+// at that index.
 //
 // You may assume that the leader has not yet appended the empty entry with which its term begins.
 //
@@ -283,8 +285,8 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 	return nil
 }
 
-// switchToConfig makes the argument next the configuration of this node. First call noteRemoval
-// with next, while r.members is still the old configuration. Then set r.members = next.
+// switchToConfig gives this node a new configuration, the argument named "next". First call
+// noteRemoval with next, while r.members is still the old configuration. Then set r.members = next.
 //
 // The rest depends on the node's role. The responses that have already arrived can be enough for a
 // quorum of the new configuration. The node must check that now, because perhaps no further message

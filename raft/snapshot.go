@@ -19,11 +19,11 @@ import (
 //  3. Storage.Snapshot returns any other error. Change nothing, and return the error.
 //  4. The index of the snapshot is below p.next, so the snapshot doesn't cover the entry that the
 //     follower needs. Change nothing, and return an error.
-//  5. Otherwise send the snapshot in a MsgSnap. The message can leave before the write to disk
-//     ([raft.send]).
+//  5. Otherwise send the snapshot in a MsgSnap. Use [raft.send], because the message doesn't have
+//     to wait until this node's state is durable.
 //
-// After the cases 1 and 2, p.state is ProgressProbe, and p.probeSent is true. The leader then tries
-// again after the follower's next response to a heartbeat.
+// In the cases 1 and 2, p.state also becomes ProgressProbe, and p.probeSent becomes true. The
+// leader then tries again after the follower's next response to a heartbeat.
 //
 // After case 5, p.state is ProgressSnapshot, and p.pendingSnapshot is the index of the snapshot. In
 // this state the leader sends the follower no appends.

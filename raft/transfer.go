@@ -147,7 +147,7 @@ func (r *raft) handleTimeoutNow(m *Message) {
 //   - The leader of the current term has asked for the campaign: r.timeoutNowTerm == r.term and
 //     r.timeoutNowTerm != 0. The value 0 means that no leader has asked.
 //   - This node is a follower and a voter.
-//   - This node is [raft.promotable].
+//   - This node is allowed to campaign: [raft.promotable] reports true.
 //
 // The campaign needs force = true because the other nodes still trust the old leader, and would
 // ignore normal vote requests.

@@ -23,8 +23,8 @@ const tolerance = 0.02
 //
 // Otherwise find the first of these five needs that r has, and return an operator for that need. If
 // that operator is not possible now, return nil, and don't go on to the next need.
-// [stores.operator] builds the operators for the needs 1 to 4. The words "target", "better" and
-// "allowed" are defined below.
+// [stores.operator] builds the operators for the needs 1 to 4. The paragraphs below define
+// "target", "allowed", and how to compare stores and moves.
 //  1. r has a learner, left from an unfinished operator. If the learner's store is lost, remove the
 //     learner. Otherwise promote the learner.
 //  2. r has more than all.replicas replicas. Remove the replica on the worst store.
@@ -33,9 +33,9 @@ const tolerance = 0.02
 //  5. A transfer of the leadership is allowed. Return an operator with the single step
 //     TransferLeader.
 //
-// The argument settled limits this list. settled is false for a minute after an administrator has
-// changed r by hand, and check must not undo that change. If settled is false, find the first need
-// in the same way, and then:
+// The argument named "settled" is false for a minute after an administrator has changed r by hand,
+// and check must not undo that change. If settled is false, find the first need in the same way,
+// and then:
 //   - For the needs 1 and 3, return the operator.
 //   - For need 4, return the operator only if the replica moves away from a lost store.
 //   - In all other cases return nil.
@@ -50,7 +50,7 @@ const tolerance = 0.02
 //  2. A store is better if its location (zone and rack) has less in common with the locations of
 //     r's other replicas. [shared] measures how much is in common. The replica that moves or is
 //     removed is not one of the other replicas.
-//  3. The store with the lower load is better.
+//  3. The store with the lower load is better. The load says how full a store is.
 //
 // A move (need 4) takes a replica from its old store to a target. If the target is better than the
 // old store by rule 1 or rule 2, the move is allowed. If the target is better only by rule 3, the
@@ -63,9 +63,10 @@ const tolerance = 0.02
 //  2. The move that lowers the result of [shared] more is better.
 //  3. The move with the greater difference (load of the old store - load of the target) is better.
 //
-// A transfer (need 5) goes to the store that [stores.operator] would choose for the next leader if
-// it had no target store. After the transfer, the present leader's store would lead x regions, and
-// the chosen store would lead y regions. The transfer is allowed only if x > (1+tolerance)*y.
+// A transfer (need 5) goes to a follower that is ready to lead, as [stores.operator] defines it.
+// Among the stores of these followers, choose the store that leads the fewest regions. After the
+// transfer, the present leader's store would lead x regions, and the chosen store would lead y
+// regions. The transfer is allowed only if x > (1+tolerance)*y. The constant tolerance is 0.02.
 //
 // Example: the two stores lead 10 and 4 regions now. Then x is 9 and y is 5, and the transfer is
 // allowed. With 6 and 4 regions, x and y are both 5, and the transfer is not allowed.

@@ -195,8 +195,9 @@ func (rs *regions) byKey(key []byte) (RegionInfo, bool) {
 //   - The view has no region that contains key.
 //   - The view has no left neighbour of that region.
 //
-// Example: the view has [a, c), [c, f) and [m, z). For the key d the result is [a, c). For the keys
-// b, g and n, previous returns false.
+// Example: the view has [a, c), [c, f) and [m, z). For the key d the result is [a, c). For the key
+// g the result is false, because no region contains g. For the key n the result is false too,
+// because no region ends at m.
 func (rs *regions) previous(key []byte) (RegionInfo, bool) {
 	i, ok := rs.position(key)
 	if !ok || i == 0 {

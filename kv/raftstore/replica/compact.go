@@ -117,11 +117,11 @@ func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
 // tickCompaction lets a leader propose a compaction. It runs at each tick, and does nothing on a
 // peer that is not the leader.
 //
-// On a leader, first call [compaction.enterTerm]. In a new term, that call resets
-// r.compact.proposed, because a proposal of an earlier term is perhaps lost.
+// r.compact.proposed is the index of the entry that holds this leader's last CompactLog, or 0. On a
+// leader, first call [compaction.enterTerm]. In a new term, that call sets r.compact.proposed to 0,
+// because a proposal of an earlier term is perhaps lost.
 //
-// r.compact.proposed is the index of the entry that holds this leader's last CompactLog, or 0.
-// Propose a new command.CompactLog if all these conditions hold:
+// Then propose a new command.CompactLog if all these conditions hold:
 //   - The last CompactLog is applied: r.compact.proposed <= r.applied.Index. Without this
 //     condition, the leader would propose again at each tick.
 //   - The log is too long (logTooLong).

@@ -139,9 +139,10 @@ func checkHeader(header *snapshot.Header) error {
 //
 // r.install.received lists the snapshots that have arrived since the last turn. The argument taken
 // is the snapshot that raft has accepted, or nil. taken.Data is the name of a file. Below, s is the
-// element of r.install.received whose File is that name. If taken is nil, there is no such element.
+// element of r.install.received whose File is that name.
 //
-// Add the File of each element other than s to w.Discards. r.install.received is empty afterwards.
+// Discard every element except s: add its File to w.Discards. If taken is nil, discard all
+// elements. In both cases r.install.received is empty afterwards.
 //
 // If taken is not nil, begin the installation of s:
 //   - Make sure that the region has a log (ensureLogExists). Then add the install record to w.Log
@@ -204,8 +205,9 @@ func (r *Replica) adopt(in *Install) {
 //   - Append a copy of r.install.current to w.Installs. In the copy, the field Records is a new
 //     batch.
 //
-// The store writes the batch Records after all data of the snapshot, to mark the data as valid. Put
-// two things into that batch. The snapshot's values are in r.install.current.Header:
+// The store writes the batch Records after all data of the snapshot, to mark the data as valid. The
+// snapshot's region, configuration and position are in r.install.current.Header. Put two things
+// into the batch:
 //   - A Record with r.peer, and with the snapshot's region and configuration (PutRecord).
 //   - The snapshot's position as the applied position (PutApplied).
 func (r *Replica) startInstall(w *Work) {

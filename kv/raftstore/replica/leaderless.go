@@ -70,9 +70,10 @@ func (r *Replica) Leaderless() bool {
 	return r.removed == nil && r.silence.ticks > leaderlessElections*r.cfg.Raft.ElectionTicks
 }
 
-// RemovedFrom reports whether the argument current proves that this peer was removed. current is a
-// description of this peer's region, and can be older or newer than r.region. Only a newer
-// description proves anything, because the peer was perhaps added after an older one.
+// RemovedFrom reports whether a description of this peer's region proves that this peer was
+// removed. The argument named "current" is that description, and can be older or newer than
+// r.region. An older description proves nothing: it can be from the time before this peer was
+// added.
 //
 // The result is true if all these conditions hold:
 //   - current.Peers doesn't contain this peer.

@@ -260,8 +260,9 @@ const removedReason = "the peer was removed from its region"
 //   - Append a View to w.Views. Set only its fields Region, Peer and Removed.
 //
 // Make these three changes to the data store, all in one batch of w.Data:
-//   - If the peer is Initialized, delete the data in its region's range ([Replica.deleteRange]). A
-//     peer that is not Initialized has no data, and its empty range would mean all keys.
+//   - If the peer is Initialized, delete the data in its region's range ([Replica.deleteRange]).
+//     Any other peer has no data. Its range has no start and no end, so the deletion would remove
+//     all keys.
 //   - Delete the peer's applied position (appliedKey in engine.Meta).
 //   - Write the peer's Record with Tombstone set.
 //

@@ -87,9 +87,9 @@ type mergeProgress struct {
 	ended         bool             // the target has taken over this region
 }
 
-// Merge proposes to merge this region, the source, into the neighbouring region target. The entry
-// is a command.PrepareMerge with the present epochs of both regions. The argument id identifies the
-// client's request.
+// Merge proposes to merge this region, the source, into a neighbouring region, the argument named
+// "target". The entry is a command.PrepareMerge with the present epochs of both regions. The
+// argument id identifies the client's request.
 //
 // You may assume that this peer is the leader.
 //
@@ -203,8 +203,9 @@ func (s *appliedState) CheckMerging() error {
 }
 
 // applyCommitMerge applies the CommitMerge c in the target, a.region. The target takes over the
-// keys of the source, the region with the id c.Source. The return value named result is the answer
-// for the proposer. The return value named err stops the store if it is not nil.
+// keys of the source, the region with the id c.Source. c.Index and c.Term are the position of the
+// source's PrepareMerge. The return value named result is the answer for the proposer. The return
+// value named err stops the store if it is not nil.
 //
 // First check these two cases, in which nothing changes:
 //  1. c.Epoch differs from a.region.Epoch. result is an EpochNotMatchError with a.region. The
@@ -235,7 +236,7 @@ func (s *appliedState) CheckMerging() error {
 //   - Write the record of the source's peer, with the source's region and with Tombstone set.
 //   - Delete the source's applied position (appliedKey).
 //
-// Last, end the source's peer (endMerged). c.Index and c.Term are the position of its PrepareMerge.
+// Last, end the source's peer (endMerged).
 func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}, nil

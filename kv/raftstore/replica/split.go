@@ -42,8 +42,9 @@ type NewRegion struct {
 	Campaign bool   // this store led the region that was split, so the new peer campaigns at once
 }
 
-// Split proposes to split this peer's region. The entry is a command.Split with the argument
-// regions and with the region's present epoch. The argument id identifies the client's request.
+// Split proposes to split this peer's region. The entry is a command.Split. It contains the new
+// regions (the argument named "regions") and the present epoch of this peer's region. The argument
+// id identifies the client's request.
 //
 // You may assume that this peer is the leader.
 //
@@ -126,9 +127,9 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 	return nil
 }
 
-// SplitRegion splits the region old, and returns all resulting regions in the order of their keys.
-// Each element of the argument regions describes one new region: its ID, its first key Start, and
-// the ids of its peers.
+// SplitRegion splits a region, the argument named "old", and returns all resulting regions in the
+// order of their keys. Each element of the argument named "regions" describes one new region: its
+// ID, its first key Start, and the ids of its peers.
 //
 // You may assume that the split passes checkSplit.
 //
@@ -170,7 +171,7 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 // the same index. The returned error is the answer for the proposer.
 //
 // First check these two cases, in which nothing changes:
-//  1. c.Epoch differs from a.region.Epoch. The error is an EpochNotMatchError.
+//  1. c.Epoch differs from a.region.Epoch. The error is an EpochNotMatchError with a.region.
 //  2. The split is impossible. Return the error of checkSplit.
 //
 // Otherwise there is work for the old region, and for each new region. Put all the split's writes
@@ -180,16 +181,16 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 // For the old region:
 //   - Set a.region to the smaller region, so that the next entry applies to the smaller region.
 //   - Write the record of this peer with the smaller region (PutRecord).
-//   - Fail the pending reads (a.replica.reads) with an EpochNotMatchError. Their keys are perhaps
-//     in a new region now.
+//   - Fail the pending reads (a.replica.reads), because their keys are perhaps in a new region now.
+//     Their error is an EpochNotMatchError with the smaller region.
 //   - Tell the followers at once that the split is committed (BroadcastCommit). A new region can
 //     elect a leader only when a quorum of its peers exists.
 //
 // For each new region, "the new peer" is that region's peer on this store. The first case that fits
 // applies:
-//  1. a.peer is not among the peers of the old region: a.peer was removed. Then there is no new
-//     peer. Delete the data in the new region's range ([Replica.deleteRange]), and do nothing else
-//     for that region. Don't write or delete its record.
+//  1. This peer, a.peer, was removed: it is not among the peers of the old region. Then there is no
+//     new peer. Delete the data in the new region's range ([Replica.deleteRange]), and do nothing
+//     else for that region. Don't write or delete its record.
 //  2. Config.Superseded reports true for the new peer. Do the same as in case 1. For example, the
 //     store has already removed the new peer, and must not create it again.
 //  3. Otherwise create the new peer.
@@ -206,8 +207,8 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 // region. a.conf has the voters 11 and 12, and the learner 13. The new ConfState has the voters 21
 // and 22, and the learner 23.
 //
-// Each EpochNotMatchError names only one region: a.region, which for the pending reads is the
-// smaller region. Given code in the store adds the neighbouring regions.
+// Put only one region into each EpochNotMatchError. Given code in the store adds the neighbouring
+// regions.
 func (a *applier) applySplit(c *command.Split) error {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}

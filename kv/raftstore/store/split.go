@@ -100,12 +100,14 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 //  1. The region has a running peer ([Store.peer]). Take both values from Replica.HardState,
 //     because the values on disk can be older.
 //  2. The region has a log. Take both values from the field Hard of the log's state.
-//  3. Otherwise both values are 0. Don't choose a higher term: before it campaigns, the peer would
-//     then have to wait for the end of an earlier leader's lease.
+//  3. Otherwise both values are 0. With a higher term, the peer could not campaign at once: it
+//     would first wait for the end of an earlier leader's lease.
 //
-// The field Last of the log's state decides what happens to the log:
-//   - Last is zero. Either there is no log, or the log belongs to a peer without data, which a
-//     message has created. Create a new log in w.Log, with the term and the vote from above.
+// The field Last of the log's state is the position of the last entry. Last decides what happens to
+// the log:
+//   - Last is zero. Either there is no log, or the log belongs to a peer that was created by a
+//     message and has no data yet. Create a new log in w.Log, with the term and the vote from
+//     above.
 //   - Last is not zero. This happens when the split is applied a second time, after a crash. Leave
 //     the log as it is, because other peers rely on its entries.
 //
