@@ -56,7 +56,8 @@ func (r *raft) promotable() bool {
 // transfers leadership. If a quorum rejects its campaign, the node isn't needed (loseElection).
 func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.log.committed }
 
-// campaign begins a new election. The responses to an earlier campaign no longer count.
+// campaign begins a new election. The responses to an earlier campaign no longer count. The
+// argument force is true if the leader has asked this node to take over.
 //
 // You may assume that this node is allowed to campaign.
 //
@@ -300,8 +301,8 @@ func (r *raft) loseElection() {
 //  2. m is a MsgVote with Force = false, and this node still trusts its present leader
 //     (sticksToLeader; §6). No state changes, and the result is false.
 //  3. In all other cases the node becomes a follower in m.Term (becomeFollower; §5.1), and the
-//     result is true. If only leaders send messages of m.Type (fromLeader), the node's new leader
-//     is m.From. Otherwise the node knows no leader (None).
+//     result is true. fromLeader tells whether m has a type that only leaders send. If so, the
+//     node's new leader is m.From. Otherwise the node knows no leader (None).
 func (r *raft) enterLaterTerm(m *Message) bool {
 	switch m.Type {
 	case MsgPreVote:

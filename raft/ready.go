@@ -106,10 +106,11 @@ func (r *raft) outputDue() bool {
 //     new hard state.
 //   - SoftState: set only if the soft state differs from rn.lastSoft. rn.lastSoft then becomes the
 //     new soft state.
-//   - Entries and Snapshot: what the log's unstable part has, and no earlier Ready has returned.
+//   - Entries and Snapshot: the entries and the snapshot of the log's unstable part, which is not
+//     on disk yet. Leave out what an earlier Ready has returned.
 //   - MustSync: true if the result has a new term, a new vote, entries to write, or a snapshot.
-//   - Messages and ReadStates: the contents of the outbox. Call buildOutput first, which adds
-//     messages to the outbox. The outbox is empty afterwards.
+//   - Messages and ReadStates: the contents of the outbox, where the node collects its output. Call
+//     buildOutput first, which adds messages to the outbox. The outbox is empty afterwards.
 //   - CommittedEntries: the entries with log.applying < index <= applyLimit. Config.MaxApplyBytes
 //     limits their total size in one Ready.
 //
@@ -119,8 +120,8 @@ func (r *raft) outputDue() bool {
 //     entries, and these entries no longer count.
 //
 // The caller owns the result, and is allowed to add elements to its slices with Go's append. Adding
-// elements must not change the node. The entries are shared with the log, not copied (U3). So a
-// slice that shares an array with the node must have no spare capacity.
+// elements must not change the node. The entries are shared with the log, not copied (U3 in
+// unstable.go). So a slice that shares an array with the node must have no spare capacity.
 //
 // Ready.Messages has first the messages of outbox.immediate, and then the messages of
 // outbox.deferred. The field Ready.immediate says how many of the first messages can leave before
@@ -278,11 +279,12 @@ func (u *unstable) takeSnapshot() *Snapshot {
 // If Config.AsyncStorage is set, Advance does nothing more. Otherwise Advance takes two steps, in
 // this order:
 //  1. Record that the write of the last Ready is durable (persistedTo).
-//  2. If no snapshot is pending now (log.snapshot is nil), record that the entries up to
-//     log.applying are applied (appliedTo).
+//  2. If log.snapshot is nil after step 1, record that the entries up to log.applying are applied
+//     (appliedTo).
 //
-// A snapshot is still pending in step 2 if it has arrived after the last Ready. log.applying is
-// then already the index of that snapshot, but the caller has not applied the snapshot yet.
+// The reason for the condition in step 2: a new snapshot can arrive between Ready and Advance.
+// log.applying is then already the index of that snapshot, but the caller has not applied the
+// snapshot yet.
 //
 // If there was no Ready since the last Advance, Advance panics with ErrAdvanceWithoutReady.
 func (rn *RawNode) Advance() {
@@ -322,9 +324,11 @@ func (rn *RawNode) Applied(index uint64) {
 	rn.r.appliedTo(index)
 }
 
-// persistedTo records that the caller has finished the write of every Ready with Number <= number.
+// persistedTo records that the caller has finished the write of every Ready rd with
+// rd.Number <= number.
 //
-// log.writes has one record for each write that was unfinished until now, oldest first.
+// Each Ready has added one record to log.writes, oldest first. The record says what the caller
+// writes for that Ready, and stays in log.writes until persistedTo removes it.
 //
 // You may assume that no record describes entries or a snapshot that the log has replaced since.
 // Other code corrects the records when the log is truncated, or when a newer snapshot arrives.

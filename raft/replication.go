@@ -69,7 +69,8 @@ func (r *raft) sendAppends() error {
 	return nil
 }
 
-// sendAppend sends one MsgApp to the follower p.id, and records in p what was sent.
+// sendAppend sends one MsgApp to the follower p.id. The argument p is what the leader knows about
+// that follower. sendAppend records in p what was sent.
 //
 // You may assume that this node is the leader, and that the caller has decided to send an append
 // now.
@@ -153,15 +154,14 @@ func (p *progress) sent(entries []Entry) {
 //
 // When the follower rejects, it tells the leader where the two logs can still be equal. So the
 // leader can skip whole terms (end of §5.3). Let term(k) be the term of the follower's entry k.
-// Search backwards from m.Index, or from the end of the log if the log is shorter. Stop at the
-// first index k with term(k) <= m.LogTerm. The search also stops at an index k whose term is
-// compacted. The response (sendDeferred) has these fields:
+// Start at k = min(m.Index, r.log.last()). Lower k until term(k) <= m.LogTerm, or until term(k) is
+// unknown because of compaction. The response (sendDeferred) has these fields:
 //   - Reject = true, Index = m.Index, and Context = m.Context.
 //   - Hint = k.
-//   - LogTerm = term(k), or 0 if that term is compacted.
+//   - LogTerm = term(k), or 0 if term(k) is unknown.
 //
-// Example: the follower's entries 1 to 5 have the terms 1 1 2 4 4. m has Index 5 and LogTerm 3. The
-// rejection has Hint 3 and LogTerm 2.
+// Example: the follower's entries 1 to 5 have the terms 1 1 2 4 4. m has Index 5 and LogTerm 3.
+// Entry 3 is the last entry with a term <= 3, so the rejection has Hint 3 and LogTerm 2.
 //
 // One shortcut is optional. If m.Index < r.log.committed, the follower can leave its log unchanged,
 // and acknowledge r.log.committed. Committed entries are equal in both logs.
@@ -280,7 +280,8 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 //   - The appends that end at an index <= m.Index are no longer in flight. Remove them from
 //     p.inflights (inflights.freeTo).
 //   - In ProgressProbe, the state becomes ProgressReplicate if m.Index >= p.next-1.
-//   - In ProgressSnapshot, the state becomes ProgressReplicate if p.match >= p.pendingSnapshot.
+//   - In ProgressSnapshot, the state becomes ProgressReplicate if p.match >= p.pendingSnapshot, the
+//     index of the snapshot for this follower.
 //
 // A rejection (m.Reject is true) says that the follower lacks the leader's entry m.Index. In each
 // of these cases the rejection is out of date, and changes nothing:
@@ -290,13 +291,14 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 //
 // Any other rejection sets the state to ProgressProbe, and lowers p.next in two steps:
 //  1. Find k, the last index at which the two logs can still be equal. Let term(k) be the term of
-//     the leader's entry k. Search backwards from m.Hint, or from the end of the log if the log is
-//     shorter. Stop at the first index k with term(k) <= m.LogTerm. The search also stops at an
-//     index k whose term is compacted (deleted from the log).
+//     the leader's entry k. Start at k = min(m.Hint, r.log.last()). Lower k until
+//     term(k) <= m.LogTerm, or until term(k) is unknown because the entry is compacted (deleted
+//     from the log).
 //  2. Set p.next = max(p.match+1, min(m.Index, k+1)).
 //
 // Example: the leader's entries 1 to 5 have the terms 1 1 4 4 5, and p.match is 0. A rejection has
-// Index 5, Hint 4 and LogTerm 2. Then k is 2, and p.next becomes 3.
+// Index 5, Hint 4 and LogTerm 2. Entry 2 is the last entry with a term <= 2, so k is 2, and p.next
+// becomes 3.
 //
 // handleAppendResp returns the errors of Storage.
 func (r *raft) handleAppendResp(p *progress, m *Message) error {

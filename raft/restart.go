@@ -9,18 +9,18 @@ import "fmt"
 // applied.
 //
 // Below, first is storage's FirstIndex, and last is storage's LastIndex. The entries before first
-// are in the snapshot, so the application has them already, and must not apply them again. With
-// a = max(applied, first-1), the result has these fields:
+// are in the snapshot, so the application has them already, and must not apply them again. Let
+// n = max(applied, first-1). The result has these fields:
 //
-//	applied        a
-//	applying       a
-//	committed      max(hard.Commit, a)
+//	applied        n
+//	applying       n
+//	committed      max(hard.Commit, n)
 //	lastConfIndex  last
 //
-// Example: first is 6, applied is 0, and hard.Commit is 3. Then applied, applying and committed are
-// all 5 in the result.
+// Example: first is 6, applied is 0, and hard.Commit is 3. Then n is 5, and the fields applied,
+// applying and committed are all 5.
 //
-// hard.Commit can be lower than a, because the caller doesn't always sync a new commit index.
+// hard.Commit can be lower than n, because the caller doesn't always sync a new commit index.
 // lastConfIndex is an upper bound for the index of the last configuration change. newRaftLog
 // doesn't search the log for that change, so the bound is last.
 //

@@ -93,13 +93,13 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 	return a, a.err
 }
 
-// byLease tries to serve a read with the leader's lease, without the store's loop. s.views has the
-// newest view of each region, and the view of the read's region decides whether the read is
-// allowed.
+// byLease tries to serve a read with the leader's lease, without the store's loop. rc names the
+// region of the read. s.views has the newest view of each region.
 //
-// Follow the three steps in the comment of the type replica.View: check the view, take an engine
-// snapshot, and compare the view with the newest view. For these steps, [RaftStore.now] returns the
-// present time, and contextOf converts rc to the type that the view needs.
+// Follow the three steps in the comment of the type replica.View. First check that the region's
+// view allows the read. Second, take an engine snapshot. Third, get the region's view again, and
+// compare the two views. For these steps, [RaftStore.now] returns the present time, and contextOf
+// converts rc to the type that the view needs.
 //
 // On success byLease returns a [regionSnapshot] and true. The regionSnapshot has the engine
 // snapshot, and the region and the term of the view from the first step.

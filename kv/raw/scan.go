@@ -51,8 +51,8 @@ func (o ScanOptions) bounds() (lower, upper []byte) {
 // checks the size.
 //
 // After an error there is no result. The errors are:
-//   - ErrInvertedRange if the lower bound is above the upper bound. An empty upper bound means no
-//     limit, and is always valid.
+//   - ErrInvertedRange if the lower bound is above the upper bound (ScanOptions.bounds). An empty
+//     upper bound means no limit, and is always valid.
 //   - ErrKeyTooLarge if a bound is longer than MaxBoundSize.
 //   - ErrBadLimit if options.Limit > MaxScanLimit.
 //   - ErrResultTooLarge, from [result.add].

@@ -32,14 +32,14 @@ type Swapped struct {
 }
 
 // CompareAndSwap reads swap.Key from snap, and decides whether the key gets the new value
-// swap.Value. That depends on the condition in swap: see the type Swap. CompareAndSwap only builds
-// the batch, and the caller writes it.
+// swap.Value. The key gets the new value if the condition of swap is true (Swap.matches).
+// CompareAndSwap only builds the batch, and the caller writes it.
 //
 // You may assume that no other request writes the key between the snapshot and the write of the
 // batch.
 //
-// A pair that has expired at the time now counts as missing, both for the condition and in the
-// result.
+// The argument now is the present time, in seconds. A pair that has expired counts as missing, both
+// for the condition and in the result. The result has the type Swapped:
 //   - If the condition is true, Swapped.Succeed is true. The returned batch sets swap.Key to
 //     swap.Value, with the time to live swap.TTL.
 //   - If the condition is false, Swapped.Succeed is false. The returned batch is nil.

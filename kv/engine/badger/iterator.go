@@ -132,11 +132,11 @@ func (it *iterator) seekGE(key []byte) bool {
 //
 // The given method seekGE does the same job forwards, so read seekGE first. seekLT differs from
 // seekGE in these ways:
-//   - seekLT limits key by it.upper.
+//   - If key > it.upper, seekLT uses it.upper as the key.
 //   - seekLT uses the cursor it.reverse, which is nil until its first use.
 //   - seekLT sets it.reversed to true.
-//   - The seek of a reverse cursor ends on the last key <= its argument. If the cursor ends exactly
-//     on the argument of the seek, seekLT must move the cursor one more pair.
+//   - A reverse cursor that seeks a key k ends on the last key <= k. If the cursor ends exactly on
+//     k, seekLT must move the cursor one more pair backwards.
 //
 // Example: with the keys b and d, seekLT(d) moves to b, and seekLT(b) finds no pair.
 func (it *iterator) seekLT(key []byte) bool {

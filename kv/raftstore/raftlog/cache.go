@@ -30,9 +30,9 @@ type regionLog struct {
 // cache is empty.
 func (r *regionLog) cacheFrom() uint64 { return r.state.Last.Index + 1 - uint64(len(r.cache)) }
 
-// cacheAppend adds entries to r.cache, the region's newest entries in memory. It runs after entries
-// have been written to the engine. lastBefore is the index of the log's last entry before the
-// write.
+// cacheAppend adds new entries (the argument entries) to r.cache, which keeps the region's newest
+// entries in memory. cacheAppend runs after the new entries have been written to the engine.
+// lastBefore is the index of the log's last entry before the write.
 //
 // You may assume that entries is not empty, and that r.cache is empty or ends at lastBefore.
 //

@@ -38,7 +38,7 @@ func (q *proposalQueue) push(p proposal) { q.queue = append(q.queue, p) }
 //
 // For each proposal p in the queue:
 //   - p.index == index and p.term == term: the applied entry is the entry of p. Answer p with the
-//     arguments err and term.
+//     entry's result (err) and the entry's term.
 //   - p.term < term: answer p with a region.StaleCommandError, whatever p.index is. Terms never
 //     fall along the log, so the entry of p can't be committed any more: p is lost.
 //   - Otherwise p keeps waiting.

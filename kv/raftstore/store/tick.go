@@ -18,8 +18,9 @@ func (s *Store) NextTick() time.Duration { return s.nextTick }
 // Only the peers in s.awake get ticks. The other peers hibernate (stage 5e).
 //
 // If now < s.nextTick, or if the store has ended, nothing happens. Otherwise:
-//  1. Find the ticks with a due time <= now. If there are more than maxTicks, keep only the newest
-//     maxTicks ticks. That number of ticks is enough to end every lease and every timeout.
+//  1. Find the ticks with a due time <= now. The function maxTicks returns a limit n. If more than
+//     n ticks are due, keep only the newest n. They are enough to end every lease and every
+//     timeout.
 //  2. Give these ticks to each awake peer, the oldest tick first. Pass the due time of each tick to
 //     Replica.Tick, not the time now.
 //  3. s.nextTick becomes the first due time > now.
