@@ -17,8 +17,7 @@ func (r *raft) maybeSendProposal() {
 }
 
 // forwardProposal sends a proposal to the leader r.lead, as an entry of a MsgProp. The entry has
-// the Type t and the Data data. Consecutive proposals share one message. The leader doesn't
-// respond.
+// Type = t and Data = data. Consecutive proposals share one message. The leader doesn't respond.
 //
 // You may assume that this node is not the leader.
 //
@@ -44,7 +43,7 @@ func (r *raft) forwardProposal(t EntryType, data []byte) error {
 }
 
 // ackAppend acknowledges the append m: it tells the leader m.From that this node has all entries up
-// to index. An acknowledgement must leave only after the write to disk, so it goes to
+// to the argument index. An acknowledgement must leave only after the write to disk, so it goes to
 // outbox.deferred.
 //
 // Consecutive acknowledgements share one message. Let prev be the last message in outbox.deferred.

@@ -41,8 +41,9 @@ func (w *inflights) full() bool {
 // You may assume that the window is not full, and that the new append ends at a higher index than
 // every append in flight.
 //
-// Let w.ring grow only when it needs more room: its size must be in proportion to w.count. Don't
-// allocate room for w.maxCount appends at the start, because most Raft groups are idle.
+// The slice w.ring stores the appends in flight. Let w.ring grow only when it needs more room: its
+// size must be in proportion to w.count. Don't allocate room for w.maxCount appends at the start,
+// because most Raft groups are idle.
 func (w *inflights) add(last, bytes uint64) {
 	if w.count == len(w.ring) {
 		w.grow()
@@ -64,8 +65,8 @@ func (w *inflights) grow() {
 	w.ring, w.start = ring, 0
 }
 
-// freeTo removes the appends that the follower has acknowledged from the window. The follower has
-// all entries up to index. So remove each append with last <= index, where last is the index of the
+// freeTo removes acknowledged appends from the window. The follower has acknowledged all entries up
+// to the argument index. So remove each append with last <= index, where last is the index of the
 // append's last entry. w.count and w.bytes no longer include the removed appends.
 //
 // Example: the appends end at 3, 6 and 9. freeTo(7) leaves only the append that ends at 9.

@@ -9,8 +9,8 @@ package raft
 //
 // send also sets two fields of m:
 //   - m.From becomes r.id.
-//   - m.Term becomes r.term if m.Term is 0 and messages of m.Type have a term (isTermless reports
-//     false). Otherwise m.Term doesn't change.
+//   - If m.Term is 0, it becomes r.term. The exception is a type of message that has no term
+//     (isTermless): there m.Term stays 0.
 func (r *raft) send(m Message) {
 	m.From = r.id
 	if !m.Type.isTermless() && m.Term == 0 {

@@ -66,20 +66,20 @@ func (r *raft) readIndex(id uint64) error {
 // entries are committed (§8).
 func (r *raft) readsDue() bool { return len(r.leader.reads.asked) > 0 && r.committedInTerm() }
 
-// serveReads handles the requests for a read index that have collected in r.leader.reads.asked. All
-// these requests share at most one round of heartbeats.
+// serveReads handles the new requests for a read index, which are in the list r.leader.reads.asked.
+// All these requests share at most one round of heartbeats.
 //
 // You may assume that this node is the leader.
 //
-// If the given method readsDue reports false, nothing changes. Otherwise set the field index of
-// each request to the present commit index. Then there are two cases:
+// If the given method readsDue reports false, nothing changes. Otherwise, for each request req, set
+// req.index to the present commit index. Then there are two cases:
 //   - The leader holds a lease (inLease), or is a quorum by itself (selfIsQuorum). Answer each
 //     request at once (answerRead).
-//   - Otherwise start one new round (startRound), whose number is then reads.round. Set the field
-//     round of each request to that number, and add the request to reads.waiting. Send one
+//   - Otherwise start one new round (startRound). Its number is then in r.leader.reads.round. For
+//     each request, set req.round to that number, and add req to r.leader.reads.waiting. Send one
 //     heartbeat to each other member (broadcastHeartbeat).
 //
-// In both cases reads.asked is empty afterwards.
+// In both cases r.leader.reads.asked is empty afterwards.
 func (r *raft) serveReads() {
 	if !r.readsDue() {
 		return

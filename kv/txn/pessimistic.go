@@ -91,8 +91,8 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 }
 
 // lockKey takes a pessimistic lock on userKey, and reads the key. Below, "this transaction" is the
-// one that began at req.StartTS. "The new lock" has the Kind mvcc.KindPessimistic. Its Primary,
-// StartTS, ForUpdateTS, TTL and MinCommitTS come from req.
+// one that began at req.StartTS. "The new lock" is the lock that you build. It has the Kind
+// mvcc.KindPessimistic. Its Primary, StartTS, ForUpdateTS, TTL and MinCommitTS come from req.
 //
 // If the key already has a lock (the old lock), the first case that fits applies:
 //  1. The old lock belongs to another transaction. The error is KeyIsLockedError.
@@ -104,13 +104,12 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 //
 // If the key has no lock, the key's write records decide. The first case that fits applies:
 //  1. This transaction is rolled back on the key. The error is PessimisticLockRolledBackError.
-//  2. This transaction is committed on the key. The error is a conflict.
-//  3. The key has a write record of any kind with CommitTS > req.ForUpdateTS. The error is a
-//     conflict.
+//  2. This transaction is committed on the key. Return a conflict error.
+//  3. The key has a write record of any kind with CommitTS > req.ForUpdateTS. Return a conflict
+//     error.
 //  4. Otherwise add the new lock to batch.
 //
-// For a conflict, return the error that [LockRequest.conflict] builds from the key's newest write
-// record.
+// In cases 2 and 3, [LockRequest.conflict] builds the error from the key's newest write record.
 //
 // Whenever lockKey succeeds, also if the old lock stays, the returned LockedKey describes the key
 // at req.ForUpdateTS:

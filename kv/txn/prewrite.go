@@ -115,16 +115,16 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 //  5. The key has a write record of any kind with CommitTS > req.StartTS: WriteConflictError with
 //     the Reason Optimistic. ConflictStartTS and ConflictCommitTS are the StartTS and the CommitTS
 //     of the key's newest record.
-//  6. The key's newest put or delete is a put, and the mutation demands a key without a value:
-//     AlreadyExistError. OpInsert and OpCheckNotExists demand that.
+//  6. The mutation is OpInsert or OpCheckNotExists, and the key has a value: AlreadyExistError. A
+//     key has a value if its newest put or delete is a put.
 //  7. Otherwise: nil.
 //
-// # Step 3: let review correct each verdict
+// # Step 3: get the final verdicts
 //
-// For each key, make a value of the type target, and set its fields Mutation and key. Pass the
-// target, the key's present lock and the verdict to [PrewriteRequest.review], even if the verdict
-// is nil. The result of review is the key's final verdict. Keep the target, because review sets
-// fields in it that step 5 needs.
+// For each key, make a struct of the type target. Set target.Mutation, and set target.key to the
+// encoded key. Pass the target, the key's present lock and the verdict to the given method
+// [PrewriteRequest.review], even if the verdict is nil. The result of review is the key's final
+// verdict. Keep the target, because review sets fields in it that step 5 needs.
 //
 // # Step 4: decide the answer
 //

@@ -35,8 +35,8 @@ type Iterator struct {
 // The iterator gets its keys from an mvcc.Scanner. The scanner's bounds differ from options.Start
 // and options.End in two ways:
 //   - The scanner takes encoded bounds (mvcc.NewBound).
-//   - The scanner takes a lower and an upper bound, in both directions. In a reverse scan,
-//     options.Start is the upper bound.
+//   - The scanner takes a lower and an upper bound. In a forward scan, options.Start is the lower
+//     bound. In a reverse scan, options.Start is the upper bound.
 //
 // The caller must close the iterator first, and then the snapshot. NewIterator returns any error of
 // the snapshot.
@@ -61,10 +61,9 @@ func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterato
 // Next takes entries from the iterator's scanner, and treats each key as the function [Get] does.
 // For each entry, the first case that fits applies:
 //  1. The entry's key doesn't decode: return a pair with that error in Pair.Err.
-//  2. The entry has a lock that blocks the read (blockedBy): the results of valueOfLock decide. If
-//     they have a value, return the key with that value. If they have an error, such as a
-//     KeyIsLockedError, return the key with that error in Pair.Err. If they have neither, skip the
-//     entry.
+//  2. The entry has a lock that blocks the read (blockedBy): call valueOfLock. If it returns an
+//     error, such as a KeyIsLockedError, return the key with that error in Pair.Err. If it finds a
+//     value, return the key with that value. Otherwise skip the entry.
 //  3. The entry has a value (Entry.Found): return the key with that value.
 //  4. Otherwise skip the entry, and take the next one.
 //

@@ -88,8 +88,8 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 // asks for the status when it has met a lock of that transaction. The transaction's primary key,
 // req.Primary, decides. Some cases below also change that key: add their writes to batch.
 //
-// You may assume that the argument lock is the transaction's own lock on req.Primary. lock is nil
-// if the transaction has no lock there.
+// If the transaction has a lock on req.Primary, the argument lock is that lock. Otherwise lock is
+// nil. So lock never belongs to another transaction.
 //
 // Below, "the action" is Status.Action. A Status with neither Lock nor CommitTS means "rolled
 // back".

@@ -171,24 +171,29 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 //     that request has succeeded. The returned error wraps both ErrUndetermined and the error that
 //     has caused the doubt.
 //
-// In a pessimistic transaction (4e), c.rest already has keys when run begins. These keys are
-// perhaps locked, too.
+// In a pessimistic transaction (4e), c.rest already has keys when run begins. The transaction has
+// perhaps locked these keys earlier, so they also count as locked.
 //
 // # The first phase
 //
 // For a fast commit, first set c.minCommitTS to a new timestamp from the cluster. The commit
-// timestamp is then not below the commit timestamp of any transaction that has already finished.
+// timestamp is then not below the commit timestamp of any transaction that has already finished. If
+// the cluster returns an error instead of a timestamp, the outcome is rolledBack.
 //
-// Then prewrite in attempts, which count from 0. The first attempt sends all of c.mutations. In
-// each attempt:
+// The answer to a prewrite consists of parts. A part is a piece of the prewrite that one store has
+// executed atomically. A part is "blocked" if it has met locks of other transactions: Part.Locked
+// is not empty. A blocked part has locked none of its keys.
+//
+// Prewrite in attempts, which count from 0. The first attempt sends all of c.mutations. In each
+// attempt:
 //  1. Build the request with [commit.request], and send it with Cluster.Prewrite. The request
 //     depends on c.minCommitTS, c.async and c.onePhase.
 //  2. Note what the answer says, as the next section describes. Do that even if Cluster.Prewrite
 //     has also returned an error.
 //  3. If Cluster.Prewrite has returned an error, the prewrite has failed.
 //  4. If no part of the answer is blocked, the prewrite has succeeded.
-//  5. Pass the locks that block parts to checkWait, and then to [resolve]. If one of the two
-//     returns an error, the prewrite has failed.
+//  5. Collect the locks in Part.Locked of all blocked parts. Pass them to checkWait, and then to
+//     [resolve]. If one of the two returns an error, the prewrite has failed.
 //  6. Begin the next attempt, with only the mutations of the blocked parts.
 //
 // # The answer to a prewrite
@@ -196,9 +201,7 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // If the answer has Unanswered set, c.unanswered becomes true and stays true. It means that a
 // request got no response, and that a copy of the request can still reach a store.
 //
-// The answer consists of parts. A part is a piece of the prewrite that one store has executed
-// atomically. A part is "blocked" if Part.Locked is not empty. A blocked part has locked none of
-// its keys. Each other part has succeeded. For each part that has succeeded:
+// Each part that is not blocked has succeeded. For each such part:
 //   - Its keys count as locked, for c.rest.
 //   - If its MinCommitTS is above c.minCommitTS, raise c.minCommitTS to that value.
 //   - If its MinCommitTS is 0, c.async becomes false and stays false.

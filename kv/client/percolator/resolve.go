@@ -20,11 +20,12 @@ import (
 )
 
 // resolve handles the locks that have blocked a request, so that the caller can send the request
-// again. If the request is a read, *read has its parameters, such as the timestamp read.TS. If the
-// request is a write, *read is the zero value.
+// again. If the request is a read, *read describes it, and read.TS is its timestamp. If the request
+// is a write, *read is the zero value.
 //
 // If locks is empty, resolve returns nil and makes no call to the cluster. Otherwise:
-//  1. Get exactly one timestamp from the cluster. It is the present time for all status checks.
+//  1. Get exactly one timestamp from the cluster. All status checks in step 3 use this timestamp as
+//     the present time.
 //  2. Divide the locks into groups with byTransaction. The locks of one group have the same
 //     transaction and the same kind.
 //  3. Take the groups in their order. For each group, make one status check, and act as the list
@@ -36,7 +37,7 @@ import (
 //   - The transaction is committed: commit the locks of the group.
 //   - The transaction is rolled back, or the status check has just ended it because its lock has
 //     expired: roll back the locks of the group.
-//   - The action is MinCommitTSPushed, so the transaction can only commit above read.TS: add its
+//   - Status.Action is MinCommitTSPushed, so the transaction can only commit above read.TS: add its
 //     start timestamp to read.Resolved. The next read then ignores its locks.
 //   - Otherwise the transaction is alive, and still blocks the request.
 //
@@ -137,7 +138,7 @@ func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError
 // same Lock.Kind.
 //
 // callerTS is the timestamp of the read that the locks have blocked, or 0 for a write. The argument
-// now is a recent timestamp, which decides whether a lock has expired.
+// named "now" is a recent timestamp, which decides whether a lock has expired.
 //
 // Get the status with one call of statusOf. The first case that fits applies:
 //  1. statusOf fails with TxnNotFoundError: the transaction is alive, and endDead returns no error.

@@ -20,13 +20,13 @@ type Snapshot struct {
 // BatchGet returns the values that the given keys have at the timestamp s.TS. A key without a value
 // is not in the map.
 //
-// BatchGet reads in attempts, which count from 0. The first attempt reads all keys. In each
-// attempt:
+// BatchGet reads in attempts, which count from 0. All attempts share one txn.Read, whose TS is
+// s.TS. The first attempt reads all keys. In each attempt:
 //  1. Read the keys with s.Cluster.BatchGet. If a lock blocks the read of a key, that key's
 //     Pair.Err is a KeyIsLockedError.
-//  2. Resolve the locks that have blocked keys. This can add transactions to Read.Resolved, so use
-//     the same txn.Read in all attempts.
-//  3. Leave only the blocked keys for the next attempt.
+//  2. Resolve the locks from these errors. This can add transactions to the list Resolved of the
+//     shared txn.Read.
+//  3. Begin the next attempt, with only the keys that were blocked.
 //
 // BatchGet ends when no key is left to read. The errors are:
 //   - KeyIsLockedError if a lock still blocks a key when ctx ends. This error comes from step 2.

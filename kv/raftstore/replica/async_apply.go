@@ -85,7 +85,7 @@ func (r *Replica) Applying() bool { return r.queue.task != nil && !r.queue.task.
 //     delete this peer's applied position from the data store in any turn. A running task would
 //     then write the applied position again.
 //
-// Otherwise count the entries up to the first entry that is not a write (isWrite). If all entries
+// Otherwise count the entries before the first entry that is not a write (isWrite). If all entries
 // are writes, count them all. A task takes only writes, because a write doesn't change the region's
 // range or members.
 //
@@ -121,11 +121,11 @@ func (r *Replica) StartApply() *ApplyTask {
 }
 
 // finishApply copies the results of the task r.queue.task into the peer. It is the first step of
-// each turn. If r.queue.task is nil, or if the task's field ended is false, nothing changes.
+// each turn. If r.queue.task is nil, or if r.queue.task.ended is false, nothing changes.
 //
 // Otherwise the entries of the task now count as applied, just as if the loop had applied them:
 //   - For each entry of the task, in order, call proposalQueue.entryApplied on r.proposals. Pass
-//     the entry's result from the task's list results. That call answers the proposer.
+//     the entry's result from r.queue.task.results. That call answers the proposer.
 //   - Set r.applied to the position of the task's last entry.
 //   - Set r.inProgress.applied to the index of that entry. Raft will learn the applied index from
 //     this field.

@@ -29,21 +29,22 @@ type followerReads struct {
 // ReplicaRead accepts a read from a client that allows any replica to serve the read. On a leader,
 // ReplicaRead does the same as the method Read.
 //
-// On any other peer, the first case that fits applies:
+// On any other peer, an accepted read is pending until it is answered. r.followerReads.asFollower
+// is the term in which the pending reads were accepted. The first case that fits applies:
 //  1. The request fails [Replica.check]. Return the error of the check.
 //  2. The peer knows no leader. Return a NotLeaderError.
-//  3. Reads are pending, and followerReads.asFollower is not the current term. Return a
-//     NotLeaderError. The pending reads are from an earlier term, and the next turn must fail them.
-//     A new read would set asFollower, and the old reads would then look valid.
+//  3. Reads are pending, and asFollower is an earlier term than the current one. Return a
+//     NotLeaderError. The next turn must fail these old reads. Accepting a new read would change
+//     asFollower, and the old reads would then look valid.
 //  4. r.reads.count has reached Limits.MaxReads. Return a region.BusyError.
 //  5. Otherwise accept the read, and return nil.
 //
 // To accept the read:
 //   - Add id to r.reads.queued, and count the read in r.reads.count, as Read does.
-//   - Set followerReads.asFollower, the term of the pending reads, to the current term.
+//   - Set r.followerReads.asFollower to the current term.
 //
-// ReplicaRead doesn't answer the read. The method answerReads does that later. You need no code for
-// the term in the answer: on a follower, answerReads sets that term to 0.
+// ReplicaRead doesn't answer the read. The method answerReads does that later. On a follower,
+// answerReads also sets the answer's term to 0, so you need no code for that.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)

@@ -177,8 +177,9 @@ func (r *Replica) Wakes(m *Message) bool {
 // Wake ends the hibernation of this peer, and tells raft how much time has passed. It uses three
 // values:
 //   - The argument named "at" is the time at which the store's last tick was due.
-//   - r.tickedAt is the same kind of time, for the last tick that this peer got.
-//   - The argument silent is the number of ticks since the last message from the leader's store.
+//   - r.tickedAt is the time at which this peer's last tick was due, before the hibernation.
+//   - The argument named "silent" is the number of ticks since the last message from the leader's
+//     store.
 //
 // You may assume that at >= r.tickedAt, and that Wake runs before the peer processes anything else.
 //

@@ -125,24 +125,24 @@ func (s *Store) wakeFollowers(storeID uint64) {
 }
 
 // heardFrom records that another store is alive, and checks whether that store has restarted. The
-// other store has sent msg, and its id is msg.From.StoreID. [Store.remote] returns the record that
-// this store keeps about the other store.
+// other store is the sender of msg, msg.From.StoreID. [Store.remote] returns the record that this
+// store keeps about the other store. Below, that record is called rec.
 //
 // You may assume that msg.Incarnation is not 0: msg is the heartbeat of a store, or a leader's last
 // append before hibernation.
 //
 // Do two things, in this order:
-//  1. Compare msg.Incarnation with the field incarnation of the record. If they differ, the other
-//     store has restarted, and its peers are no longer leaders. Then wake ([Store.wake]) each
-//     hibernating peer whose field leaderStore names the other store. Wake no other peer.
-//  2. In every case, set the record's field silent to 0. That field counts the ticks without a
-//     message from the other store.
+//  1. Compare msg.Incarnation with rec.incarnation. If they differ, the other store has restarted,
+//     and its peers are no longer leaders. Then wake ([Store.wake]) each hibernating peer whose
+//     field leaderStore names the other store. Wake no other peer.
+//  2. In every case, set rec.silent to 0. That field counts the ticks without a message from the
+//     other store.
 //
-// The order matters, because wake reads silent. A follower's timeouts must count from the last
-// message before the restart.
+// The order matters, because wake reads rec.silent. A follower's timeouts must count from the
+// last message before the restart.
 //
-// heardFrom doesn't have to update the record's incarnation. Given code does that when a leader's
-// last append arrives.
+// heardFrom doesn't have to update rec.incarnation. Given code does that when a leader's last
+// append arrives.
 func (s *Store) heardFrom(msg *replica.Message) {
 	remote := s.remote(msg.From.StoreID)
 	if remote.leaders > 0 && remote.incarnation != msg.Incarnation {
@@ -163,16 +163,16 @@ func (s *Store) heardFrom(msg *replica.Message) {
 //     silent: their heartbeats can still wait in this store's queue.
 //
 // s.remotes has a record for each remote store. Two fields of a record count hibernating regions:
-//   - followers counts the regions with the leader here, and a follower on the remote store.
-//   - leaders counts the regions with a follower here, and the leader on the remote store.
+//   - "followers" counts the regions with the leader here, and a follower on the remote store.
+//   - "leaders" counts the regions with a follower here, and the leader on the remote store.
 //
 // The work of one tick has two parts:
 //  1. Add one to s.heartbeatElapsed, even if no region hibernates. If s.heartbeatElapsed has then
 //     reached StoreHeartbeatTicks, set it to 0, and send one heartbeat to each remote store with
 //     followers > 0.
-//  2. For each remote store with leaders > 0, add one to the record's field silent. If then
-//     silent >= ElectionTicks, that store is perhaps dead. In that case wake each hibernating peer
-//     whose leader is on that store.
+//  2. For each remote store with leaders > 0, add one to the record's field "silent". If the new
+//     value is >= ElectionTicks, that store is perhaps dead. In that case wake each hibernating
+//     peer whose leader is on that store.
 //
 // To send a heartbeat, add a replica.Message without a region to w.Immediate. Its From and To have
 // only a StoreID. Its Incarnation is s.incarnation, and its Raft has the type raft.MsgHeartbeat.

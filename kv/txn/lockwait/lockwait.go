@@ -60,16 +60,18 @@ func New() *Queue {
 }
 
 // Add puts the request w into the queue, unless its wait would cause a deadlock. The request stays
-// in the queue until Remove.
+// in the queue until Remove. In w, the transaction w.StartTS wants to lock w.Key, and must wait for
+// the transaction w.LockedBy. The queue identifies each transaction by its start timestamp.
 //
-// Two words are used below. The "holder" of a key is the transaction for which all requests for
-// that key wait. A key is "reserved" for a transaction if Released has chosen that transaction to
-// lock the key next.
+// Two words are used below. A key is "reserved" for a transaction if [Queue.Released] has chosen
+// that transaction to lock the key next. The "holder" of a key is the transaction that has the
+// key's lock or its reservation. All requests for the key wait for the holder.
 //
 // You may assume:
 //   - No request in the queue has w.ID.
 //   - w.LockedBy != w.StartTS.
-//   - If w.Key is reserved for w.LockedBy, then w.StartTS > w.LockedBy.
+//   - If w.Key is reserved for w.LockedBy, then w's transaction is the younger one:
+//     w.StartTS > w.LockedBy.
 //
 // Do these steps, in this order:
 //  1. Make w.LockedBy the holder of w.Key, also for the requests that already wait for w.Key. If

@@ -63,9 +63,10 @@ func (k Key) appendAt(b []byte, ts uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(b, k...), ^ts)
 }
 
-// splitVersion is the reverse of Key.At: for the stored key k.At(ts), it returns k and ts.
-//   - ts comes from the last 8 bytes of the argument stored. These bytes have the timestamp with
-//     all bits inverted.
+// splitVersion takes the stored key of a version, as Key.At builds it. It returns the two parts of
+// that stored key: the encoded key k and the timestamp ts.
+//   - ts comes from the last 8 bytes of the argument. These bytes have the timestamp with all bits
+//     inverted.
 //   - k is the part of the argument before the timestamp. k shares its bytes with the argument, and
 //     is not a copy. splitVersion doesn't decode k, and doesn't check its encoding.
 //

@@ -77,9 +77,9 @@ func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err er
 //
 // Records of the kinds KindLock and KindRollback change no value, so Change skips them. A key can
 // have thousands of these records, so don't visit them one by one. When you find one, call its
-// method [Version.before]:
-//   - If the result more is true, continue the search at the returned timestamp.
-//   - If more is false, key has no older put or delete.
+// method [Version.before], which returns a timestamp and a bool:
+//   - If the bool is true, continue the search at the returned timestamp.
+//   - If the bool is false, key has no older put or delete.
 //
 // Example: key has a put at 10, and rollbacks at 20 and 30. For ts 35, Change returns the put at
 // 10.
@@ -172,8 +172,8 @@ const (
 //  1. A record has CommitTS == startTS, and is a rollback: RolledBack. A rollback is stored at the
 //     start timestamp of its transaction.
 //  2. A record has CommitTS == startTS, and has the flag Write.OverlappedRollback: RolledBack. That
-//     record is the commit of another transaction. The flag stands for this transaction's rollback,
-//     which would have the same stored key.
+//     record is the commit of another transaction. The rollback would need the same stored key as
+//     that commit, so the flag is stored instead of a rollback record.
 //  3. A record has StartTS == startTS: Committed. The result commitTS is the CommitTS of that
 //     record.
 //  4. Otherwise: Unknown. The transaction can still have a lock on key.

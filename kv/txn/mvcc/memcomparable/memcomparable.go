@@ -59,11 +59,11 @@ func Encode(key []byte) []byte {
 	}
 }
 
-// Decode is the reverse of Encode. The argument encoded begins with an encoded key, and other bytes
-// can follow. The encoded key ends with the first marker that is not 0xFF.
+// Decode is the reverse of Encode. The input begins with an encoded key, and other bytes can
+// follow. The encoded key ends with the first marker that is not 0xFF.
 //
-// Decode returns the decoded key, in new memory. The result rest has the bytes that follow the
-// encoded key. So Decode(Encode(k) + suffix) returns k and suffix.
+// Decode returns the decoded key, in new memory. The result named "rest" has the bytes that follow
+// the encoded key. So Decode(Encode(k) + suffix) returns k and suffix.
 //
 // The error is ErrInvalid in each of these cases:
 //   - The input ends before the marker of the key's last group.
