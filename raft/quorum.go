@@ -31,8 +31,8 @@ func majorityValue(values, voters []uint64, value func(id uint64) uint64) uint64
 // a quorum has stored.
 //
 // A quorum has a majority of c.voters. In a joint configuration the quorum also has a majority of
-// c.outgoing. A majority of n nodes is n/2+1 nodes. If one of the two lists is empty, only the
-// other list counts.
+// c.outgoing, the list of the old voters. A majority of n nodes is n/2+1 nodes. If one of the two
+// lists is empty, only the other list counts.
 //
 // Example: the voters have the values 9, 7 and 4, so the result is 7. If there are also outgoing
 // voters with the values 9, 5 and 2, the result is 5.

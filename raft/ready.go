@@ -111,13 +111,13 @@ func (r *raft) outputDue() bool {
 //   - MustSync: true if the result has a new term, a new vote, entries to write, or a snapshot.
 //   - Messages and ReadStates: the contents of the outbox, where the node collects its output. Call
 //     buildOutput first, which adds messages to the outbox. The outbox is empty afterwards.
-//   - CommittedEntries: the entries with log.applying < index <= applyLimit. Config.MaxApplyBytes
-//     limits their total size in one Ready.
+//   - CommittedEntries: the entries after the index log.applying, up to and including the index
+//     that applyLimit returns. Config.MaxApplyBytes limits their total size in one Ready.
 //
 // If the result has CommittedEntries:
 //   - log.applying becomes the index of the last of these entries.
-//   - Pass these entries to releaseUncommitted. A leader counts the bytes of its uncommitted
-//     entries, and these entries no longer count.
+//   - Pass CommittedEntries to releaseUncommitted, which lowers a leader's count of uncommitted
+//     bytes.
 //
 // The caller owns the result, and is allowed to add elements to its slices with Go's append. Adding
 // elements must not change the node. The entries are shared with the log, not copied (U3 in

@@ -93,7 +93,8 @@ func (r *raft) sendAppends() error {
 //     (totalBytes).
 //   - ProgressReplicate, and the append has no entries: nothing changes.
 //
-// Reading the entries or the term of entry p.next-1 can fail. Then no MsgApp is sent:
+// sendAppend reads Entries and LogTerm from the log. If one of these reads fails, it sends no
+// MsgApp:
 //   - If the error is ErrCompacted, the follower needs a snapshot instead. Return the result of
 //     sendSnapshot.
 //   - Return any other error of Storage.
@@ -163,8 +164,8 @@ func (p *progress) sent(entries []Entry) {
 // Example: the follower's entries 1 to 5 have the terms 1 1 2 4 4. m has Index 5 and LogTerm 3.
 // Entry 3 is the last entry with a term <= 3, so the rejection has Hint 3 and LogTerm 2.
 //
-// One shortcut is optional. If m.Index < r.log.committed, the follower can leave its log unchanged,
-// and acknowledge r.log.committed. Committed entries are equal in both logs.
+// One shortcut is optional. If m.Index < r.log.committed, the follower can skip all the steps
+// above, and only acknowledge r.log.committed. Committed entries are equal in both logs.
 //
 // After an error of Storage, handleAppend sends nothing and returns the error.
 func (r *raft) handleAppend(m *Message) error {

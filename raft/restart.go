@@ -8,28 +8,28 @@ import "fmt"
 // stored hard state. The argument applied is the index of the last entry that the application has
 // applied.
 //
-// Below, first is storage's FirstIndex, and last is storage's LastIndex. The entries before first
-// are in the snapshot, so the application has them already, and must not apply them again. Let
-// n = max(applied, first-1). The result has these fields:
+// Let F be storage's FirstIndex, and L be storage's LastIndex. The entries with an index < F are in
+// the snapshot, so the application has them already, and must not apply them again. Let
+// n = max(applied, F-1). The result has these fields:
 //
 //	applied        n
 //	applying       n
 //	committed      max(hard.Commit, n)
-//	lastConfIndex  last
+//	lastConfIndex  L
 //
-// Example: first is 6, applied is 0, and hard.Commit is 3. Then n is 5, and the fields applied,
-// applying and committed are all 5.
+// Example: F is 6, the argument applied is 0, and hard.Commit is 3. Then n is 5, and the fields
+// applied, applying and committed are all 5.
 //
 // hard.Commit can be lower than n, because the caller doesn't always sync a new commit index.
 // lastConfIndex is an upper bound for the index of the last configuration change. newRaftLog
-// doesn't search the log for that change, so the bound is last.
+// doesn't search the log for that change, so the bound is L.
 //
 // All entries are durable, so the log's unstable part has no entries. Set the other fields so that
 // the invariants in the comments of the types raftLog and unstable hold.
 //
 // The errors are:
 //   - If storage fails, an error that wraps the error of storage and says which read failed.
-//   - ErrBadConfig if hard.Commit > last or applied > last. No crash can cause such a state.
+//   - ErrBadConfig if hard.Commit > L or applied > L. No crash can cause such a state.
 func newRaftLog(storage Storage, hard HardState, applied uint64) (raftLog, error) {
 	first, err := storage.FirstIndex()
 	if err != nil {

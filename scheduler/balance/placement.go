@@ -18,16 +18,50 @@ const tolerance = 0.02
 // needs most, or nil. Operators must not undo each other: if nothing else changes in the cluster, a
 // time must come when no region needs an operator.
 //
-// The result is nil if r's leader has sent no heartbeat yet (r.Term is 0), or if the leader's store
-// doesn't respond. Only a leader can execute an operator.
+// The receiver is named "all". It has what the balancer knows about the stores. First come some
+// definitions, and then the decision that uses them.
+//
+// A target is a store that can get a new replica. All these conditions must hold:
+//   - The store is in all.accepting.
+//   - The store has no replica of r.
+//   - The store is receiving few replicas now: its field adding is < all.addLimit.
+//
+// To find the better of two stores for a replica, use the first rule in which they differ:
+//  1. A store that is not lost is better than a lost store.
+//  2. A store is better if its location (zone and rack) has less in common with the locations of
+//     r's other replicas. [shared] measures how much is in common. The replica that moves or is
+//     removed is not one of the other replicas.
+//  3. The store with the lower load is better. The load says how full a store is.
+//
+// A move takes a replica from its old store to a target. A move is allowed only if the target is
+// the better of the two stores. If rule 1 or rule 2 has decided, that is enough. If rule 3 has
+// decided, two more conditions must hold:
+//   - The old store responds. A store that is silent now can come back.
+//   - After the move, the old store is still fuller than the target (staysFuller).
+//
+// To find the better of two moves, use the first rule in which they differ:
+//  1. A move away from a lost store is better.
+//  2. The move that lowers the result of [shared] more is better.
+//  3. The move with the greater difference (load of the old store - load of the target) is better.
+//
+// A transfer gives the leadership to a follower that is ready to lead (see [stores.operator]).
+// Among the stores of these followers, choose the store that leads the fewest regions. After the
+// transfer, the present leader's store would lead x regions, and the chosen store would lead y
+// regions. The transfer is allowed only if x > (1+tolerance)*y. The constant tolerance is 0.02.
+//
+// Example: the two stores lead 10 and 4 regions now. Then x is 9 and y is 5, and the transfer is
+// allowed. With 6 and 4 regions, x and y are both 5, and the transfer is not allowed.
+//
+// Now the decision. The result is nil if r's leader has sent no heartbeat yet (r.Term is 0), or if
+// the leader's store doesn't respond. Only a leader can execute an operator.
 //
 // Otherwise find the first of these five needs that r has, and return an operator for that need. If
 // that operator is not possible now, return nil, and don't go on to the next need.
-// [stores.operator] builds the operators for the needs 1 to 4. The paragraphs below define
-// "target", "allowed", and how to compare stores and moves.
+// [stores.operator] builds the operators for the needs 1 to 4.
 //  1. r has a learner, left from an unfinished operator. If the learner's store is lost, remove the
 //     learner. Otherwise promote the learner.
-//  2. r has more than all.replicas replicas. Remove the replica on the worst store.
+//  2. r has too many replicas: their number is > all.replicas. Remove the replica on the worst
+//     store.
 //  3. r lacks a replica (lacksReplica). Add a replica on the best target.
 //  4. At least one move of a replica is allowed. Make the best of the allowed moves.
 //  5. A transfer of the leadership is allowed. Return an operator with the single step
@@ -39,37 +73,6 @@ const tolerance = 0.02
 //   - For the needs 1 and 3, return the operator.
 //   - For need 4, return the operator only if the replica moves away from a lost store.
 //   - In all other cases return nil.
-//
-// A target is a store that can get a new replica. All these conditions must hold:
-//   - The store is in all.accepting.
-//   - The store has no replica of r.
-//   - The store is receiving fewer than all.addLimit replicas (its field adding).
-//
-// To find the better of two stores for a replica, use the first rule in which they differ:
-//  1. A store that is not lost is better than a lost store.
-//  2. A store is better if its location (zone and rack) has less in common with the locations of
-//     r's other replicas. [shared] measures how much is in common. The replica that moves or is
-//     removed is not one of the other replicas.
-//  3. The store with the lower load is better. The load says how full a store is.
-//
-// A move (need 4) takes a replica from its old store to a target. If the target is better than the
-// old store by rule 1 or rule 2, the move is allowed. If the target is better only by rule 3, the
-// move is allowed only under two more conditions:
-//   - The old store responds. A store that is silent now can come back.
-//   - After the move, the old store is still fuller than the target (staysFuller).
-//
-// To find the better of two moves, use the first rule in which they differ:
-//  1. A move away from a lost store is better.
-//  2. The move that lowers the result of [shared] more is better.
-//  3. The move with the greater difference (load of the old store - load of the target) is better.
-//
-// A transfer (need 5) goes to a follower that is ready to lead, as [stores.operator] defines it.
-// Among the stores of these followers, choose the store that leads the fewest regions. After the
-// transfer, the present leader's store would lead x regions, and the chosen store would lead y
-// regions. The transfer is allowed only if x > (1+tolerance)*y. The constant tolerance is 0.02.
-//
-// Example: the two stores lead 10 and 4 regions now. Then x is 9 and y is 5, and the transfer is
-// allowed. With 6 and 4 regions, x and y are both 5, and the transfer is not allowed.
 func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 	if r.Term == 0 || !all.get(r.Leader.StoreID).responds {
 		return nil // there is no leader to execute it
