@@ -34,9 +34,9 @@ func (w *inflights) full() bool {
 	return w.count >= w.maxCount || w.count > 0 && w.bytes >= w.maxBytes
 }
 
-// add puts an append that the leader has just sent into the window. The argument last is the index
-// of the append's last entry, and the argument bytes is the size of the append. w.count grows by
-// one, and w.bytes grows by that size.
+// add puts an append into the window. The leader has just sent that append. The argument last is
+// the index of the append's last entry, and the argument bytes is the size of the append. w.count
+// grows by one, and w.bytes grows by that size.
 //
 // You may assume that the window is not full, and that the new append ends at a higher index than
 // every append in flight.

@@ -20,8 +20,8 @@ func (r *raft) send(m Message) {
 }
 
 // Immediate returns the messages that the caller is allowed to send while it still writes rd to the
-// disk (dissertation §10.2.1). The field rd.immediate is their number, and they are at the
-// beginning of rd.Messages.
+// disk (dissertation §10.2.1). They are at the beginning of rd.Messages, and the field rd.immediate
+// says how many they are.
 //
 // These messages are a leader's appends and heartbeats, and the requests that a follower forwards.
 // While this node's term is not durable, rd.immediate is already 0, so the result is empty.
@@ -64,9 +64,9 @@ func (r *raft) persisted() {
 // stays, and all later entries are replaced. u.writes has one record for each pending write, with
 // the index at which that write ends.
 //
-// Each record that ends at an index > last must now end at the index last. The other records don't
-// change. The reason is that a pending write contains the old entries. When that write is done, the
-// new entries at the same indexes are not durable yet.
+// A pending write contains the old entries, and doesn't make their replacements durable. So each
+// record that ends at an index > last must now end at the index last. The other records don't
+// change.
 //
 // Example: two pending writes end at the indexes 4 and 9. After clipWrites(6) they end at 4 and 6.
 func (u *unstable) clipWrites(last uint64) {

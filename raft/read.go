@@ -197,8 +197,8 @@ func (r *raft) forwardReadsDue() bool {
 //
 // To send a batch:
 //  1. Move all requests from r.forwarded.collected to r.forwarded.sent.
-//  2. Increase r.forwarded.batch by one, so that each batch has its own number. Given code starts
-//     the field at a random value, so the numbers also differ from the numbers before a restart.
+//  2. Increase r.forwarded.batch by one, so that each batch has its own number. The field already
+//     starts at a random value, so a restarted node doesn't reuse its old numbers.
 //  3. Send the message with sendReadBatch.
 //
 // A request that arrives later must wait in r.forwarded.collected for the next batch. It must not

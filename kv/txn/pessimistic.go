@@ -109,7 +109,7 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 //     error.
 //  4. Otherwise add the new lock to batch.
 //
-// In cases 2 and 3, [LockRequest.conflict] builds the error from the key's newest write record.
+// To build a conflict error, pass the key's newest write record to [LockRequest.conflict].
 //
 // Whenever lockKey succeeds, also if the old lock stays, the returned LockedKey describes the key
 // at req.ForUpdateTS:
@@ -196,8 +196,8 @@ func (req *LockRequest) lock(previous *mvcc.Lock) mvcc.Lock {
 //   - lock.StartTS == startTS.
 //   - lock.ForUpdateTS <= forUpdateTS.
 //
-// Any other key is skipped without an error, and its lock stays. The request can arrive late, and
-// must not remove a lock that was taken or prewritten since.
+// Any other key is skipped without an error, and its lock stays. The reason is that the request can
+// arrive late. It must not remove a lock that was taken or prewritten after the request was sent.
 //
 // The batch adds no write record, not even a rollback. The transaction can continue, and lock the
 // keys again.

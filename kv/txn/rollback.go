@@ -61,8 +61,8 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 //
 // In case 3, all of the following must be true after batch is written:
 //   - The key has no lock of this transaction. A lock of another transaction stays.
-//   - The key has no long value of this transaction. A long value is stored outside the lock. A
-//     lock has one if its Kind is KindPut and its ShortValue is nil.
+//   - The key has no long value of this transaction. A long value is stored outside the lock, and
+//     exists if the lock has the Kind KindPut and a nil ShortValue.
 //   - The key has a record of the rollback, even if the key had no lock. The given helper
 //     recordRollback adds that record. The record stops a prewrite that arrives later.
 //

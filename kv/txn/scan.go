@@ -61,9 +61,9 @@ func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterato
 // Next takes entries from the iterator's scanner, and treats each key as the function [Get] does.
 // For each entry, the first case that fits applies:
 //  1. The entry's key doesn't decode: return a pair with that error in Pair.Err.
-//  2. The entry has a lock that blocks the read (blockedBy): call valueOfLock. If it returns an
-//     error, such as a KeyIsLockedError, return the key with that error in Pair.Err. If it finds a
-//     value, return the key with that value. Otherwise skip the entry.
+//  2. The entry has a lock that blocks the read (blockedBy): call valueOfLock. If the call returns
+//     an error, such as a KeyIsLockedError, return the key with that error in Pair.Err. If the call
+//     finds a value, return the key with that value. If it finds no value, skip the entry.
 //  3. The entry has a value (Entry.Found): return the key with that value.
 //  4. Otherwise skip the entry, and take the next one.
 //
@@ -100,8 +100,8 @@ func (it *Iterator) Close() error {
 // locked key has a KeyIsLockedError in Pair.Err, and counts for options.Limit. That error is not an
 // error of Scan.
 //
-// Example: a has a value, b is deleted, c is locked, and d has a value. With Limit 2 the result has
-// a with its value, and c with a KeyIsLockedError.
+// Example: the keys "a" and "d" have values, "b" is deleted, and "c" is locked. With Limit 2 the
+// result has "a" with its value, and "c" with a KeyIsLockedError.
 //
 // If Scan returns an error, it returns no pairs. The errors are:
 //   - The errors of the iterator. A failure during the scan looks like the end of the range, and

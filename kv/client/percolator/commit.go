@@ -176,9 +176,9 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 //
 // # The first phase
 //
-// For a fast commit, first set c.minCommitTS to a new timestamp from the cluster. The commit
-// timestamp is then not below the commit timestamp of any transaction that has already finished. If
-// the cluster returns an error instead of a timestamp, the outcome is rolledBack.
+// For a fast commit, first set c.minCommitTS to a new timestamp from the cluster. Then this
+// transaction can't commit below a transaction that has already finished. If the cluster returns an
+// error instead of a timestamp, the outcome is rolledBack.
 //
 // The answer to a prewrite consists of parts. A part is a piece of the prewrite that one store has
 // executed atomically. A part is "blocked" if it has met locks of other transactions: Part.Locked
@@ -192,8 +192,9 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 //     has also returned an error.
 //  3. If Cluster.Prewrite has returned an error, the prewrite has failed.
 //  4. If no part of the answer is blocked, the prewrite has succeeded.
-//  5. Collect the locks in Part.Locked of all blocked parts. Pass them to checkWait, and then to
-//     [resolve]. If one of the two returns an error, the prewrite has failed.
+//  5. Collect the locks in Part.Locked of all blocked parts. Pass them to checkWait, which decides
+//     whether the commit may wait for them. Then pass them to [resolve]. If one of the two calls
+//     returns an error, the prewrite has failed.
 //  6. Begin the next attempt, with only the mutations of the blocked parts.
 //
 // # The answer to a prewrite
@@ -212,7 +213,7 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // The outcome is unknown if all three conditions hold:
 //   - At least one of c.async and c.onePhase is true now.
 //   - c.unanswered is true. So a copy of the request can still commit the transaction.
-//   - isRefusal reports false for the error.
+//   - isRefusal reports false for the error. (After a refusal, every late copy would fail too.)
 //
 // Otherwise the outcome is rolledBack. If c.unanswered is true, c.rest must then have all keys of
 // the transaction, because a late copy of the request can still lock them.

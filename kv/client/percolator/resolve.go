@@ -35,8 +35,8 @@ import (
 //
 // In step 3, the status of the group's transaction decides:
 //   - The transaction is committed: commit the locks of the group.
-//   - The transaction is rolled back, or the status check has just ended it because its lock has
-//     expired: roll back the locks of the group.
+//   - The transaction is rolled back: roll back the locks of the group. The status check itself can
+//     cause this case, because it rolls back a transaction whose lock has expired.
 //   - Status.Action is MinCommitTSPushed, so the transaction can only commit above read.TS: add its
 //     start timestamp to read.Resolved. The next read then ignores its locks.
 //   - Otherwise the transaction is alive, and still blocks the request.

@@ -43,8 +43,8 @@ type followerReads struct {
 //   - Add id to r.reads.queued, and count the read in r.reads.count, as Read does.
 //   - Set r.followerReads.asFollower to the current term.
 //
-// ReplicaRead doesn't answer the read. The method answerReads does that later. On a follower,
-// answerReads also sets the answer's term to 0, so you need no code for that.
+// ReplicaRead doesn't answer the read. The method answerReads does that later, and needs no change
+// for followers. On a follower, its answers have the term 0.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)

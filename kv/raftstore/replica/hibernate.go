@@ -158,7 +158,7 @@ func (r *Replica) CanFollow(m *Message) bool {
 // Wakes reports whether the message m ends the hibernation of this peer. Every message does, with
 // two exceptions.
 //
-// The result is false if checkMessage returns an error for m. Such a message can have no effect.
+// The result is false if checkMessage returns an error for m. The peer refuses such a message.
 //
 // The result is also false if m is an expected response, which means that all these conditions
 // hold:

@@ -54,9 +54,10 @@ func (r *Reader) Get(key Key, ts uint64) (value []byte, found bool, err error) {
 // Example: key has records at 10, 20 and 30. For ts 25, Newest returns the record at 20. For ts 5,
 // found is false.
 //
-// Don't open a new iterator: [Reader.iterator] returns an iterator over the write records of all
-// keys, which all reads share. The given helper decodeVersion returns the record at the iterator's
-// position. The number of the iterator's moves must not depend on the number of versions of key.
+// Don't open a new iterator: all reads share the one that [Reader.iterator] returns. That iterator
+// covers the write records of all keys. The given helper decodeVersion returns the record at the
+// iterator's position. The number of the iterator's moves must not depend on the number of versions
+// of key.
 //
 // Newest returns engine.ErrCorrupt for a record that doesn't decode. It also returns any error of
 // the snapshot or of the iterator.
