@@ -12,18 +12,18 @@ import (
 // You may assume that this node is the leader, and that the follower needs a compacted entry.
 //
 // The first case that fits applies:
-//  1. p.active is false: the follower has not responded lately. Send nothing, and return nil. Don't
-//     even ask Storage for a snapshot, because a snapshot is expensive.
+//  1. p.active is false: the follower has not responded lately. Pause the follower: p.state becomes
+//     ProgressProbe, and p.probeSent becomes true. Send nothing, and return nil. Don't even ask
+//     Storage for a snapshot, because a snapshot is expensive.
 //  2. Storage.Snapshot returns ErrSnapshotTemporarilyUnavailable: the snapshot is not ready yet.
-//     Send nothing, and return nil.
+//     Pause the follower as in case 1, send nothing, and return nil.
 //  3. Storage.Snapshot returns any other error. Change nothing, and return the error.
 //  4. The index of the snapshot is below p.next, so the snapshot doesn't cover the entry that the
 //     follower needs. Change nothing, and return an error.
 //  5. Otherwise send the snapshot in a MsgSnap. Use [raft.send], because the message doesn't have
 //     to wait until this node's state is durable.
 //
-// In the cases 1 and 2, p.state also becomes ProgressProbe, and p.probeSent becomes true. The
-// leader then tries again after the follower's next response to a heartbeat.
+// After the cases 1 and 2, the leader tries again at the follower's next response to a heartbeat.
 //
 // After case 5, p.state is ProgressSnapshot, and p.pendingSnapshot is the index of the snapshot. In
 // this state the leader sends the follower no appends.
@@ -82,7 +82,8 @@ func (m *Message) checkSnapshot() error {
 //   - The snapshot is pending: it is in the log's unstable part, and no Ready has returned it yet.
 //     The next Ready returns the snapshot, and none of the old entries.
 //   - r.log.writes, the list of unfinished writes, is empty. A write that began before the snapshot
-//     arrived can still end. That write has the old log, so it must mark nothing as durable.
+//     arrived contains entries of the old log. When such a write ends, it must mark nothing as
+//     durable.
 //   - meta.ConfState is the node's configuration (newMembership, switchToConfig), even if this node
 //     is not a member of that configuration.
 //   - The pending snapshot has its own copy of the metadata (ConfState.clone), because other nodes
@@ -122,9 +123,10 @@ func (l *raftLog) restore(s *Snapshot) {
 	l.lastTerm = s.Metadata.Term
 }
 
-// reportSnapshot handles the transport's report about a snapshot that this node has sent to the
-// member id. The argument status says whether the snapshot has arrived. Without the report, the
-// leader would wait forever for a lost snapshot. Below, p is the progress of that member.
+// reportSnapshot handles the transport's report about a snapshot that this node has sent to a
+// member. The argument id identifies that member. The argument status says whether the snapshot has
+// arrived. Without the report, the leader would wait forever for a lost snapshot. Below, p is the
+// progress of that member.
 //
 // In each of these cases nothing changes:
 //   - This node is not the leader.

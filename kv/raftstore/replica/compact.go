@@ -74,8 +74,8 @@ func (r *Replica) CompactableBytes() uint64 {
 }
 
 // applyCompactLog applies cmd, a command that allows a later compaction of the log up to cmd.Index.
-// applyCompactLog itself deletes no entry. The argument own is the index of the entry that contains
-// cmd.
+// applyCompactLog itself deletes no entry. The argument named "own" is the index of the entry that
+// contains cmd.
 //
 // Below, c is r.compact. c.target is the index up to which compaction is allowed so far. c.bytes
 // estimates the size of the entries after c.target.

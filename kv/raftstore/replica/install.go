@@ -137,9 +137,9 @@ func checkHeader(header *snapshot.Header) error {
 // acceptSnapshot begins the installation of the snapshot that raft has accepted, and discards all
 // other received snapshots.
 //
-// r.install.received lists the snapshots that have arrived since the last turn. The argument taken
-// is the snapshot that raft has accepted, or nil. taken.Data is the name of a file. Below, s is the
-// element of r.install.received whose File is that name.
+// r.install.received lists the snapshots that have arrived since the last turn. The argument named
+// "taken" is the snapshot that raft has accepted, or nil. taken.Data is the name of a file. Below,
+// s is the element of r.install.received whose File is that name.
 //
 // Discard every element except s: add its File to w.Discards. If taken is nil, discard all
 // elements. In both cases r.install.received is empty afterwards.
@@ -232,8 +232,8 @@ func (r *Replica) startInstall(w *Work) {
 //   - r.applied is the position of the snapshot.
 //   - r.install.current is nil.
 //   - Raft is no longer paused (PauseApply), and returns committed entries again.
-//   - r.install.installed is file. The next turn then clears the install record and deletes the
-//     file.
+//   - r.install.installed is the name of the file. The next turn then clears the install record and
+//     deletes the file.
 func (r *Replica) Installed(file string) bool {
 	in := r.install.current
 	if in == nil || in.File != file {
@@ -259,8 +259,8 @@ func (r *Replica) clearInstalled(w *Work) {
 	r.install.installed = ""
 }
 
-// resumeInstall continues an installation after a restart. The argument recorded is the install
-// record that the log has stored. If recorded is nil, there is nothing to do.
+// resumeInstall continues an installation after a restart. The argument named "recorded" is the
+// install record that the log has stored. If recorded is nil, there is nothing to do.
 //
 // You may assume that r.applied comes from the data store. The raft node doesn't exist yet, and
 // will start paused if r.install.current is not nil.

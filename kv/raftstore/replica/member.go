@@ -126,8 +126,8 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //  1. The entry is normal, and the ConfVer in the memberChange differs from a.region's ConfVer. The
 //     members have changed since the proposal. Nothing changes, and result is an
 //     EpochNotMatchError.
-//  2. Raft (a.replica.node) refuses to apply the ConfChange. Nothing changes, and result is raft's
-//     error.
+//  2. You pass the ConfChange to raft (a.replica.node), and raft refuses it. Nothing changes, and
+//     result is raft's error.
 //  3. Otherwise raft has applied the ConfChange, and result is nil.
 //
 // In case 3 there is more to do:
@@ -261,8 +261,8 @@ const removedReason = "the peer was removed from its region"
 //
 // Make these three changes to the data store, all in one batch of w.Data:
 //   - If the peer is Initialized, delete the data in its region's range ([Replica.deleteRange]).
-//     Any other peer has no data. Its range has no start and no end, so the deletion would remove
-//     all keys.
+//     Otherwise delete no range: the peer has no data yet, and its range still covers all keys of
+//     the store.
 //   - Delete the peer's applied position (appliedKey in engine.Meta).
 //   - Write the peer's Record with Tombstone set.
 //

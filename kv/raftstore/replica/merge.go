@@ -215,9 +215,9 @@ func (s *appliedState) CheckMerging() error {
 //
 // Otherwise get the source's peer on this store from Config.Peer. You may assume that this peer
 // exists, and that readyToMerge is true for it. Prepare the merge in two steps:
-//  1. Freeze the source's peer with c.Index ([appliedState.freeze]), because that peer perhaps
-//     never gets the PrepareMerge. If freeze fails, return its error as err. freeze can raise the
-//     source's epoch, so read the source's region only after this step.
+//  1. Freeze the source's peer: call its [appliedState.freeze] with c.Index. The call is necessary
+//     because that peer perhaps never gets the PrepareMerge. If freeze fails, return its error as
+//     err. freeze can raise the source's epoch, so read the source's region only after this step.
 //  2. Check the two regions with checkMerge. If the check fails, err is ErrCorrupt.
 //
 // Then change a.region into the merged region. No data is copied or deleted.

@@ -138,8 +138,8 @@ func (q *proposalQueue) cancel(id uint64) bool {
 //     later call with another leadTerm must answer p.
 //
 // Each turn of each peer calls expireCancelled. So the call must be cheap when no proposal is
-// cancelled. The counter q.cancelled is never lower than the number of cancelled proposals in the
-// queue.
+// cancelled. Use the counter q.cancelled for this. The counter is an upper bound of the number of
+// cancelled proposals in the queue, and must still be an upper bound after the call.
 func (q *proposalQueue) expireCancelled(leadTerm uint64, w *Work) {
 	if q.cancelled == 0 {
 		return

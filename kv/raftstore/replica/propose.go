@@ -23,9 +23,9 @@ import (
 //  1. checkWrite returns an error. Return false and that error.
 //  2. batch is empty. Return true and nil: the write has succeeded without an entry.
 //  3. The command can't be encoded. Return false and an error that wraps engine.ErrTooLarge.
-//  4. Otherwise give the encoded command to raft (RawNode.Propose). Then call [Replica.propose]
-//     with id and raft's result, also if that result is nil. Return false and the result of
-//     [Replica.propose].
+//  4. Otherwise give the encoded command to raft (RawNode.Propose). Then always call
+//     [Replica.propose], with id and the error that raft has returned (nil on success). Return
+//     false and the result of [Replica.propose].
 //
 // If err is not nil, the write is refused and never takes effect. If err is nil and done is false,
 // the request waits until its entry is applied. The answer will be in the Work of a later turn.

@@ -26,8 +26,8 @@ import (
 // First call checkAddress, and return its error if there is one. The next step depends on whether
 // the region msg.RegionID has a peer on this store.
 //
-// If the region has a peer here, call that peer the old peer. msg proves that a newer peer has
-// replaced the old peer if all these conditions hold:
+// If the region has a peer here, call that peer the old peer. A newer peer has perhaps replaced the
+// old peer. msg is a proof of this replacement if all these conditions hold:
 //   - msg can create a peer (isInitialMessage).
 //   - msg.To.ID is higher than the id of the old peer.
 //   - At least one of these two is true: the old peer is marked as removed, or msg.Epoch.ConfVer is

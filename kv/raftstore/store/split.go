@@ -100,8 +100,8 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 //  1. The region has a running peer ([Store.peer]). Take both values from Replica.HardState,
 //     because the values on disk can be older.
 //  2. The region has a log. Take both values from the field Hard of the log's state.
-//  3. Otherwise both values are 0. With a higher term, the peer could not campaign at once: it
-//     would first wait for the end of an earlier leader's lease.
+//  3. Otherwise both values are 0. The term 0 lets the peer campaign at once. (A peer that starts
+//     with a term above 0 first waits until any lease of an earlier leader has ended.)
 //
 // The field Last of the log's state is the position of the last entry. Last decides what happens to
 // the log:
