@@ -104,8 +104,8 @@ func (r *raft) outputDue() bool {
 //   - Number: 1 for the first Ready, 2 for the second, and so on.
 //   - HardState: set only if the hard state differs from rn.lastHard. rn.lastHard then becomes the
 //     new hard state.
-//   - SoftState: set only if the soft state differs from rn.lastSoft. rn.lastSoft then becomes the
-//     new soft state.
+//   - SoftState: set only if the soft state (the node's leader and role) differs from rn.lastSoft.
+//     rn.lastSoft then becomes the new soft state.
 //   - Entries and Snapshot: the entries and the snapshot of the log's unstable part, which is not
 //     on disk yet. Leave out what an earlier Ready has returned.
 //   - MustSync: true if the result has a new term, a new vote, entries to write, or a snapshot.
@@ -123,9 +123,9 @@ func (r *raft) outputDue() bool {
 // elements must not change the node. The entries are shared with the log, not copied (U3 in
 // unstable.go). So a slice that shares an array with the node must have no spare capacity.
 //
-// Ready.Messages has first the messages of outbox.immediate, and then the messages of
-// outbox.deferred. The field Ready.immediate says how many of the first messages can leave before
-// the write to disk:
+// The outbox has two lists of messages. Ready.Messages is the list outbox.immediate, followed by
+// the list outbox.deferred. The field Ready.immediate is a number: this many messages at the start
+// of Ready.Messages can leave before the write to disk. The number is:
 //   - 0 if durableTerm != term, which means that the term is not on disk yet. If messages left now,
 //     the node could lead the same term a second time after a crash.
 //   - 0 if Config.SequentialAppend is set.
@@ -330,8 +330,8 @@ func (rn *RawNode) Applied(index uint64) {
 // Each Ready has added one record to log.writes, oldest first. The record says what the caller
 // writes for that Ready, and stays in log.writes until persistedTo removes it.
 //
-// You may assume that no record describes entries or a snapshot that the log has replaced since.
-// Other code corrects the records when the log is truncated, or when a newer snapshot arrives.
+// You may assume that the records are up to date. Other code corrects the records when the log is
+// truncated, or when a newer snapshot arrives.
 //
 // For each record w with w.number <= number:
 //   - The term w.term is durable (durableTerm).

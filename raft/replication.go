@@ -136,6 +136,9 @@ func (p *progress) sent(entries []Entry) {
 //
 // You may assume that m comes from the leader of r.term.
 //
+// One shortcut is optional. If m.Index < r.log.committed, the follower can skip all the steps
+// below, and only acknowledge r.log.committed. Committed entries are equal in both logs.
+//
 // m.Index and m.LogTerm describe the leader's entry just before m.Entries. The follower accepts the
 // append if its log matches at m.Index ([raftLog.matches]), and otherwise rejects the append. The
 // log matches in two cases:
@@ -163,9 +166,6 @@ func (p *progress) sent(entries []Entry) {
 //
 // Example: the follower's entries 1 to 5 have the terms 1 1 2 4 4. m has Index 5 and LogTerm 3.
 // Entry 3 is the last entry with a term <= 3, so the rejection has Hint 3 and LogTerm 2.
-//
-// One shortcut is optional. If m.Index < r.log.committed, the follower can skip all the steps
-// above, and only acknowledge r.log.committed. Committed entries are equal in both logs.
 //
 // After an error of Storage, handleAppend sends nothing and returns the error.
 func (r *raft) handleAppend(m *Message) error {
@@ -269,8 +269,8 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 }
 
 // handleAppendResp updates p, the progress of the follower that has sent the MsgAppResp m.
-// Responses can arrive late, twice or out of order, so p.match never falls, and p.next > p.match
-// always holds (invariant P1 in progress.go). To change p.state, call [progress.become].
+// Responses can arrive late, twice or out of order. Even then p.match must never fall, and p.next
+// must stay > p.match (invariant P1 in progress.go). To change p.state, call [progress.become].
 //
 // You may assume that this node is the leader of m.Term.
 //

@@ -23,7 +23,7 @@ func Get(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (value []by
 }
 
 // BatchGet returns the pair of each key in the argument keys, in the same order.
-//   - A key without a pair is skipped. So is a key whose pair has expired. The argument now is the
+//   - A key is skipped if it has no pair, or if its pair has expired. The argument now is the
 //     present time, in seconds.
 //   - A key that is listed twice is returned twice.
 //

@@ -107,9 +107,9 @@ func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 	}
 }
 
-// stageAppend appends entries to the region's log r, but writes nothing to the engine yet. It only
-// adds operations to the engine batch that l is building. The new entries replace all old
-// entries of the region with an index >= entries[0].Index.
+// stageAppend appends new entries (the argument entries) to the region's log r, but writes nothing
+// to the engine yet. It only adds operations to the engine batch that the receiver l is building.
+// The new entries replace all old entries of the region with an index >= entries[0].Index.
 //
 // You may assume that entries is not empty and has consecutive indexes.
 //

@@ -54,14 +54,14 @@ func (r *Replica) newApplier(w *Work) applier {
 //  4. Pass the entry's result to entryApplied, which answers the waiting proposals.
 //
 // In step 2, the first case that fits applies:
-//   - The entry is a configuration change. Pass the entry to applyConfChange, which returns two
-//     errors: the entry's result, and err. An err that is not nil stops apply.
+//   - The entry is a configuration change. Pass the entry to applyConfChange, which returns
+//     (result, err). The first value is the entry's result. If err is not nil, apply stops.
 //   - The entry has no data. It has no effect, and its result is nil. A new leader appends such an
 //     entry (Raft §8).
 //   - The entry's command (command.Decode) is a write. Pass the write to applyWrite, which returns
 //     the result.
-//   - The entry has any other command. Pass the command to applyAdmin, which also returns the
-//     entry's result and err.
+//   - The entry has any other command. Pass the command to applyAdmin, which returns
+//     (result, err) with the same meaning as for applyConfChange.
 //
 // A crash must neither lose an entry nor repeat an entry (R4). So every batch of data must end with
 // an operation that stores r.applied:

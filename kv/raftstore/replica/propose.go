@@ -19,6 +19,10 @@ import (
 //
 // You may assume that the caller doesn't change batch afterwards.
 //
+// Propose returns (done, err). An error means that the write is refused and never takes effect. The
+// result (false, nil) means that the request waits until its entry is applied. The answer will then
+// be in the Work of a later turn.
+//
 // The first case that fits applies:
 //  1. checkWrite returns an error. Return false and that error.
 //  2. batch is empty. Return true and nil: the write has succeeded without an entry.
@@ -26,9 +30,6 @@ import (
 //  4. Otherwise give the encoded command to raft (RawNode.Propose). Then always call
 //     [Replica.propose], with id and the error that raft has returned (nil on success). Return
 //     false and the result of [Replica.propose].
-//
-// If err is not nil, the write is refused and never takes effect. If err is nil and done is false,
-// the request waits until its entry is applied. The answer will be in the Work of a later turn.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {
 	if err := r.checkWrite(rc, term, batch); err != nil {
 		return false, err

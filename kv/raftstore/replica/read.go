@@ -54,16 +54,16 @@ func (r *Replica) Read(id uint64, rc *RequestContext) error {
 // requestReadIndex asks raft for one read index for all reads in r.reads.queued. The function runs
 // in each turn, and does nothing if no read is queued.
 //
-// The queued reads move to r.reads.requested, as one new batch:
+// If the call of RawNode.ReadIndex succeeds, move the queued reads to r.reads.requested, as one new
+// batch:
 //   - Never add the reads to an earlier batch. Raft has perhaps chosen the read index of that batch
 //     before these reads arrived.
 //   - Give the new batch a number that no earlier batch had, and pass that number to
 //     RawNode.ReadIndex. r.reads.number is the last number that was used. Raft's answer carries the
 //     number, so a late answer can't confirm the wrong batch.
 //
-// The reads move only if RawNode.ReadIndex returns nil. After an error, this peer is no longer the
-// leader, and the reads stay in r.reads.queued. Given code (handleRoleChange) refuses them in the
-// next turn.
+// If RawNode.ReadIndex returns an error, this peer is no longer the leader. The reads then stay in
+// r.reads.queued. Given code (handleRoleChange) refuses them in the next turn.
 func (r *Replica) requestReadIndex() {
 	q := &r.reads
 	if len(q.queued) == 0 {
