@@ -42,9 +42,9 @@ func (r *raft) forwardProposal(t EntryType, data []byte) error {
 	return nil
 }
 
-// ackAppend acknowledges the append m: it tells the leader m.From that this node has all entries up
-// to the argument index. An acknowledgement must leave only after the write to disk, so it goes to
-// outbox.deferred.
+// ackAppend acknowledges the append m: it tells the leader m.From how far this node's log matches.
+// The argument named "index" is the index of the last matching entry. An acknowledgement must leave
+// only after the write to disk, so it goes to outbox.deferred.
 //
 // Consecutive acknowledgements share one message. Let prev be the last message in outbox.deferred.
 // The new acknowledgement joins prev if all these conditions hold:

@@ -60,13 +60,12 @@ func (r *raft) persisted() {
 	}
 }
 
-// clipWrites runs when the log is truncated: the argument last is the index of the last entry that
-// stays, and all later entries are replaced. u.writes has one record for each pending write, with
-// the index at which that write ends.
+// clipWrites runs when the log is truncated. The argument named "last" is the index of the last
+// entry that stays. All later entries are replaced. u.writes has one record for each pending write,
+// with the index at which that write ends.
 //
-// A pending write contains the old entries, and doesn't make their replacements durable. So each
-// record that ends at an index > last must now end at the index last. The other records don't
-// change.
+// A pending write contains the old entries, and doesn't make their replacements durable. So if the
+// index in a record is greater than "last", lower it to "last". The other records don't change.
 //
 // Example: two pending writes end at the indexes 4 and 9. After clipWrites(6) they end at 4 and 6.
 func (u *unstable) clipWrites(last uint64) {

@@ -104,14 +104,13 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 //
 // If the key has no lock, the key's write records decide. The first case that fits applies:
 //  1. This transaction is rolled back on the key. The error is PessimisticLockRolledBackError.
-//  2. This transaction is committed on the key. Return a conflict error.
-//  3. The key has a write record of any kind with CommitTS > req.ForUpdateTS. Return a conflict
-//     error.
+//  2. This transaction is committed on the key. Return the error that [LockRequest.conflict] builds
+//     from the key's newest write record.
+//  3. The key has a write record of any kind with CommitTS > req.ForUpdateTS. Return the same error
+//     as in case 2.
 //  4. Otherwise add the new lock to batch.
 //
-// To build a conflict error, pass the key's newest write record to [LockRequest.conflict].
-//
-// Whenever lockKey succeeds, also if the old lock stays, the returned LockedKey describes the key
+// Whenever lockKey succeeds, even if the old lock stays, the returned LockedKey describes the key
 // at req.ForUpdateTS:
 //   - Found says whether the key has a value at that timestamp.
 //   - Value is that value if req.ReturnValues is true, and nil otherwise.

@@ -104,8 +104,8 @@ func (it *Iterator) Close() error {
 // result has "a" with its value, and "c" with a KeyIsLockedError.
 //
 // If Scan returns an error, it returns no pairs. The errors are:
-//   - The errors of the iterator. A failure during the scan looks like the end of the range, and
-//     Iterator.Close returns its error. So Scan must return the error of Iterator.Close.
+//   - The errors of the iterator. For the caller of Iterator.Next, a failure looks like the end of
+//     the range. Only Iterator.Close reports the failure, so Scan must return the error of Close.
 //   - The errors of [result.add]. It fails if the result becomes too large, or if Pair.Err is an
 //     error other than KeyIsLockedError.
 func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, err error) {

@@ -176,8 +176,8 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 //
 // # The first phase
 //
-// For a fast commit, first set c.minCommitTS to a new timestamp from the cluster. Then this
-// transaction can't commit below a transaction that has already finished. If the cluster returns an
+// For a fast commit, first set c.minCommitTS to a new timestamp from the cluster. This keeps the
+// commit timestamp above all transactions that have already finished. If the cluster returns an
 // error instead of a timestamp, the outcome is rolledBack.
 //
 // The answer to a prewrite consists of parts. A part is a piece of the prewrite that one store has
@@ -199,13 +199,13 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 //
 // # The answer to a prewrite
 //
-// If the answer has Unanswered set, c.unanswered becomes true and stays true. It means that a
-// request got no response, and that a copy of the request can still reach a store.
+// The answer's field Unanswered says that a request got no response, so a copy of the request can
+// still reach a store. If that field is true, set c.unanswered to true, and never reset it.
 //
 // Each part that is not blocked has succeeded. For each such part:
 //   - Its keys count as locked, for c.rest.
 //   - If its MinCommitTS is above c.minCommitTS, raise c.minCommitTS to that value.
-//   - If its MinCommitTS is 0, c.async becomes false and stays false.
+//   - If its MinCommitTS is 0, the store has not agreed to an async commit. Set c.async to false.
 //   - If its OnePCCommitTS is not 0, the store has committed the transaction in one phase.
 //
 // # If the prewrite has failed
@@ -213,7 +213,8 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // The outcome is unknown if all three conditions hold:
 //   - At least one of c.async and c.onePhase is true now.
 //   - c.unanswered is true. So a copy of the request can still commit the transaction.
-//   - isRefusal reports false for the error. (After a refusal, every late copy would fail too.)
+//   - isRefusal(err) is false for the error of the prewrite. That helper recognizes the errors that
+//     would also make every late copy fail.
 //
 // Otherwise the outcome is rolledBack. If c.unanswered is true, c.rest must then have all keys of
 // the transaction, because a late copy of the request can still lock them.

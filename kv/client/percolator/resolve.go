@@ -21,7 +21,7 @@ import (
 
 // resolve handles the locks that have blocked a request, so that the caller can send the request
 // again. If the request is a read, *read describes it, and read.TS is its timestamp. If the request
-// is a write, *read is the zero value.
+// is a write, *read is the zero value. The argument named "attempt" counts the caller's attempts.
 //
 // If locks is empty, resolve returns nil and makes no call to the cluster. Otherwise:
 //  1. Get exactly one timestamp from the cluster. All status checks in step 3 use this timestamp as
@@ -30,8 +30,7 @@ import (
 //     transaction and the same kind.
 //  3. Take the groups in their order. For each group, make one status check, and act as the list
 //     below says. A transaction with two groups gets two checks.
-//  4. If at least one transaction still blocks the request, call Cluster.Wait once. Pass the
-//     argument attempt to Wait.
+//  4. If at least one transaction still blocks the request, call cluster.Wait(ctx, attempt) once.
 //
 // In step 3, the status of the group's transaction decides:
 //   - The transaction is committed: commit the locks of the group.

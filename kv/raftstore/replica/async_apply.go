@@ -125,7 +125,7 @@ func (r *Replica) StartApply() *ApplyTask {
 //
 // Otherwise the entries of the task now count as applied, just as if the loop had applied them:
 //   - For each entry of the task, in order, call proposalQueue.entryApplied on r.proposals. Pass
-//     the entry's result from r.queue.task.results. That call answers the proposer.
+//     the entry's result from r.queue.task.results. That call adds the proposer's answer to w.
 //   - Set r.applied to the position of the task's last entry.
 //   - Set r.inProgress.applied to the index of that entry. Raft will learn the applied index from
 //     this field.

@@ -44,7 +44,7 @@ type followerReads struct {
 //   - Set r.followerReads.asFollower to the current term.
 //
 // ReplicaRead doesn't answer the read. The method answerReads does that later, and needs no change
-// for followers. On a follower, its answers have the term 0.
+// for followers. (On a follower, that method puts the term 0 into each answer.)
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)
@@ -90,14 +90,14 @@ func (r *Replica) failFollowerReads(w *Work) {
 }
 
 // followersMayShow reports whether a follower could show clients newer data than this leader does.
-// The argument index is the applied index that readers on the leader see. Newer data comes from the
-// entries after that index.
+// The argument named "index" is the applied index that readers on the leader see. Newer data comes
+// from the entries after that index.
 //
 // The result is true if both conditions hold:
 //   - followerReads.asLeader is the current term. That field has the last term in which a follower
 //     asked this leader for a read index. Without such a request, no follower serves reads.
-//   - Raft's commit index is higher than the argument index. A follower can apply each committed
-//     entry before the leader does.
+//   - Raft's commit index is higher than "index". A follower can apply each committed entry before
+//     the leader does.
 //
 // While the result is true, the callers of this function give the readers on the leader no lease.
 // With a lease, a client could read a new value on a follower, and then an older value on the

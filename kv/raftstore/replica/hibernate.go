@@ -181,7 +181,9 @@ func (r *Replica) Wakes(m *Message) bool {
 //   - The argument named "silent" is the number of ticks since the last message from the leader's
 //     store.
 //
-// You may assume that at >= r.tickedAt, and that Wake runs before the peer processes anything else.
+// You may assume:
+//   - "at" is not earlier than r.tickedAt.
+//   - Wake runs before the peer processes anything else.
 //
 // The peer has missed some ticks while it hibernated:
 //

@@ -125,8 +125,8 @@ func (s *Store) wakeFollowers(storeID uint64) {
 }
 
 // heardFrom records that another store is alive, and checks whether that store has restarted. The
-// other store has sent msg, so its ID is msg.From.StoreID. [Store.remote] returns the record that
-// this store keeps about the other store. Below, that record is called rec.
+// other store is the sender of msg, and has the ID msg.From.StoreID. [Store.remote] returns the
+// record that this store keeps about the other store. Below, that record is called rec.
 //
 // You may assume that msg.Incarnation is not 0: msg is the heartbeat of a store, or a leader's last
 // append before hibernation.

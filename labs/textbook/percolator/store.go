@@ -13,10 +13,10 @@ import (
 )
 
 // Execute runs one request on a store. You choose the format of requests and replies.
-//   - snapshot is a snapshot of the store's engine.
-//   - request has the bytes that your transaction has passed to Cluster.Send.
-//   - reply has the bytes that Cluster.Send returns to your transaction.
-//   - writes is a batch that the store writes to its engine. The batch can be nil.
+//   - The argument "snapshot" shows the data in the store's engine.
+//   - The argument "request" has the bytes that your transaction has passed to Cluster.Send.
+//   - The result "reply" has the bytes that Cluster.Send returns to your transaction.
+//   - The result "writes" is a batch that the store writes to its engine. The batch can be nil.
 //
 // You may assume:
 //   - The store writes the batch atomically and durably. Only then does it send the reply, or
