@@ -343,7 +343,7 @@ func (r *raft) noteRemoval(next *membership) {
 //
 // The result has one progress for each id, in the order of members:
 //   - If r.leader.progress has a progress for the id, use that progress unchanged.
-//   - Otherwise use a new progress from newProgress, which already sets the field active to true.
+//   - Otherwise use a new progress from newProgress, also unchanged.
 func (r *raft) progressOf(members []uint64) []progress {
 	list := make([]progress, 0, len(members))
 	for _, id := range members {
@@ -380,8 +380,8 @@ func (r *raft) leaderAfterSwitch() {
 // The entry has the type EntryConfChange. Its data is the encoding of an empty ConfChange, which
 // means "leave the joint configuration".
 //
-// Append this entry even when the leader would refuse a client's proposal because of a limit. A
-// busy cluster must not stay in a joint configuration.
+// The limits for clients' proposals don't apply to this entry, because a busy cluster must not stay
+// in a joint configuration.
 func (r *raft) maybeLeaveJoint() {
 	if r.role != StateLeader || !r.members.autoLeave || r.leader.pendingConfIndex > r.log.applied {
 		return

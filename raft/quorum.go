@@ -34,8 +34,9 @@ func majorityValue(values, voters []uint64, value func(id uint64) uint64) uint64
 // c.outgoing, the list of the old voters. A majority of n nodes is n/2+1 nodes. If one of the two
 // lists is empty, only the other list counts.
 //
-// Example: the voters have the values 9, 7 and 4, so the result is 7. If there are also outgoing
-// voters with the values 9, 5 and 2, the result is 5.
+// Example: the voters have the values 9, 7 and 4. Two of the three have reached 7, so the result is
+// 7. Now add outgoing voters with the values 9, 5 and 2. Their majority has reached only 5, so the
+// result is 5.
 func (c *membership) quorumValue(value func(id uint64) uint64) uint64 {
 	var scratch [8]uint64 // avoids an allocation for clusters of the usual size
 	return min(majorityValue(scratch[:0], c.voters, value), majorityValue(scratch[:0], c.outgoing, value))

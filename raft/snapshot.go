@@ -135,8 +135,8 @@ func (l *raftLog) restore(s *Snapshot) {
 //
 // Otherwise p.state becomes ProgressProbe, and p.probeSent becomes true. So the next append waits
 // for a response to a heartbeat. p.next depends on status:
-//   - SnapshotFinish: the snapshot has arrived. p.next becomes p.pendingSnapshot+1, with the value
-//     that p.pendingSnapshot had before this call.
+//   - SnapshotFinish: the snapshot has arrived. p.next becomes p.pendingSnapshot+1. Read
+//     p.pendingSnapshot first, because a change of state resets that field to 0.
 //   - Any other status: p.next doesn't change. The entry at p.next is compacted, so the leader will
 //     send another snapshot.
 //

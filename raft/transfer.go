@@ -71,7 +71,7 @@ func (r *raft) transferring() bool {
 
 // maybeSendTimeoutNow tells the member p.id to campaign, with a MsgTimeoutNow ([raft.send]), if
 // both conditions hold:
-//   - p.id is the transferee.
+//   - p.id is the target of the leadership transfer, r.leader.transferee.
 //   - p.match == r.log.last(), so no voter will reject the transferee because of its log.
 //
 // You may assume that this node is the leader. Given code calls this function whenever p.match has

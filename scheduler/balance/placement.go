@@ -28,20 +28,21 @@ const tolerance = 0.02
 //
 // To find the better of two stores for a replica, use the first rule in which they differ:
 //  1. A store that is not lost is better than a lost store.
-//  2. A store is better if its location (zone and rack) has less in common with the locations of
-//     r's other replicas. [shared] measures how much is in common. The replica that moves or is
-//     removed is not one of the other replicas.
+//  2. The store with the lower result of [shared] is better. That number says how much the store's
+//     location (zone and rack) has in common with the locations of r's replicas. If you move or
+//     remove a replica, leave that replica out of the comparison.
 //  3. The store with the lower load is better. The load says how full a store is.
 //
 // A move takes a replica from its old store to a target. A move is allowed only if the target is
-// the better of the two stores. If rule 1 or rule 2 has decided, that is enough. If rule 3 has
-// decided, two more conditions must hold:
+// the better of the two stores. If the target is better by rule 1 or rule 2, that is enough. If the
+// target is better only by rule 3, two more conditions must hold:
 //   - The old store responds. A store that is silent now can come back.
 //   - After the move, the old store is still fuller than the target (staysFuller).
 //
 // To find the better of two moves, use the first rule in which they differ:
 //  1. A move away from a lost store is better.
-//  2. The move that lowers the result of [shared] more is better.
+//  2. The move with the greater difference ([shared] of the old store - [shared] of the target) is
+//     better.
 //  3. The move with the greater difference (load of the old store - load of the target) is better.
 //
 // A transfer gives the leadership to a follower that is ready to lead (see [stores.operator]).
@@ -55,9 +56,9 @@ const tolerance = 0.02
 // Now the decision. The result is nil if r's leader has sent no heartbeat yet (r.Term is 0), or if
 // the leader's store doesn't respond. Only a leader can execute an operator.
 //
-// Otherwise find the first of these five needs that r has, and return an operator for that need. If
-// that operator is not possible now, return nil, and don't go on to the next need.
-// [stores.operator] builds the operators for the needs 1 to 4.
+// Otherwise find the first of these five needs that r has, and return an operator for that need
+// (the last paragraph has one exception). If that operator is not possible now, return nil, and
+// don't go on to the next need. [stores.operator] builds the operators for the needs 1 to 4.
 //  1. r has a learner, left from an unfinished operator. If the learner's store is lost, remove the
 //     learner. Otherwise promote the learner.
 //  2. r has too many replicas: their number is > all.replicas. Remove the replica on the worst

@@ -187,7 +187,7 @@ func (r *Replica) logTooLong() bool {
 //     and ignore the member if lagsTooFar reports true.
 //  3. Let n be the minimum of r.applied.Index and the m of each remaining member.
 //  4. The result is n if n >= target and 8*(n - target) >= last - target. Otherwise the result is
-//     0: a compaction of less than one eighth of the entries is not worth its own log entry.
+//     0: a compaction must delete at least one eighth of the entries after target.
 //
 // Example: target is 20, last and r.applied.Index are 100, and no member is ignored. If the lowest
 // m is 60, the result is 60, because 8*40 >= 80. If the lowest m is 25, the result is 0, because

@@ -141,8 +141,9 @@ func checkHeader(header *snapshot.Header) error {
 // "taken" is the snapshot that raft has accepted, or nil. taken.Data is the name of a file. Below,
 // s is the element of r.install.received whose File is that name.
 //
-// Discard every element except s: add its File to w.Discards. If taken is nil, discard all
-// elements. In both cases r.install.received is empty afterwards.
+// To discard an element, add the element's File to w.Discards. If taken is nil, discard all
+// elements. Otherwise discard all elements except s. In both cases r.install.received is empty
+// afterwards.
 //
 // If taken is not nil, begin the installation of s:
 //   - Make sure that the region has a log (ensureLogExists). Then add the install record to w.Log

@@ -126,8 +126,8 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //  1. The entry is normal, and the ConfVer in the memberChange differs from a.region's ConfVer. The
 //     members have changed since the proposal. Nothing changes, and result is an
 //     EpochNotMatchError.
-//  2. You pass the ConfChange to raft (a.replica.node), and raft refuses it. Nothing changes, and
-//     result is raft's error.
+//  2. Raft refuses the ConfChange: a.replica.node.ApplyConfChange returns an error. Nothing
+//     changes, and result is that error.
 //  3. Otherwise raft has applied the ConfChange, and result is nil.
 //
 // In case 3 there is more to do:
@@ -139,8 +139,8 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //   - If this peer is no longer a member, mark it as removed ([Replica.detectRemoval]).
 //
 // To update a.region, add one to its ConfVer, and give it a new slice Peers. Don't modify the old
-// slice, because copies of the region share that slice. Changes[0] decides about the peer of the
-// memberChange:
+// slice, because copies of the region share that slice. Only the peer named in the memberChange is
+// affected:
 //   - If Changes[0] removes the peer, the new slice doesn't contain the peer.
 //   - Otherwise the new slice contains the peer exactly once, even if the peer was a member before.
 //
@@ -257,12 +257,13 @@ const removedReason = "the peer was removed from its region"
 // End the peer's activity:
 //   - Answer all pending requests with an error (FailPending, with removedReason as the reason).
 //   - Discard the received snapshots (discardSnapshots).
-//   - Append a View to w.Views. Set only its fields Region, Peer and Removed.
+//   - Tell readers that the peer is gone: append a View to w.Views. Set only its fields Region,
+//     Peer and Removed.
 //
 // Make these three changes to the data store, all in one batch of w.Data:
 //   - If the peer is Initialized, delete the data in its region's range ([Replica.deleteRange]).
-//     Otherwise delete no range: the peer has no data yet, and its range still covers all keys of
-//     the store.
+//     Otherwise delete no range: the peer has no data yet. Its range has no start and no end, so a
+//     deletion would destroy the data of other regions.
 //   - Delete the peer's applied position (appliedKey in engine.Meta).
 //   - Write the peer's Record with Tombstone set.
 //

@@ -210,11 +210,11 @@ func (s *appliedState) CheckMerging() error {
 // First check these two cases, in which nothing changes:
 //  1. c.Epoch differs from a.region.Epoch. result is an EpochNotMatchError with a.region. The
 //     source relies on this rule to know when a rollback is safe.
-//  2. This peer is no longer a member of the target (isMember). result is nil, although nothing was
-//     merged on this store.
+//  2. The target's peer, a.peer, is no longer a member of the target (isMember). result is nil,
+//     although nothing was merged on this store.
 //
-// Otherwise get the source's peer on this store from Config.Peer. You may assume that this peer
-// exists, and that readyToMerge is true for it. Prepare the merge in two steps:
+// Otherwise get the source's peer on this store from Config.Peer. You may assume that the source's
+// peer exists, and that readyToMerge is true for it. Prepare the merge in two steps:
 //  1. Freeze the source's peer: call its [appliedState.freeze] with c.Index. The call is necessary
 //     because that peer perhaps never gets the PrepareMerge. If freeze fails, return its error as
 //     err. freeze can raise the source's epoch, so read the source's region only after this step.
@@ -224,9 +224,10 @@ func (s *appliedState) CheckMerging() error {
 //   - The range covers the keys of both regions. The source can be on either side of the target.
 //   - The Version is max(the target's Version, the source's Version) + 1. So the merged region
 //     replaces both regions in every cache.
-//   - Merged is a new slice: the source's Merged, then the target's Merged, then the source's id.
-//     If that gives more than maxMerged ids, keep only the last maxMerged ids. Don't modify the old
-//     slices, because copies of the regions share them.
+//   - The field Merged lists the ids of the regions that were merged into a region. Give a.region a
+//     new slice: the source's Merged, then the target's Merged, then the source's id. If that gives
+//     more than maxMerged ids, keep only the last maxMerged ids. Don't modify the old slices,
+//     because copies of the regions share them.
 //
 // Example: the source has the id 7 and Merged [3], and the target has Merged [5]. Afterwards
 // a.region.Merged is [3, 5, 7].

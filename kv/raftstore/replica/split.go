@@ -171,7 +171,7 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 // the same index. The returned error is the answer for the proposer.
 //
 // First check these two cases, in which nothing changes:
-//  1. c.Epoch differs from a.region.Epoch. The error is an EpochNotMatchError with a.region.
+//  1. c.Epoch differs from a.region.Epoch. The error is an EpochNotMatchError with only a.region.
 //  2. The split is impossible. Return the error of checkSplit.
 //
 // Otherwise there is work for the old region, and for each new region. Put all the split's writes
@@ -182,7 +182,8 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 //   - Set a.region to the smaller region, so that the next entry applies to the smaller region.
 //   - Write the record of this peer with the smaller region (PutRecord).
 //   - Fail the pending reads (a.replica.reads), because their keys are perhaps in a new region now.
-//     Their error is an EpochNotMatchError with the smaller region.
+//     Their error is an EpochNotMatchError with only the smaller region. Given code in the store
+//     adds the neighbouring regions to each EpochNotMatchError.
 //   - Tell the followers at once that the split is committed (BroadcastCommit). A new region can
 //     elect a leader only when a quorum of its peers exists.
 //
@@ -191,8 +192,9 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 //  1. This peer, a.peer, was removed: it is not among the peers of the old region. Then there is no
 //     new peer. Delete the data in the new region's range ([Replica.deleteRange]), and do nothing
 //     else for that region. Don't write or delete its record.
-//  2. Config.Superseded reports true for the new peer. Do the same as in case 1. For example, the
-//     store has already removed the new peer, and must not create it again.
+//  2. Config.Superseded reports true for the new peer. Do the same as in case 1. This case can
+//     happen on a store that applies the split late. For example, a message has already created the
+//     new peer, and the store has removed that peer since then.
 //  3. Otherwise create the new peer.
 //
 // To create the new peer:
@@ -206,9 +208,6 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 // Example: the old peers 11, 12 and 13 are on the same stores as the peers 21, 22 and 23 of a new
 // region. a.conf has the voters 11 and 12, and the learner 13. The new ConfState has the voters 21
 // and 22, and the learner 23.
-//
-// Put only one region into each EpochNotMatchError. Given code in the store adds the neighbouring
-// regions.
 func (a *applier) applySplit(c *command.Split) error {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}

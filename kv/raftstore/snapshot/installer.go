@@ -67,7 +67,7 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 //     Add in.records only after Installer.read has returned the end chunk. Only then is the whole
 //     file verified.
 //
-// These rules limit the size of a batch:
+// in.limit is the size limit of a batch, in bytes. The rules are:
 //   - A batch that has no operation yet (no pair and no deletion) always takes the next pair, even
 //     if that pair is larger than in.limit. So no batch is empty.
 //   - Any other batch takes the next pair if the batch, with that pair, has at most in.limit bytes.

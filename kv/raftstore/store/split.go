@@ -91,9 +91,10 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 	return view
 }
 
-// createLog makes sure that the region regionID has a log. A split has created that region in this
-// turn. The region's peer can already exist on this store, and must then keep its term, its vote
-// and its entries.
+// createLog makes sure that the region regionID has a log. In this turn, the store has applied the
+// split that creates the region. Other stores can have applied the split earlier, so a message has
+// perhaps created the region's peer here already. Such a peer must keep its term, its vote and its
+// entries.
 //
 // Read the state of the region's log from Config.Log. If that fails, return the error. Then find
 // the peer's term and vote. The first case that fits applies:
