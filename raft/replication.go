@@ -274,10 +274,11 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 //
 // You may assume that this node is the leader of m.Term.
 //
-// An acknowledgement (m.Reject is false) proves that the two logs are equal up to m.Index:
+// An acknowledgement (m.Reject is false) proves that the two logs are equal up to m.Index. Take
+// these steps in order, so that each step sees the new values from the steps before it:
 //   - p.match becomes max(p.match, m.Index). If p.match has risen, the leader tries to commit more
 //     entries (maybeCommit).
-//   - p.next becomes max(p.next, p.match+1), with the new p.match.
+//   - p.next becomes max(p.next, p.match+1).
 //   - The appends that end at an index <= m.Index are no longer in flight. Remove them from
 //     p.inflights (inflights.freeTo).
 //   - In ProgressProbe, the state becomes ProgressReplicate if m.Index >= p.next-1.

@@ -222,9 +222,10 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // # If the prewrite has succeeded
 //
 // The first case that fits applies:
-//  1. A part had a OnePCCommitTS. The outcome is committed, at that timestamp. No key is locked.
-//  2. c.async is still true. The outcome is committed, at the greatest MinCommitTS of all parts.
-//     All keys are still locked.
+//  1. A part had a OnePCCommitTS. The outcome is committed, at that timestamp. The store has
+//     left no locks, so empty c.rest.
+//  2. c.async is still true. The outcome is committed, at c.minCommitTS. All keys are still locked,
+//     so c.rest has all keys.
 //  3. Otherwise all keys are locked, and the second phase follows.
 //
 // # The second phase
