@@ -56,30 +56,25 @@ func (r *raft) promotable() bool {
 // transfers leadership. If a quorum rejects its campaign, the node isn't needed (loseElection).
 func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.log.committed }
 
-// campaign begins a new election. The responses to an earlier campaign no longer count. The
-// argument force is true if the leader has asked this node to take over.
+// campaign begins a new election: the node takes a new role, asks the other voters, and counts its
+// own grant. The argument force is true if the leader has asked this node to take over.
 //
 // You may assume that this node is allowed to campaign.
 //
-// The node takes one of two roles:
-//   - If force is true or Config.DisablePreVote is true, the node becomes a candidate. The node
-//     enters the next term (enterTerm), and votes for itself. Its requests have the type MsgVote,
-//     and Force = force.
-//   - Otherwise the node becomes a pre-candidate, which only asks whether it would win. r.term and
-//     r.vote don't change. Its requests have the type MsgPreVote, and Term = r.term+1.
-//
-// In both roles:
-//   - The node knows no leader, and has a new election timeout.
-//   - r.candidate, which collects the responses of one campaign, is new.
-//   - Every other voter gets a request (members, isVoter). Index and LogTerm of the request are the
-//     index and the term of this node's last entry.
-//   - The requests must leave only after the write to disk (sendDeferred), because a crash must not
-//     undo the candidate's own vote.
-//   - The node counts as having granted its own request.
-//
-// If this node is the only voter, its own grant is a quorum, and the node wins within this call. A
-// candidate then becomes the leader. A pre-candidate first becomes a candidate in the next term,
-// and then the leader.
+// Take these steps in order:
+//  1. Forget the leader (r.lead), and draw a new election timeout. Set r.candidate, which collects
+//     the responses of one campaign, to a new value. Earlier responses then no longer count.
+//  2. Set r.role. If force or Config.DisablePreVote is true, become a candidate: enter the next
+//     term (enterTerm), and vote for this node (r.vote). Otherwise become a pre-candidate, which
+//     only asks whether it would win: don't change r.term and r.vote.
+//  3. Send a request to every other voter (members, isVoter). A candidate sends a MsgVote with
+//     Force = force. A pre-candidate sends a MsgPreVote with Term = r.term+1. In both, Index and
+//     LogTerm are the index and the term of this node's last entry. Use sendDeferred, which waits
+//     for the write to disk: a crash must not undo the candidate's own vote.
+//  4. Record in r.candidate that this node has granted its own request. If this node is the only
+//     voter, that grant is a quorum, and the node must win within this call. A candidate then
+//     becomes the leader. A pre-candidate first becomes a candidate in the next term, and then the
+//     leader.
 func (r *raft) campaign(force bool) {
 	if force || r.cfg.DisablePreVote {
 		r.becomeCandidate()
@@ -134,41 +129,38 @@ func (r *raft) heardFromLeader() bool { return r.role == StateLeader || r.now < 
 // followers would ignore all candidates. So DisableCheckQuorum turns stickiness off too.
 func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.heardFromLeader() }
 
-// handleVote decides whether this node grants a request for a vote, and answers the request. A
-// MsgVote gets a MsgVoteResp, and a MsgPreVote gets a MsgPreVoteResp. Send the response with
-// sendDeferred, which waits for the write to disk: a crash must not undo a vote.
+// handleVote grants or rejects the request m, a MsgPreVote or a MsgVote, and answers it. It first
+// compares the logs. The rest depends on the type of m.
 //
-// You may assume that m.Term == r.term for a MsgVote, and m.Term >= r.term for a MsgPreVote.
-//
-// Both kinds of request are rejected if the candidate's log is not up to date. Such a log could
-// lack committed entries (§5.4.1). To decide, compare the last entries of the two logs. The
-// candidate's log is up to date in two cases:
+// The candidate's log is up to date if one of these conditions holds. Any other log could lack
+// committed entries (§5.4.1).
 //   - The candidate's last entry has a higher term: m.LogTerm > r.log.lastTerm.
 //   - The terms are equal, and the candidate's log is at least as long: m.Index >= r.log.last().
 //
-// For a MsgVote with an up-to-date log, r.vote decides. A node has one vote per term, so that a
-// term has at most one leader (§5.2):
-//   - The node has voted for m.From: grant again. The first response was perhaps lost.
-//   - The node has voted for another node, or for itself: reject.
-//   - The node has not voted, and knows no leader of this term: grant.
-//   - The node has not voted, but knows a leader of this term: you can grant or reject. The
-//     candidate can't win anyway.
-//
-// A granted MsgVote sets r.vote to m.From, and restarts the election timer: r.electionElapsed
-// becomes 0. A rejected MsgVote does neither.
-//
-// A MsgPreVote changes no state. The node grants a MsgPreVote if all these conditions hold:
+// For a MsgPreVote, change no state. You may assume that m.Term >= r.term. Grant the request if all
+// these conditions hold, and otherwise reject it:
 //   - The candidate's log is up to date.
 //   - m.Term > r.term.
 //   - heardFromLeader reports false: this node knows of no leader that is alive.
 //
-// The Term of the MsgPreVoteResp depends on the decision:
+// Answer with a MsgPreVoteResp (sendDeferred). Its Term depends on the decision:
 //   - For a grant, Term is m.Term.
-//   - For a rejection, Term is max(r.term, m.Term-1). The sender of a MsgPreVote is still in the
-//     term m.Term-1, and would ignore a response with a lower term.
+//   - For a rejection, Term is max(r.term, m.Term-1). The candidate is still in the term m.Term-1,
+//     and would ignore a response with a lower term. Example: m.Term is 6. If r.term is 8, the
+//     rejection has Term 8. If r.term is 3, the rejection has Term 5.
 //
-// Example: a MsgPreVote with Term 6 is rejected. If r.term is 8, the response has Term 8. If r.term
-// is 3, the response has Term 5.
+// For a MsgVote, you may assume that m.Term == r.term. A node has one vote per term, r.vote, so
+// that a term has at most one leader (§5.2). The first case that fits applies:
+//  1. The candidate's log is not up to date: reject.
+//  2. This node has voted for m.From: grant again. The first response was perhaps lost.
+//  3. This node has voted for another node, or for itself: reject.
+//  4. This node has not voted, and knows no leader of this term: grant.
+//  5. This node has not voted, but knows a leader of this term: you can grant or reject. The
+//     candidate can't win anyway.
+//
+// Only for a grant, set r.vote to m.From, and set r.electionElapsed to 0 to restart the election
+// timer. After a grant or a rejection, answer with a MsgVoteResp. Use sendDeferred, which waits for
+// the write to disk: a crash must not undo a vote.
 func (r *raft) handleVote(m *Message) {
 	grant := r.log.upToDate(m.Index, m.LogTerm)
 	if m.Type == MsgPreVote {
@@ -244,29 +236,26 @@ func (r *raft) recordVote(id uint64, granted bool) {
 }
 
 // countVotes ends the campaign if the responses in r.candidate decide the election. Code outside
-// this file also calls countVotes, when the set of voters has changed. Use hasQuorum to test
-// whether a set of nodes is a quorum.
+// this file also calls countVotes, when the set of voters has changed.
 //
 // You may assume that this node is a candidate or a pre-candidate.
 //
-// There are four cases:
-//   - This node is a pre-candidate, and a quorum has granted its request. The node begins the real
-//     election: it becomes a candidate of the next term, votes for itself, and asks for votes with
+// Use hasQuorum to test whether a set of nodes is a quorum. For example, with 4 voters, 3 grants
+// win the election, and 2 rejections lose the election. Exactly one of these cases applies:
+//   - No quorum can grant the request any more, even if all missing responses are grants. The node
+//     has lost: call loseElection.
+//   - No quorum has granted the request yet, but a quorum is still possible. Change nothing.
+//   - A quorum has granted the request, and this node is a pre-candidate. Begin the real election:
+//     become a candidate of the next term, vote for this node, and ask for votes with
 //     Force = false.
-//   - This node is a candidate, and a quorum has granted its request. The node becomes the leader
-//     of r.term.
-//   - No quorum is possible any more, even if all missing responses are grants. The node has lost
-//     (loseElection).
-//   - Otherwise nothing changes.
+//   - A quorum has granted the request, and this node is a candidate. Become the leader of r.term.
 //
-// When the node has become the leader:
-//   - The timers are reset (enterTerm, with the present term), and r.candidate is nil.
-//   - r.role is StateLeader, r.lead is r.id, and r.leader has the state of a new leader
+// To become the leader, take these steps in order:
+//  1. Reset the timers (enterTerm, with the present term), and set r.candidate to nil.
+//  2. Set r.role to StateLeader and r.lead to r.id. Give r.leader the state of a new leader
 //     (initLeader).
-//   - The log ends with a new, empty entry (appendEntry). Entries of earlier terms will be
-//     committed together with this entry (§5.4.2, §8).
-//
-// Example: with 4 voters, 3 grants win the election, and 2 rejections lose the election.
+//  3. Append an empty entry to the log (appendEntry). Entries of earlier terms will be committed
+//     together with this entry (§5.4.2, §8).
 func (r *raft) countVotes() {
 	switch r.members.tally(r.candidate.votes) {
 	case voteWon:

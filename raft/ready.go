@@ -99,46 +99,42 @@ func (r *raft) outputDue() bool {
 	return false
 }
 
-// Ready returns the work that is new since the last Ready. No piece of work is returned twice. The
-// result has these fields:
+// Ready returns the work that is new since the last Ready. No piece of work is returned twice.
+// Ready first takes the steps that can fail, then fills the result, and last records the write.
+//
+// If the caller has not called Advance for the previous Ready, panic with ErrReadyTwice.
+//
+// Storage can fail in the first two steps. If it does, return the wrapped error. No work may be
+// lost then: the next call must return all the work.
+//  1. Call buildOutput. It adds messages to the outbox, where the node collects its output.
+//  2. Read the entries to apply: the entries after the index log.applying, up to and including the
+//     index that applyLimit returns. Config.MaxApplyBytes limits their total size in one Ready.
+//
+// Then fill the result. The caller owns it, and can add elements to its slices with Go's append.
+// That must not change the node, so a slice that shares an array with the node must have no spare
+// capacity. Share entries with the log, and don't copy them (U3 in unstable.go). Set these fields:
+//   - CommittedEntries: the entries to apply. If there are any, set log.applying to the index of
+//     the last one. Also pass them to releaseUncommitted, which lowers a leader's count of
+//     uncommitted bytes.
 //   - Number: 1 for the first Ready, 2 for the second, and so on.
-//   - HardState: set only if the hard state differs from rn.lastHard. rn.lastHard then becomes the
-//     new hard state.
-//   - SoftState: set only if the soft state (the node's leader and role) differs from rn.lastSoft.
-//     rn.lastSoft then becomes the new soft state.
+//   - SoftState: only if the soft state (the node's leader and role) differs from rn.lastSoft. Then
+//     also store the new soft state in rn.lastSoft.
 //   - Entries and Snapshot: the entries and the snapshot of the log's unstable part, which is not
 //     on disk yet. Leave out what an earlier Ready has returned.
-//   - MustSync: true if the result has a new term, a new vote, entries to write, or a snapshot.
-//   - Messages and ReadStates: the contents of the outbox, where the node collects its output. Call
-//     buildOutput first, which adds messages to the outbox. The outbox is empty afterwards.
-//   - CommittedEntries: the entries after the index log.applying, up to and including the index
-//     that applyLimit returns. Config.MaxApplyBytes limits their total size in one Ready.
+//   - MustSync: true if the result has Entries or a Snapshot, or if the node's term or vote differs
+//     from the one in rn.lastHard.
+//   - HardState: only if the hard state differs from rn.lastHard. Then also store the new hard
+//     state in rn.lastHard.
+//   - ReadStates: the read states in the outbox. Remove them from the outbox.
+//   - Messages: the list outbox.immediate, followed by the list outbox.deferred. Empty both lists.
+//   - Ready.immediate: how many messages at the start of Messages can leave before the write to
+//     disk. Use 0 if Config.SequentialAppend is set, or if durableTerm != term. (In the second case
+//     the term is not on disk yet. If messages left now, the node could lead the same term a second
+//     time after a crash.) Otherwise use the number of messages that came from outbox.immediate.
 //
-// If the result has CommittedEntries:
-//   - log.applying becomes the index of the last of these entries.
-//   - Pass CommittedEntries to releaseUncommitted, which lowers a leader's count of uncommitted
-//     bytes.
-//
-// The caller owns the result, and is allowed to add elements to its slices with Go's append. Adding
-// elements must not change the node. The entries are shared with the log, not copied (U3 in
-// unstable.go). So a slice that shares an array with the node must have no spare capacity.
-//
-// The outbox has two lists of messages. Ready.Messages is the list outbox.immediate, followed by
-// the list outbox.deferred. The field Ready.immediate is a number: this many messages at the start
-// of Ready.Messages can leave before the write to disk. The number is:
-//   - 0 if durableTerm != term, which means that the term is not on disk yet. If messages left now,
-//     the node could lead the same term a second time after a crash.
-//   - 0 if Config.SequentialAppend is set.
-//   - Otherwise the number of messages from outbox.immediate.
-//
-// Each Ready also adds one record to log.writes. The record says what the caller will write for
-// this Ready. The node's state can change during the write, so the node later needs the record to
-// know what has become durable.
-//
-// There are two failures:
-//   - If the caller has not called Advance for the previous Ready, Ready panics with ErrReadyTwice.
-//   - If Storage fails, Ready returns the wrapped error. No work is lost: the next call returns all
-//     the work.
+// Last, add one record to log.writes. The record says what the caller will write for this Ready.
+// The node's state can change during the write, so the node later needs the record to know what has
+// become durable.
 func (rn *RawNode) Ready() (Ready, error) {
 	if rn.outstanding {
 		panic(ErrReadyTwice)

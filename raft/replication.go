@@ -70,34 +70,38 @@ func (r *raft) sendAppends() error {
 }
 
 // sendAppend sends one MsgApp to the follower p.id. The argument p is what the leader knows about
-// that follower. sendAppend records in p what was sent.
+// that follower. sendAppend reads from the log, sends the message, and records in p what was sent.
 //
 // You may assume that this node is the leader, and that the caller has decided to send an append
 // now.
 //
-// The message can leave before the leader's write to disk ([raft.send]). Its fields are:
-//   - Entries: the entries from p.next up to and including r.log.last(), limited by
-//     Config.MaxMessageBytes (raftLog.slice). There are none if p.next > r.log.last().
+// First read two things from the log:
+//   - The term of entry p.next-1.
+//   - The entries from p.next up to and including r.log.last(), limited by Config.MaxMessageBytes
+//     (raftLog.slice). There are none if p.next > r.log.last().
+//
+// If one of these reads fails, send no MsgApp:
+//   - If the error is ErrCompacted, the follower needs a snapshot instead. Return the result of
+//     sendSnapshot.
+//   - Return any other error of Storage.
+//
+// Then send the MsgApp with [raft.send], because it can leave before the leader's write to disk.
+// Its fields are:
 //   - Index and LogTerm: the index and the term of entry p.next-1. With these two fields the
 //     follower checks that the logs are equal up to that entry (§5.3).
+//   - Entries: the entries that you have read.
 //   - Commit: the leader's commit index.
 //   - Context: r.leader.reads.round. The leader numbers its rounds of heartbeats for reads (stage
 //     2bc).
 //
-// What changes in p depends on p.state:
-//   - ProgressProbe: p.next is a guess, and doesn't change. p.probeSent becomes true, so that the
+// Last, update p. One of these cases applies, depending on p.state:
+//   - ProgressProbe: don't change p.next, which is a guess. Set p.probeSent to true, so that the
 //     leader waits for a response before the next append.
-//   - ProgressReplicate, and the append has entries: p.next becomes the index after the last sent
+//   - ProgressReplicate, and the append has entries: set p.next to the index after the last sent
 //     entry. Add the append to p.inflights, the list of the appends that are not acknowledged yet.
 //     inflights.add takes the index of the last sent entry, and the size of the sent entries
 //     (totalBytes).
-//   - ProgressReplicate, and the append has no entries: nothing changes.
-//
-// sendAppend reads Entries and LogTerm from the log. If one of these reads fails, it sends no
-// MsgApp:
-//   - If the error is ErrCompacted, the follower needs a snapshot instead. Return the result of
-//     sendSnapshot.
-//   - Return any other error of Storage.
+//   - ProgressReplicate, and the append has no entries: change nothing.
 func (r *raft) sendAppend(p *progress) error {
 	prev := p.next - 1
 	prevTerm, err := r.log.term(prev)
@@ -131,43 +135,41 @@ func (p *progress) sent(entries []Entry) {
 	}
 }
 
-// handleAppend is the follower's side of AppendEntries (figure 2). It answers m with one
-// MsgAppResp.
+// handleAppend is the follower's side of AppendEntries (figure 2). It rejects or accepts the append
+// m, and answers with one MsgAppResp. If any read of Storage fails, it sends nothing and returns
+// the error.
 //
 // You may assume that m comes from the leader of r.term.
 //
-// One shortcut is optional. If m.Index < r.log.committed, the follower can skip all the steps
-// below, and only acknowledge r.log.committed. Committed entries are equal in both logs.
+// You can begin with an optional shortcut: if m.Index < r.log.committed, only acknowledge
+// r.log.committed, and return. Committed entries are equal in both logs.
 //
-// m.Index and m.LogTerm describe the leader's entry just before m.Entries. The follower accepts the
-// append if its log matches at m.Index ([raftLog.matches]), and otherwise rejects the append. The
-// log matches in two cases:
+// m.Index and m.LogTerm describe the leader's entry just before m.Entries. Check whether the
+// follower's log matches at m.Index ([raftLog.matches]). It matches if one of these conditions
+// holds:
 //   - The log has an entry with the index m.Index and the term m.LogTerm.
 //   - The entry at m.Index is compacted (deleted from the log), and its term is no longer known.
 //     Such an entry was committed, so the leader has the same entry.
 //
-// When the follower accepts, let end = m.Index + len(m.Entries):
-//   - Two entries conflict if they have the same index but different terms. Remove the first entry
-//     of the log that conflicts with an entry of m, and all later entries ([unstable.truncate]).
-//   - Without a conflict, remove nothing. m can be an old message, and the log can have correct
-//     entries after end.
-//   - Then append the entries of m that the log doesn't have ([raftLog.push]).
-//   - The commit index rises to min(m.Commit, end) (commitTo).
-//   - The follower acknowledges the index end (ackAppend), even if its log is longer. The entries
-//     after end could be from another leader.
-//
-// When the follower rejects, it tells the leader where the two logs can still be equal. So the
-// leader can skip whole terms (end of §5.3). Let term(k) be the term of the follower's entry k.
-// Start at k = min(m.Index, r.log.last()). Lower k until term(k) <= m.LogTerm, or until term(k) is
-// unknown because of compaction. The response (sendDeferred) has these fields:
-//   - Reject = true, Index = m.Index, and Context = m.Context.
-//   - Hint = k.
-//   - LogTerm = term(k), or 0 if term(k) is unknown.
+// If the log doesn't match, reject the append in two steps:
+//  1. Find k, the last index at which the two logs can still be equal. With k, the leader can skip
+//     whole terms (end of §5.3). Let term(k) be the term of the follower's entry k. Start at
+//     k = min(m.Index, r.log.last()). Lower k until term(k) <= m.LogTerm, or until term(k) is
+//     unknown because of compaction.
+//  2. Send the response (sendDeferred) with Reject = true, Index = m.Index, Context = m.Context and
+//     Hint = k. Its LogTerm is term(k), or 0 if term(k) is unknown.
 //
 // Example: the follower's entries 1 to 5 have the terms 1 1 2 4 4. m has Index 5 and LogTerm 3.
 // Entry 3 is the last entry with a term <= 3, so the rejection has Hint 3 and LogTerm 2.
 //
-// After an error of Storage, handleAppend sends nothing and returns the error.
+// If the log matches at m.Index, accept the append. Take these steps in order:
+//  1. Find the first conflict: an entry of the log that has the same index as an entry of m, but a
+//     different term. Remove that entry and all later entries ([unstable.truncate]). Without a
+//     conflict, remove nothing: m can be old, and the log can have correct entries after m.Entries.
+//  2. Append the entries of m that the log doesn't have ([raftLog.push]).
+//  3. Let end = m.Index + len(m.Entries). Raise the commit index to min(m.Commit, end) (commitTo).
+//  4. Acknowledge the index end (ackAppend), even if the log is longer. The entries after end could
+//     be from another leader.
 func (r *raft) handleAppend(m *Message) error {
 	if m.Index < r.log.committed {
 		r.ackAppend(m, r.log.committed)
@@ -268,41 +270,41 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 	}
 }
 
-// handleAppendResp updates p, the progress of the follower that has sent the MsgAppResp m.
-// Responses can arrive late, twice or out of order. Even then p.match must never fall, and p.next
-// must stay > p.match (invariant P1 in progress.go). To change p.state, call [progress.become].
+// handleAppendResp updates p, the progress of the follower that has sent the MsgAppResp m. The
+// response is an acknowledgement or a rejection, and can arrive late, twice or out of order. Even
+// then p.match must never fall, and p.next must stay > p.match (invariant P1 in progress.go).
 //
 // You may assume that this node is the leader of m.Term.
 //
 // An acknowledgement (m.Reject is false) proves that the two logs are equal up to m.Index. Take
-// these steps in order, so that each step sees the new values from the steps before it:
-//   - p.match becomes max(p.match, m.Index). If p.match has risen, the leader tries to commit more
-//     entries (maybeCommit).
-//   - p.next becomes max(p.next, p.match+1).
-//   - The appends that end at an index <= m.Index are no longer in flight. Remove them from
-//     p.inflights (inflights.freeTo).
-//   - In ProgressProbe, the state becomes ProgressReplicate if m.Index >= p.next-1.
-//   - In ProgressSnapshot, the state becomes ProgressReplicate if p.match >= p.pendingSnapshot, the
-//     index of the snapshot for this follower.
+// these steps in order:
+//  1. Set p.match = max(p.match, m.Index). If p.match has risen, try to commit more entries
+//     (maybeCommit).
+//  2. Set p.next = max(p.next, p.match+1), with the new p.match.
+//  3. Remove the appends that end at an index <= m.Index from p.inflights (inflights.freeTo). They
+//     are no longer in flight.
+//  4. If p.state is ProgressProbe and m.Index >= p.next-1, with the new p.next, change to
+//     ProgressReplicate ([progress.become]).
+//  5. If p.state is ProgressSnapshot and the new p.match is >= p.pendingSnapshot, change to
+//     ProgressReplicate. p.pendingSnapshot is the index of the snapshot for this follower.
 //
-// A rejection (m.Reject is true) says that the follower lacks the leader's entry m.Index. In each
-// of these cases the rejection is out of date, and changes nothing:
+// A rejection (m.Reject is true) says that the follower lacks the leader's entry m.Index. If one of
+// these conditions holds, the rejection is out of date, so change nothing:
 //   - m.Index <= p.match.
-//   - The state is ProgressProbe, and m.Index != p.next-1. So m doesn't answer the present probe.
-//   - The state is ProgressSnapshot.
+//   - p.state is ProgressProbe, and m.Index != p.next-1. So m doesn't answer the present probe.
+//   - p.state is ProgressSnapshot.
 //
-// Any other rejection sets the state to ProgressProbe, and lowers p.next in two steps:
+// For any other rejection, take these steps in order:
 //  1. Find k, the last index at which the two logs can still be equal. Let term(k) be the term of
 //     the leader's entry k. Start at k = min(m.Hint, r.log.last()). Lower k until
 //     term(k) <= m.LogTerm, or until term(k) is unknown because the entry is compacted (deleted
-//     from the log).
-//  2. Set p.next = max(p.match+1, min(m.Index, k+1)).
+//     from the log). If Storage fails, return its error.
+//  2. Change to ProgressProbe ([progress.become]).
+//  3. Lower p.next to max(p.match+1, min(m.Index, k+1)).
 //
 // Example: the leader's entries 1 to 5 have the terms 1 1 4 4 5, and p.match is 0. A rejection has
 // Index 5, Hint 4 and LogTerm 2. Entry 2 is the last entry with a term <= 2, so k is 2, and p.next
 // becomes 3.
-//
-// handleAppendResp returns the errors of Storage.
 func (r *raft) handleAppendResp(p *progress, m *Message) error {
 	if m.Reject {
 		return r.handleRejection(p, m)

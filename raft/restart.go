@@ -8,28 +8,24 @@ import "fmt"
 // stored hard state. The argument applied is the index of the last entry that the application has
 // applied.
 //
-// Let F be storage's FirstIndex, and L be storage's LastIndex. The entries with an index < F are in
-// the snapshot, so the application has them already, and must not apply them again. Let
-// n = max(applied, F-1). The result has these fields:
+// If any read of storage fails, return an error that wraps the error of storage and says which read
+// failed.
 //
-//	applied        n
-//	applying       n
-//	committed      max(hard.Commit, n)
-//	lastConfIndex  L
+// Read F, storage's FirstIndex, and L, storage's LastIndex. If hard.Commit > L, or if the argument
+// applied is > L, return ErrBadConfig. No crash can cause such a state.
+//
+// Let n be the maximum of the argument applied and F-1. The application has the entries up to F-1
+// from the snapshot, and must not apply them again. Set these fields of the result:
+//   - applied and applying: n.
+//   - committed: max(hard.Commit, n). hard.Commit can be lower than n, because the caller doesn't
+//     always sync a new commit index.
+//   - lastConfIndex: L. This field is an upper bound for the index of the last configuration
+//     change, so don't search the log for that change.
+//   - The other fields: set them so that the invariants in the comments of the types raftLog and
+//     unstable hold. All entries are durable, so the log's unstable part has no entries.
 //
 // Example: F is 6, the argument applied is 0, and hard.Commit is 3. Then n is 5, and the fields
 // applied, applying and committed are all 5.
-//
-// hard.Commit can be lower than n, because the caller doesn't always sync a new commit index.
-// lastConfIndex is an upper bound for the index of the last configuration change. newRaftLog
-// doesn't search the log for that change, so the bound is L.
-//
-// All entries are durable, so the log's unstable part has no entries. Set the other fields so that
-// the invariants in the comments of the types raftLog and unstable hold.
-//
-// The errors are:
-//   - If storage fails, an error that wraps the error of storage and says which read failed.
-//   - ErrBadConfig if hard.Commit > L or applied > L. No crash can cause such a state.
 func newRaftLog(storage Storage, hard HardState, applied uint64) (raftLog, error) {
 	first, err := storage.FirstIndex()
 	if err != nil {

@@ -11,22 +11,21 @@ import (
 //
 // You may assume that this node is the leader, and that the follower needs a compacted entry.
 //
-// The first case that fits applies:
-//  1. p.active is false: the follower has not responded lately. Pause the follower: p.state becomes
-//     ProgressProbe, and p.probeSent becomes true. Send nothing, and return nil. Don't even ask
-//     Storage for a snapshot, because a snapshot is expensive.
-//  2. Storage.Snapshot returns ErrSnapshotTemporarilyUnavailable: the snapshot is not ready yet.
-//     Pause the follower as in case 1, send nothing, and return nil.
-//  3. Storage.Snapshot returns any other error. Change nothing, and return the error.
-//  4. The index of the snapshot is below p.next, so the snapshot doesn't cover the entry that the
+// If p.active is false, the follower has not responded lately. Don't even ask Storage for a
+// snapshot, because a snapshot is expensive. Send nothing, pause the follower, and return nil. To
+// pause the follower, change p.state to ProgressProbe, and then set p.probeSent to true. The leader
+// tries again at the follower's next response to a heartbeat.
+//
+// If p.active is true, call Storage.Snapshot. The first case that fits applies:
+//  1. The error is ErrSnapshotTemporarilyUnavailable: the snapshot is not ready yet. Send nothing,
+//     pause the follower, and return nil.
+//  2. There is any other error. Change nothing, and return the error.
+//  3. The index of the snapshot is below p.next, so the snapshot doesn't cover the entry that the
 //     follower needs. Change nothing, and return an error.
-//  5. Otherwise send the snapshot in a MsgSnap. Use [raft.send], because the message doesn't have
-//     to wait until this node's state is durable.
-//
-// After the cases 1 and 2, the leader tries again at the follower's next response to a heartbeat.
-//
-// After case 5, p.state is ProgressSnapshot, and p.pendingSnapshot is the index of the snapshot. In
-// this state the leader sends the follower no appends.
+//  4. Otherwise send the snapshot in a MsgSnap. Use [raft.send], because the message doesn't have
+//     to wait until this node's state is durable. Change p.state to ProgressSnapshot, in which the
+//     leader sends the follower no appends. Then set p.pendingSnapshot to the index of the
+//     snapshot.
 func (r *raft) sendSnapshot(p *progress) error {
 	if !p.active {
 		p.probeAfterSnapshot(false)
@@ -63,37 +62,36 @@ func (m *Message) checkSnapshot() error {
 	return nil
 }
 
-// handleSnapshot is the follower's side of a MsgSnap. The message can arrive late or twice, and
-// must not take the follower back to an older state. Below, meta is m.Snapshot.Metadata.
+// handleSnapshot is the follower's side of a MsgSnap. It decides whether the snapshot replaces the
+// log, and then answers. The message can arrive late or twice, and must not take the follower back
+// to an older state.
 //
 // You may assume that m comes from the leader of r.term, and that the snapshot is valid.
 //
-// The first case that fits applies:
-//  1. meta.Index <= r.log.committed. The snapshot has nothing new, and the node's state doesn't
-//     change.
-//  2. The log has an entry with meta.Index and meta.Term ([raftLog.matches]). The commit index
-//     becomes meta.Index. All entries stay, because the follower has perhaps acknowledged the
-//     entries after meta.Index.
-//  3. Otherwise the snapshot replaces the log.
+// Let meta be m.Snapshot.Metadata. The first case that fits applies:
+//  1. meta.Index <= r.log.committed. The snapshot has nothing new, so change no state.
+//  2. The log has an entry with meta.Index and meta.Term ([raftLog.matches]). Raise the commit
+//     index to meta.Index. Keep all entries, because the follower has perhaps acknowledged the
+//     entries after meta.Index. (If Storage fails in this check, change nothing, send nothing, and
+//     return the error.)
+//  3. Otherwise replace the log by the snapshot.
 //
-// After case 3:
-//   - The log has no entries. Its last index is meta.Index, and its last term is meta.Term.
-//   - r.log.committed and r.log.applying are meta.Index. r.log.applied doesn't change.
-//   - The snapshot is pending: it is in the log's unstable part, and no Ready has returned it yet.
-//     The next Ready returns the snapshot, and none of the old entries.
-//   - r.log.writes, the list of unfinished writes, is empty. A write that began before the snapshot
-//     arrived contains entries of the old log. When such a write ends, it must mark nothing as
-//     durable.
-//   - meta.ConfState is the node's configuration (newMembership, switchToConfig), even if this node
-//     is not a member of that configuration.
-//   - The pending snapshot has its own copy of the metadata (ConfState.clone), because other nodes
-//     can share m. The snapshot's Data needs no copy.
+// To replace the log, make all these changes:
+//   - Remove all entries. The log's last index must then be meta.Index, and its last term
+//     meta.Term.
+//   - Set r.log.committed and r.log.applying to meta.Index. Don't change r.log.applied.
+//   - Copy the snapshot with its metadata (ConfState.clone), because other nodes can share m. The
+//     snapshot's Data needs no copy.
+//   - Put the copy into the log's unstable part, as a pending snapshot that no Ready has returned
+//     yet. The next Ready must return the snapshot, and none of the old entries.
+//   - Empty r.log.writes, the list of unfinished writes. These writes contain entries of the old
+//     log, so they must mark nothing as durable when they end.
+//   - Make meta.ConfState the node's configuration (newMembership, switchToConfig), even if this
+//     node is not a member of that configuration.
 //
-// In all three cases the follower answers with a MsgAppResp that must leave only after the write to
-// disk (sendDeferred). The Index of the response is r.log.committed at the end of this call: the
-// two logs are equal up to that index.
-//
-// If Storage fails, handleSnapshot returns the error, changes nothing and sends nothing.
+// At the end, whether or not you have replaced the log, answer with a MsgAppResp. Its Index is
+// r.log.committed as it is now: the two logs are equal up to that index. The response must leave
+// only after the write to disk (sendDeferred).
 func (r *raft) handleSnapshot(m *Message) error {
 	meta := m.Snapshot.Metadata
 	if meta.Index > r.log.committed {
@@ -123,24 +121,21 @@ func (l *raftLog) restore(s *Snapshot) {
 	l.lastTerm = s.Metadata.Term
 }
 
-// reportSnapshot handles the transport's report about a snapshot that this node has sent to a
-// member. The argument id identifies that member. The argument status says whether the snapshot has
-// arrived. Without the report, the leader would wait forever for a lost snapshot. Below, p is the
-// progress of that member.
+// reportSnapshot handles the transport's report about a snapshot that this node has sent to the
+// node id. Without the report, the leader would wait forever for a lost snapshot.
 //
-// In each of these cases nothing changes:
+// Change nothing if one of these conditions holds:
 //   - This node is not the leader.
 //   - id is not a member.
-//   - p.state is not ProgressSnapshot.
+//   - The state in the member's progress is not ProgressSnapshot.
 //
-// Otherwise p.state becomes ProgressProbe, and p.probeSent becomes true. So the next append waits
-// for a response to a heartbeat. p.next depends on status:
-//   - SnapshotFinish: the snapshot has arrived. p.next becomes p.pendingSnapshot+1. Read
-//     p.pendingSnapshot first, because a change of state resets that field to 0.
-//   - Any other status: p.next doesn't change. The entry at p.next is compacted, so the leader will
-//     send another snapshot.
-//
-// p.match never changes here, because the member perhaps has not installed the snapshot yet.
+// Otherwise let p be the member's progress. Don't change p.match, because the member perhaps has
+// not installed the snapshot yet. Take these steps in order:
+//  1. If status is SnapshotFinish, the snapshot has arrived: set p.next to p.pendingSnapshot+1. For
+//     any other status, don't change p.next. The entry at p.next is then compacted, so the leader
+//     will send another snapshot.
+//  2. Change p.state to ProgressProbe. A change of state resets p.pendingSnapshot to 0.
+//  3. Set p.probeSent to true, so that the next append waits for a response to a heartbeat.
 func (r *raft) reportSnapshot(id uint64, status SnapshotStatus) {
 	if r.role != StateLeader {
 		return

@@ -38,25 +38,26 @@ func (o ScanOptions) bounds() (lower, upper []byte) {
 	return o.Start, o.End
 }
 
-// Scan returns the pairs of the range that options describes, in the direction of the scan. If the
-// range has more than options.Limit pairs, Scan returns only the first options.Limit pairs.
-//   - A pair that has expired is skipped, and doesn't count for the limit. The argument now is the
-//     present time, in seconds.
-//   - The returned keys and values are copies. With options.KeyOnly every value is nil.
-//   - With options.Limit 0, Scan returns no pairs.
-//   - After Scan has collected the last pair that the limit allows, the snapshot's iterator must
-//     not move to another pair.
+// Scan returns the pairs of the range that options describes, in the direction of the scan. It
+// first checks options, and then collects the pairs. After an error there is no result.
 //
-// The total size of the returned pairs has a limit, too. Collect the pairs with [result.add], which
-// checks the size.
+// Get the lower and the upper bound of the range (ScanOptions.bounds). Return an error in each of
+// these cases:
+//   - A bound is longer than MaxBoundSize: ErrKeyTooLarge.
+//   - The lower bound is above the upper bound: ErrInvertedRange. An empty upper bound means that
+//     the range has no upper end, and is always valid.
+//   - options.Limit > MaxScanLimit: ErrBadLimit.
 //
-// After an error there is no result. The errors are:
-//   - ErrInvertedRange if the lower bound is above the upper bound (ScanOptions.bounds). An empty
-//     upper bound means no limit, and is always valid.
-//   - ErrKeyTooLarge if a bound is longer than MaxBoundSize.
-//   - ErrBadLimit if options.Limit > MaxScanLimit.
-//   - ErrResultTooLarge, from [result.add].
-//   - Any error of the snapshot.
+// Then collect the first options.Limit pairs of the range, or all pairs if the range has fewer.
+// With options.Limit 0, collect none. All these rules apply:
+//   - Skip a pair that has expired, and don't count it. The argument now is the present time, in
+//     seconds.
+//   - Copy each key and each value. With options.KeyOnly, use nil for every value.
+//   - Add each pair with [result.add], which checks the total size of the pairs. Return its error,
+//     ErrResultTooLarge.
+//   - After the last pair that options.Limit allows, don't move the snapshot's iterator to another
+//     pair.
+//   - Return any error of the snapshot.
 func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) ([]Pair, error) {
 	lower, upper := options.bounds()
 	if err := checkRange(lower, upper); err != nil {

@@ -35,26 +35,24 @@ func (l *engineLog) Bytes(region uint64) uint64 {
 // Example: the entries 5, 6 and 7 have the sizes 40, 80 and 10. With maxBytes 100 the result is
 // only entry 5. With maxBytes 120 the result is 5 and 6.
 //
-// regionWith finds the region's log, and checks that the log has all entries from lo to hi-1. If
-// regionWith fails, Entries returns the error of regionWith.
+// First call regionWith, which finds the region's log and checks that the log has all entries from
+// lo to hi-1. If regionWith fails, return its error.
 //
-// The newest entries are also in a cache in memory. regionLog.cacheFrom returns the index of the
-// first cached entry.
-//   - If lo >= cacheFrom, return a part of the cache's slice (limitSize), not a copy.
-//   - Otherwise read the entries with index < cacheFrom from the engine (entryKey, decodeEntry). If
-//     the result has further entries, take them from the cache, not from the engine.
+// The newest entries are also in a cache in memory, from the index regionLog.cacheFrom on. Never
+// write to the array of the cache, because a result must never change later (G4 in doc.go). If
+// lo >= cacheFrom, return a part of the cache's slice (limitSize), not a copy.
 //
-// A result must never change later (G4 in doc.go). So Entries never writes to the array of the
-// cache. An entry from the engine must not share memory with an iterator, because the iterator
-// reuses its memory.
+// If lo < cacheFrom, read the part of the result with index < cacheFrom from the engine (entryKey,
+// decodeEntry). Close every snapshot and iterator that you open, also after an error. An entry must
+// not share memory with an iterator, because the iterator reuses its memory. If an entry can't be
+// read, return an error, and never a shorter result:
+//   - If the engine lacks the entry, return corruptEntry(..., "is missing").
+//   - If the entry is damaged, return the error of decodeEntry.
+//   - If the engine fails, return the engine's error. For an error of the iterator, add the entry's
+//     index and the region to the text.
 //
-// If an entry can't be read, Entries returns an error, and never a shorter result:
-//   - If the engine lacks the entry, the error is corruptEntry(..., "is missing").
-//   - If the entry is damaged, the error is the one from decodeEntry.
-//   - If the engine fails, Entries returns the engine's error. For an error of the iterator, add
-//     the entry's index and the region to the text.
-//
-// Entries closes every snapshot and iterator that it opens, also after an error.
+// If hi and maxBytes let the result continue at the index cacheFrom, take the further entries from
+// the cache, not from the engine.
 func (l *engineLog) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 	r, err := l.regionWith(region, lo, hi)
 	if err != nil {

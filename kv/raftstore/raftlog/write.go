@@ -107,30 +107,28 @@ func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 	}
 }
 
-// stageAppend appends new entries (the argument entries) to the region's log r, but writes nothing
-// to the engine yet. It only adds operations to the engine batch that the receiver l is building.
-// The new entries replace all old entries of the region with an index >= entries[0].Index.
+// stageAppend appends new entries (the argument entries) to the region's log r. They replace all
+// old entries with an index >= entries[0].Index. stageAppend writes nothing to the engine yet: it
+// only adds operations to l.batch, the engine batch that is being built.
+//
+// Example: the log has the entries 6 to 10. After an append of 7 and 8, the log has 6 to 8.
 //
 // You may assume that entries is not empty and has consecutive indexes.
 //
-// r.staged is the state that the region's log will have when that batch is written. The first new
-// entry must come after the compacted entries, and must leave no gap after the log's last entry.
-// Check this condition first, and panic if it is false:
+// r.staged is the state that the region's log will have when l.batch is written. First check that
+// the new entries come after the compacted entries, and leave no gap after the log's last entry:
 //
 //	r.staged.Truncated.Index < entries[0].Index <= r.staged.Last.Index+1
 //
-// The text of the panic has the region's id, entries[0].Index, and the first and the last index of
-// the log.
+// If this condition is false, panic. The text of the panic has the region's id, entries[0].Index,
+// and the first and the last index of the log.
 //
-// If the condition holds, r.staged.Last becomes the position (index and term) of the last new
-// entry.
-//
-// Once the batch is written:
+// Then add operations to l.batch, so that both conditions hold once the batch is written:
 //   - The engine has each new entry under its key.
 //   - The engine has no entry of the region after the last new entry. Otherwise a restart would
 //     find old entries of an earlier leader (G2 in doc.go).
 //
-// Example: the log has the entries 6 to 10. After an append of 7 and 8, the log has 6 to 8.
+// At the end, set r.staged.Last to the position (index and term) of the last new entry.
 func (l *engineLog) stageAppend(r *regionLog, entries []raft.Entry) {
 	first := entries[0].Index
 	last := &entries[len(entries)-1]

@@ -37,46 +37,41 @@ func (r *Replica) newApplier(w *Work) applier {
 }
 
 // apply applies the committed entries in their order. It adds the changes of the data and the
-// answers for the clients to w. If entries is empty, apply does nothing.
+// answers for the clients to w. Both must be the same on every replica, so they must depend only on
+// the log (R1 in doc.go).
 //
-// Call newApplier once, and use that applier for all entries. The effect of an entry and the answer
-// for its client must be the same on every replica (R1 in doc.go), so both must depend only on the
-// log.
+// If entries is empty, do nothing. Otherwise call newApplier once, and use that applier for all
+// entries.
 //
-// Each entry has a result of the type error, which is the answer for the client that proposed the
-// entry. nil means success. A result that is not nil doesn't stop apply.
+// An entry can end in two ways:
+//   - The entry is applied, and has a result: the answer for the client that proposed it. A result
+//     has the type error, and nil means success. apply goes on even if the result is not nil.
+//   - The entry can't be applied. apply returns an error at once, and applies no later entry. The
+//     store then stops, because a replica that skipped an entry would differ from the others.
 //
-// For each entry:
-//  1. Check that the entry is the next one after r.applied (checkNext).
-//  2. Apply the entry, as the list below describes.
-//  3. Set r.applied to the position (index and term) of the entry, even if the entry changes no
-//     data.
-//  4. Pass the entry's result to entryApplied, which answers the waiting proposals.
-//
-// In step 2, the first case that fits applies:
-//   - The entry is a configuration change. Pass the entry to applyConfChange, which returns
-//     (result, err). The first value is the entry's result. If err is not nil, apply stops.
-//   - The entry has no data. It has no effect, and its result is nil. A new leader appends such an
+// For each entry, first check that it is the next one after r.applied (checkNext). If it isn't,
+// return the error of checkNext. Then apply the entry. The first case that fits applies:
+//  1. The entry is a configuration change. Pass the entry to applyConfChange, which returns
+//     (result, err). If err is not nil, return err.
+//  2. The entry has no data. It has no effect, and its result is nil. A new leader appends such an
 //     entry (Raft §8).
-//   - The entry's command (command.Decode) is a write. Pass the write to applyWrite, which returns
-//     the result.
-//   - The entry has any other command. Pass the command to applyAdmin, which returns
-//     (result, err) with the same meaning as for applyConfChange.
+//  3. The entry's data doesn't decode as a command (command.Decode). Return an error that wraps
+//     both ErrCorrupt and the error of the decoder.
+//  4. The command is a write. Pass the write to applyWrite, which returns the result.
+//  5. The command is of any other kind. Pass the command to applyAdmin, which returns
+//     (result, err). If err is not nil, return err.
 //
-// A crash must neither lose an entry nor repeat an entry (R4). So every batch of data must end with
-// an operation that stores r.applied:
-//   - When a batch becomes full, batchFor adds this operation for you.
-//   - After the last entry, you add this operation to the last batch, with finishBatch. Do so even
-//     if no entry has changed any data.
+// Before you go on to the next entry, set r.applied to the position (index and term) of this entry,
+// even if it has changed no data. Then pass its result to entryApplied, which answers the waiting
+// proposals.
 //
-// At the end, set r.inProgress.applied to the index of the last entry. Raft learns the applied
-// index from that field.
-//
-// If an entry can't be applied, apply returns an error and applies no later entry. The store then
-// stops, because a replica that skipped an entry would differ from the other replicas. The errors:
-//   - The entry is not the next one: the error of checkNext.
-//   - The command doesn't decode: an error that wraps both ErrCorrupt and the error of the decoder.
-//   - applyConfChange or applyAdmin returns an err that is not nil: that err.
+// After the last entry, take two steps:
+//  1. End the last batch of data with finishBatch, even if no entry has changed any data.
+//     finishBatch adds an operation that stores r.applied. Every batch must end with this
+//     operation, so that a crash neither loses nor repeats an entry (R4). When a batch becomes
+//     full, batchFor ends that batch for you.
+//  2. Set r.inProgress.applied to the index of the last entry. Raft learns the applied index from
+//     that field.
 func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 	if len(entries) == 0 {
 		return nil

@@ -12,24 +12,22 @@ import (
 	"tinykv/raft"
 )
 
-// Propose asks raft to replicate batch as a command.Write. The command carries the region's present
-// epoch, because the region can change before the entry is applied.
-//
-// id identifies the client's request. The arguments rc and term are needed only for checkWrite.
+// Propose asks raft to replicate batch, the write of the client's request with this id. It returns
+// (done, err). An error means that the write is refused and never takes effect.
 //
 // You may assume that the caller doesn't change batch afterwards.
 //
-// Propose returns (done, err). An error means that the write is refused and never takes effect. The
-// result (false, nil) means that the request waits until its entry is applied. The answer will then
-// be in the Work of a later turn.
-//
-// The first case that fits applies:
-//  1. checkWrite returns an error. Return false and that error.
-//  2. batch is empty. Return true and nil: the write has succeeded without an entry.
-//  3. The command can't be encoded. Return false and an error that wraps engine.ErrTooLarge.
-//  4. Otherwise give the encoded command to raft (RawNode.Propose). Then always call
-//     [Replica.propose], with id and the error that raft has returned (nil on success). Return
-//     false and the result of [Replica.propose].
+// Take these steps in order:
+//  1. Call checkWrite. Only this call needs the arguments rc and term. If checkWrite returns an
+//     error, return false and that error.
+//  2. If batch is empty, return true and nil: the write has succeeded without an entry.
+//  3. Encode a command.Write with batch and the region's present epoch. The command carries the
+//     epoch because the region can change before the entry is applied. If the command can't be
+//     encoded, return false and an error that wraps engine.ErrTooLarge.
+//  4. Give the encoded command to raft (RawNode.Propose).
+//  5. Always call [Replica.propose], with id and the error that raft has returned (nil on success).
+//     Return false and the result of [Replica.propose]. If that result is nil, the request waits
+//     until its entry is applied. The answer will then be in the Work of a later turn.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {
 	if err := r.checkWrite(rc, term, batch); err != nil {
 		return false, err
