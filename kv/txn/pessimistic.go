@@ -90,32 +90,35 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 	return results, batch, nil
 }
 
-// lockKey takes a pessimistic lock on userKey, and reads the key. Below, "this transaction" is the
-// one that began at req.StartTS. "The new lock" is the lock that you build. It has the Kind
-// mvcc.KindPessimistic. Its Primary, StartTS, ForUpdateTS, TTL and MinCommitTS come from req.
+// lockKey takes a pessimistic lock on userKey for "this transaction", the one that began at
+// req.StartTS. It has three steps: check the key, write the lock, and read the key. If reader
+// fails, return its error.
 //
-// If the key already has a lock (the old lock), the first case that fits applies:
-//  1. The old lock belongs to another transaction. The error is KeyIsLockedError.
-//  2. The old lock is not pessimistic, so this transaction has prewritten the key. The error is
+// Step 1: check the key. If the key already has a lock (the old lock), the first case that fits
+// applies:
+//  1. The old lock belongs to another transaction. Return a KeyIsLockedError.
+//  2. The old lock is not pessimistic, so this transaction has prewritten the key. Return
 //     ErrBadMutation. A new lock would destroy the value in the old lock.
-//  3. The old lock has ForUpdateTS >= req.ForUpdateTS. The old lock stays, and lockKey succeeds.
-//  4. Otherwise add the new lock to batch, where it replaces the old lock. TTL and MinCommitTS must
-//     not fall: each is the maximum of its value in the old lock and its value in req.
+//  3. Otherwise go on to step 2.
 //
 // If the key has no lock, the key's write records decide. The first case that fits applies:
-//  1. This transaction is rolled back on the key. The error is PessimisticLockRolledBackError.
-//  2. This transaction is committed on the key. Return the error that [LockRequest.conflict] builds
-//     from the key's newest write record.
-//  3. The key has a write record of any kind with CommitTS > req.ForUpdateTS. Return the same error
-//     as in case 2.
-//  4. Otherwise add the new lock to batch.
+//  1. This transaction is rolled back on the key. Return a PessimisticLockRolledBackError.
+//  2. This transaction is committed on the key, or the key has a write record of any kind with
+//     CommitTS > req.ForUpdateTS. Return the error that [LockRequest.conflict] builds from the
+//     key's newest write record.
+//  3. Otherwise go on to step 2.
 //
-// Whenever lockKey succeeds, even if the old lock stays, the returned LockedKey describes the key
-// at req.ForUpdateTS:
+// Step 2: write the lock. If the key has an old lock with ForUpdateTS >= req.ForUpdateTS, that lock
+// stays: go on to step 3. Otherwise add a new lock to batch, where it replaces any old lock. Set
+// these fields of the new lock:
+//   - Set Kind to mvcc.KindPessimistic.
+//   - Copy Primary, StartTS and ForUpdateTS from req.
+//   - Copy TTL and MinCommitTS from req, too. But if an old lock has a greater value in one of
+//     these two fields, keep that value: they must not fall.
+//
+// Step 3: read the key at req.ForUpdateTS, and return a LockedKey with these fields:
 //   - Found says whether the key has a value at that timestamp.
 //   - Value is that value if req.ReturnValues is true, and nil otherwise.
-//
-// lockKey also returns the errors of reader.
 func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, userKey []byte) (LockedKey, error) {
 	key := mvcc.NewKey(userKey)
 	held, err := reader.Lock(key)

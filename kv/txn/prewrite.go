@@ -95,17 +95,22 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 // keys of req.Mutations, and stores their new values. The batch locks either all keys or no key.
 // Once all keys of a transaction are prewritten, only a rollback can prevent the commit.
 //
-// Below, "this transaction" is the one that began at req.StartTS. Prewrite returns any error of the
-// snapshot. Together with an error, Prewrite always returns an empty Prewritten and a nil batch.
+// Prewrite has four steps: it checks the request, gives each key a verdict, decides from all
+// verdicts whether to go on, and locks the keys.
 //
 // # Step 1: check the request
 //
-// If [PrewriteRequest.check] fails, return its error.
+// If [PrewriteRequest.check] fails, return its error. Whenever Prewrite returns an error, its other
+// results are an empty Prewritten and a nil batch.
 //
 // # Step 2: give each key a verdict
 //
-// A verdict is an error that refuses the key, or nil if nothing is wrong with the key. The first
-// case that fits gives the verdict:
+// A verdict is a value of the type error that says why one key is refused, or nil if nothing is
+// wrong with the key. It is not yet the result of Prewrite.
+//
+// For each mutation, read the key's present lock and its write records. If the snapshot fails,
+// return its error. "This transaction" is the one that began at req.StartTS. The first case that
+// fits gives a provisional verdict:
 //  1. The key has a lock of this transaction: nil. A request can arrive twice.
 //  2. This transaction is committed on the key: CommittedError. The request is late.
 //  3. This transaction is rolled back on the key: WriteConflictError with the Reason
@@ -113,50 +118,45 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 //  4. The key has a lock of another transaction: KeyIsLockedError. The kind and the age of that
 //     lock don't matter.
 //  5. The key has a write record of any kind with CommitTS > req.StartTS: WriteConflictError with
-//     the Reason Optimistic. ConflictStartTS and ConflictCommitTS are the StartTS and the CommitTS
-//     of the key's newest record.
+//     the Reason Optimistic. Set ConflictStartTS and ConflictCommitTS to the StartTS and the
+//     CommitTS of the key's newest record.
 //  6. The mutation is OpInsert or OpCheckNotExists, and the key has a value: AlreadyExistError. A
 //     key has a value if its newest put or delete is a put.
 //  7. Otherwise: nil.
 //
-// # Step 3: get the final verdicts
+// Then make a struct of the type target for the key. Set target.Mutation, and set target.key to the
+// encoded key. Call the given method [PrewriteRequest.review] with the target, the key's present
+// lock and the provisional verdict, even if that is nil. review sets more fields of the target, and
+// returns the key's final verdict. Keep the target and the final verdict of each key.
 //
-// For each key, make a struct of the type target. Set target.Mutation, and set target.key to the
-// encoded key. Pass the target, the key's present lock and the verdict to the given method
-// [PrewriteRequest.review], even if the verdict is nil. The result of review is the key's final
-// verdict. Keep the target, because review sets fields in it that step 5 needs.
+// # Step 3: decide whether to go on
 //
-// # Step 4: decide the answer
+// Look at the final verdicts of all keys together. The first case that fits applies:
+//  1. At least one verdict is a CommittedError: the whole request has succeeded before. Return the
+//     Prewritten that [PrewriteRequest.repeated] builds, a nil or empty batch, and no error.
+//  2. At least one verdict is neither nil nor a KeyIsLockedError. Return the first such verdict, in
+//     the order of req.Mutations, as the error of Prewrite.
+//  3. At least one verdict is a KeyIsLockedError. Collect all these verdicts with [lockList.add].
+//     Return the list in Prewritten.Locked, a nil or empty batch, and no error.
+//  4. All verdicts are nil. Go on to step 4.
 //
-// The final verdicts of all keys together decide. The first case that fits applies:
-//  1. At least one verdict is a CommittedError. The whole request has succeeded before, so the
-//     other verdicts don't matter. Return the Prewritten that [PrewriteRequest.repeated] builds,
-//     and no error.
-//  2. At least one verdict is an error other than KeyIsLockedError. Return the first such error, in
-//     the order of req.Mutations.
-//  3. At least one verdict is a KeyIsLockedError. Collect all these errors with [lockList.add].
-//     Return the list in Prewritten.Locked, and no error.
-//  4. All verdicts are nil. Continue with step 5.
+// # Step 4: lock the keys
 //
-// In cases 1 and 3 nothing is written: the batch can be nil or empty.
+// The field target.lock is for the key's new lock. Leave that field zero in each of these two
+// cases:
+//   - The mutation is OpCheckNotExists.
+//   - review has set target.existing, because this transaction has prewritten the key before.
 //
-// # Step 5: lock the keys
-//
-// Two kinds of keys get no new lock, and their target.lock stays zero:
-//   - A key with OpCheckNotExists.
-//   - A key that this transaction has prewritten before. For such a key, review has set
-//     target.existing.
-//
-// For each other key, build the new lock in target.lock:
-//   - Primary, StartTS, TTL, TxnSize and MinCommitTS come from req.
-//   - Kind is KindPut for OpPut and OpInsert, KindDelete for OpDelete, and KindLock for OpLock.
-//   - With KindPut and a value of at most mvcc.MaxShortValue bytes, ShortValue is the value. An
+// In each other target, set these fields of target.lock:
+//   - Copy Primary, StartTS, TTL, TxnSize and MinCommitTS from req.
+//   - Set Kind to KindPut for OpPut and OpInsert, KindDelete for OpDelete, and KindLock for OpLock.
+//   - With KindPut and a value of at most mvcc.MaxShortValue bytes, set ShortValue to the value. An
 //     empty value needs a ShortValue that is empty but not nil.
-//   - With KindPut and a longer value, ShortValue is nil. Add the value to the batch with
+//   - With KindPut and a longer value, leave ShortValue nil. Add the value to the batch with
 //     mvcc.PutValue.
 //
-// Then pass the batch and the targets of all keys to the given method putLocks, and return its
-// results. putLocks adds the locks to the batch.
+// Last, pass the batch and all targets, with or without a new lock, to the given method putLocks,
+// which adds the locks to the batch. Return its results.
 func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Batch, error) {
 	if err := req.check(); err != nil {
 		return Prewritten{}, nil, err

@@ -93,21 +93,19 @@ func (it *Iterator) Close() error {
 	return it.scanner.Close()
 }
 
-// Scan returns the pairs of the range that options describes, at most options.Limit pairs. It reads
-// the pairs with an [Iterator], and collects them with [result.add].
+// Scan returns the pairs of the range that options describes, at most options.Limit pairs. Whenever
+// Scan returns an error, it returns no pairs. The steps are, in this order:
+//  1. Open an [Iterator]. If that fails, return the error.
+//  2. Pass each pair of the iterator to [result.add], until the range ends or you have
+//     options.Limit pairs. A locked key counts as a pair, with a KeyIsLockedError in Pair.Err. It
+//     doesn't end the scan, so that the client learns of many locks at once. If [result.add] fails,
+//     Scan fails with that error. This happens if the result becomes too large, or if Pair.Err is
+//     an error other than KeyIsLockedError.
+//  3. Call Iterator.Close, also after an error in step 2. If only Close fails, return its error. In
+//     Iterator.Next, a failure looks like the end of the range: only Close reports it.
 //
-// A locked key doesn't end the scan, so that the client learns of many locks at once. The pair of a
-// locked key has a KeyIsLockedError in Pair.Err, and counts for options.Limit. That error is not an
-// error of Scan.
-//
-// Example: the keys "a" and "d" have values, "b" is deleted, and "c" is locked. With Limit 2 the
-// result has "a" with its value, and "c" with a KeyIsLockedError.
-//
-// If Scan returns an error, it returns no pairs. The errors are:
-//   - The errors of the iterator. For the caller of Iterator.Next, a failure looks like the end of
-//     the range. Only Iterator.Close reports the failure, so Scan must return the error of Close.
-//   - The errors of [result.add]. It fails if the result becomes too large, or if Pair.Err is an
-//     error other than KeyIsLockedError.
+// Example: the keys "a" and "d" have values, "b" is deleted, and "c" is locked. With Limit 2, Scan
+// returns "a" with its value, "c" with a KeyIsLockedError, and a nil error.
 func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, err error) {
 	it, err := NewIterator(snap, options, read)
 	if err != nil {

@@ -86,54 +86,47 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 
 // primaryStatus returns the status of the transaction that began at req.StartTS. Another client
 // asks for the status when it has met a lock of that transaction. The transaction's primary key,
-// req.Primary, decides. Some cases below also change that key: add their writes to batch.
+// req.Primary, decides. If reader fails, return its error.
 //
-// If the transaction has a lock on req.Primary, the argument lock is that lock. Otherwise lock is
-// nil. So lock never belongs to another transaction.
-//
-// Below, "the action" is Status.Action. A Status with neither Lock nor CommitTS means "rolled
-// back".
+// The argument lock is the transaction's lock on req.Primary, or nil if the transaction has none
+// there. It never belongs to another transaction. Exactly one of three sections applies: lock is
+// nil, has expired, or has not expired.
 //
 // # If lock is nil
 //
 // The first case that fits applies:
-//  1. The transaction is committed on req.Primary. Status.CommitTS is its commit timestamp, and the
-//     action is NoAction.
-//  2. The transaction is rolled back on req.Primary. The action is NoAction.
-//  3. req.RollbackIfNotExist is true. Roll the transaction back on req.Primary, so that a late
-//     prewrite will fail. The action is LockNotExistRollback.
-//  4. Otherwise the error is TxnNotFoundError. The prewrite can still arrive.
+//  1. The transaction is committed on req.Primary. Return a Status with the Action NoAction, and
+//     with the commit timestamp in CommitTS.
+//  2. The transaction is rolled back on req.Primary. Return a Status with only the Action NoAction.
+//     A Status with neither Lock nor CommitTS means "rolled back".
+//  3. req.RollbackIfNotExist is true. Roll the transaction back on req.Primary, in batch, so that a
+//     late prewrite will fail. Return a Status with only the Action LockNotExistRollback.
+//  4. Otherwise return a TxnNotFoundError. The prewrite can still arrive.
 //
 // # If lock has expired
 //
 // The function [expired] says whether lock has expired at req.CurrentTS. The transaction's client
-// then counts as dead. Roll the transaction back on req.Primary. The action is TTLExpireRollback.
+// then counts as dead. Roll the transaction back on req.Primary, in batch. Return a Status with
+// only the Action TTLExpireRollback.
 //
 // # If lock has not expired
 //
-// The transaction is alive. The key stays locked, and Status.Lock is the lock.
+// The transaction is alive, and the key stays locked. Return a Status with lock in its field Lock.
 //
-// If the client that asks is a reader, req.CallerStartTS is the timestamp of its read. The reader
-// need not wait if the transaction can only commit above that timestamp. The action
-// MinCommitTSPushed tells the reader so. The first case that fits applies:
-//  1. req.CallerStartTS is 0: the client that asks is a writer. The action is NoAction.
-//  2. lock.MinCommitTS is 0: the transaction's own client doesn't support a raised MinCommitTS. The
-//     action is NoAction.
-//  3. lock.MinCommitTS > req.CallerStartTS: the lock doesn't change. The action is
-//     MinCommitTSPushed.
-//  4. Otherwise raise lock.MinCommitTS, and add the changed lock to batch. The action is
-//     MinCommitTSPushed.
+// If the client that asks is a reader, req.CallerStartTS is the timestamp of its read. The Action
+// MinCommitTSPushed tells a reader that it need not wait, because the transaction can only commit
+// above that timestamp. The first case that fits gives the Action:
+//  1. req.CallerStartTS is 0: NoAction. The client that asks is a writer.
+//  2. lock.MinCommitTS is 0: NoAction. The transaction's own client doesn't support a raised
+//     MinCommitTS.
+//  3. lock.MinCommitTS > req.CallerStartTS: MinCommitTSPushed. Don't change lock.
+//  4. Otherwise: MinCommitTSPushed. Raise lock.MinCommitTS to any value that is > req.CallerStartTS
+//     and <= max(req.CallerStartTS+1, req.CurrentTS). The upper limit is there because the
+//     transaction will need a commit timestamp >= lock.MinCommitTS. Add the changed lock to batch,
+//     and return the changed lock in Status.Lock.
 //
-// In case 4, choose any new value in this range:
-//
-//	req.CallerStartTS < MinCommitTS <= max(req.CallerStartTS+1, req.CurrentTS)
-//
-// Example: with CallerStartTS 20 and CurrentTS 25, each value from 21 to 25 is correct. The range
-// has an upper limit because the transaction will need a commit timestamp >= MinCommitTS.
-//
-// # Errors
-//
-// primaryStatus also returns the errors of reader.
+// Example: with CallerStartTS 20 and CurrentTS 25, a lock.MinCommitTS of 11 is raised. Each new
+// value from 21 to 25 is correct.
 func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {
 	switch {
 	case lock == nil:

@@ -133,25 +133,23 @@ func (all *stores) lacksReplica(peers []*store) bool {
 }
 
 // operator builds an Operator, a list of steps, that adds, removes or moves one replica of the
-// region r. Set the fields RegionID, Steps and Reason. The argument reason is free text for the
-// log.
+// region r. Set its fields RegionID and Reason. The argument reason is free text for the log. Then
+// fill its field Steps in three parts, in this order.
 //
-// The argument named "to" is the target store, which gets a voter. The argument named "from" is the
-// source store, which loses its replica. Each of the two can be nil. The steps are, in this order:
-//  1. If to != nil: AddLearner and then Promote, for the target store. Use both steps even if that
-//     store already has a learner. A new replica begins as a learner, so that a majority of the
-//     voters always has the data.
-//  2. If from != nil, and r's leader is on the source store: TransferLeader, to the next leader
-//     (see below). A leader can't remove itself.
-//  3. If from != nil: Remove, for the source store.
+// Part 1 adds a replica. The argument named "to" is the target store, which gets a voter. If
+// to != nil, append AddLearner and then Promote for the target store, even if that store already
+// has a learner. A new replica begins as a learner, so that a majority of the voters always has the
+// data.
 //
-// The next leader must be on one of these stores:
+// Part 2 moves the leadership, because a leader can't remove itself. The argument named "from" is
+// the source store, which loses its replica. If from != nil and r's leader is on the source store,
+// append TransferLeader for the candidate that leads the fewest regions, or return nil if there is
+// no candidate. Each of these stores is a candidate:
 //   - The target store, if to != nil.
 //   - The store of each follower that is ready to lead. A follower is ready if its store responds,
 //     its store is not lost, and its peer id is in neither r.Pending nor r.Down.
 //
-// Among these stores, choose the store that leads the fewest regions. If step 2 is needed and there
-// is no such store, operator returns nil.
+// Part 3 removes a replica. If from != nil, append Remove for the source store.
 func (all *stores) operator(r *cluster.RegionInfo, reason string, from, to *store) *Operator {
 	o := &Operator{RegionID: r.Region.ID, Reason: reason}
 	if to != nil {

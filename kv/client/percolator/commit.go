@@ -153,94 +153,91 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 	return keys
 }
 
-// run prewrites all keys of the transaction, and commits the transaction.
+// run prewrites all keys of the transaction (the first phase), and commits the transaction (the
+// second phase). It sets c.outcome to committed, to rolledBack (the transaction can never commit),
+// or to unknown. run itself sends no rollback: it leaves the keys that are perhaps locked in
+// c.rest, and the given method Finish later commits or rolls back these keys.
 //
-// When run begins, c.async says whether to try an async commit, and c.onePhase says whether to try
-// a commit in one phase. These two are the "fast commits". Both fields can be true. If both are
-// false, the commit has two phases, and you can skip what is said below about fast commits.
+// A "fast commit" needs no second phase. There are two kinds: c.async says whether to try an async
+// commit, and c.onePhase says whether to try a commit in one phase. Both fields can be true. If
+// both are false, you can skip what is said about fast commits.
 //
-// # The result
+// # Before the first phase
 //
-// run reports its result in c.outcome, c.commitTS and c.rest. The given method Finish later commits
-// or rolls back the keys in c.rest. c.outcome is one of these three:
-//   - committed: run returns nil. c.commitTS is the commit timestamp. c.rest has the keys that are
-//     still locked.
-//   - rolledBack: the transaction can never commit, and run returns the error that says why. run
-//     itself sends no rollback. c.rest has the keys that are perhaps locked.
-//   - unknown: run has sent a request that would commit the transaction, and doesn't know whether
-//     that request has succeeded. The returned error wraps both ErrUndetermined and the error that
-//     has caused the doubt.
-//
-// In a pessimistic transaction (4e), c.rest already has keys when run begins. The transaction has
-// perhaps locked these keys earlier, so they also count as locked.
+// If c.async or c.onePhase is true, set c.minCommitTS to a new timestamp from the cluster. This
+// keeps the commit timestamp above all transactions that have already finished. If the cluster
+// returns an error instead, set c.outcome to rolledBack, and return that error.
 //
 // # The first phase
 //
-// For a fast commit, first set c.minCommitTS to a new timestamp from the cluster. This keeps the
-// commit timestamp above all transactions that have already finished. If the cluster returns an
-// error instead of a timestamp, the outcome is rolledBack.
+// Prewrite in attempts, which count from 0. The first attempt sends all of c.mutations. Each
+// attempt has three steps.
 //
-// The answer to a prewrite consists of parts. A part is a piece of the prewrite that one store has
-// executed atomically. A part is "blocked" if it has met locks of other transactions: Part.Locked
-// is not empty. A blocked part has locked none of its keys.
+// Step 1: send. Build the request anew with [commit.request], because it depends on c.minCommitTS,
+// c.async and c.onePhase. Send it with Cluster.Prewrite, which returns an answer and an error.
 //
-// Prewrite in attempts, which count from 0. The first attempt sends all of c.mutations. In each
-// attempt:
-//  1. Build the request with [commit.request], and send it with Cluster.Prewrite. The request
-//     depends on c.minCommitTS, c.async and c.onePhase.
-//  2. Note what the answer says, as the next section describes. Do that even if Cluster.Prewrite
-//     has also returned an error.
-//  3. If Cluster.Prewrite has returned an error, the prewrite has failed.
-//  4. If no part of the answer is blocked, the prewrite has succeeded.
-//  5. Collect the locks in Part.Locked of all blocked parts. Pass them to checkWait, which decides
-//     whether the commit may wait for them. Then pass them to [resolve]. If one of the two calls
-//     returns an error, the prewrite has failed.
-//  6. Begin the next attempt, with only the mutations of the blocked parts.
+// Step 2: record the answer, even if the error is not nil. If the answer's field Unanswered is
+// true, set c.unanswered to true, and never reset it. It means that a request got no response, so a
+// late copy of the request can still reach a store.
 //
-// # The answer to a prewrite
+// The answer has a part for each piece of the prewrite that one store has executed atomically. A
+// part is "blocked" if Part.Locked is not empty: it has met locks of other transactions, and has
+// locked none of its keys. For each part that is not blocked, do all of this:
+//   - Add its keys to c.rest, because they are locked now. Keep the keys that c.rest already has: a
+//     pessimistic transaction (4e) has perhaps locked keys before run began.
+//   - If Part.MinCommitTS is above c.minCommitTS, raise c.minCommitTS to that value.
+//   - If Part.MinCommitTS is 0, set c.async to false. The store has not agreed to an async commit.
+//   - If Part.OnePCCommitTS is not 0, set c.commitTS to that value. The store has committed the
+//     transaction in one phase.
 //
-// The answer's field Unanswered says that a request got no response, so a copy of the request can
-// still reach a store. If that field is true, set c.unanswered to true, and never reset it.
+// Step 3: decide how to go on. The first case that fits applies:
+//  1. Cluster.Prewrite has returned an error: the first phase has failed with that error.
+//  2. No part is blocked: the first phase has succeeded.
+//  3. Otherwise collect the locks in Part.Locked of all blocked parts. Pass them to checkWait,
+//     which decides whether the commit may wait for them. Then pass them to [resolve]. As soon as
+//     one of the two calls returns an error, the first phase has failed with that error. If neither
+//     does, begin the next attempt, with only the mutations of the blocked parts.
 //
-// Each part that is not blocked has succeeded. For each such part:
-//   - Its keys count as locked, for c.rest.
-//   - If its MinCommitTS is above c.minCommitTS, raise c.minCommitTS to that value.
-//   - If its MinCommitTS is 0, the store has not agreed to an async commit. Set c.async to false.
-//   - If its OnePCCommitTS is not 0, the store has committed the transaction in one phase.
+// # If the first phase has failed
 //
-// # If the prewrite has failed
-//
-// The outcome is unknown if all three conditions hold:
+// Call its error err. A late copy of a request can still commit the transaction if all three
+// conditions hold:
+//   - c.unanswered is true.
 //   - At least one of c.async and c.onePhase is true now.
-//   - c.unanswered is true. So a copy of the request can still commit the transaction.
-//   - isRefusal(err) is false for the error of the prewrite. That helper recognizes the errors that
-//     would also make every late copy fail.
+//   - isRefusal(err) is false. That helper recognizes the errors that would also make every late
+//     copy fail.
 //
-// Otherwise the outcome is rolledBack. If c.unanswered is true, c.rest must then have all keys of
-// the transaction, because a late copy of the request can still lock them.
+// If they all hold, set c.outcome to unknown. Return an error that wraps both ErrUndetermined and
+// err.
 //
-// # If the prewrite has succeeded
+// Otherwise set c.outcome to rolledBack. If c.unanswered is true, also set c.rest to all keys of
+// the transaction, because a late copy can still lock them. Return err.
+//
+// # If the first phase has succeeded
 //
 // The first case that fits applies:
-//  1. A part had a OnePCCommitTS. The outcome is committed, at that timestamp. The store has
-//     left no locks, so empty c.rest.
-//  2. c.async is still true. The outcome is committed, at c.minCommitTS. All keys are still locked,
-//     so c.rest has all keys.
-//  3. Otherwise all keys are locked, and the second phase follows.
+//  1. c.commitTS is not 0, because a store has committed in one phase. Empty c.rest: the store has
+//     left no locks. Set c.outcome to committed, and return nil.
+//  2. c.async is still true. Set c.commitTS to c.minCommitTS. Set c.rest to all keys, because they
+//     are still locked. Set c.outcome to committed, and return nil.
+//  3. Otherwise set c.rest to all keys, and go on to the second phase.
 //
 // # The second phase
 //
-// Get the commit timestamp from commitTimestamp, which returns a timestamp >= c.minCommitTS. If
-// commitTimestamp fails, the outcome is rolledBack. Don't get this timestamp before the prewrite
-// has succeeded: it must be above every read that came before the locks existed.
+// Get the commit timestamp from commitTimestamp, which returns a timestamp >= c.minCommitTS. Don't
+// get it earlier: it must be above every read that came before the locks existed. If
+// commitTimestamp fails, set c.outcome to rolledBack, and return its error.
 //
-// Then call Cluster.CommitPrimary with all keys ([commit.keys]). Its error decides:
-//   - nil: the outcome is committed. The keys that CommitPrimary returns are still locked.
+// Then call Cluster.CommitPrimary with all keys ([commit.keys]) and the commit timestamp. Its error
+// decides which case applies:
+//   - nil: set c.commitTS to the commit timestamp. Set c.rest to the keys that CommitPrimary
+//     returns, which are still locked. Set c.outcome to committed, and return nil.
 //   - CommitTSExpiredError: if the error's MinCommitTS is above c.minCommitTS, raise c.minCommitTS
 //     to that value. Then repeat the second phase, with a new commit timestamp.
-//   - TxnLockNotFoundError: the outcome is rolledBack.
-//   - Any other error: the outcome is unknown. The cluster repeats requests, so an earlier copy of
-//     the request has perhaps succeeded.
+//   - TxnLockNotFoundError: set c.outcome to rolledBack, and return that error.
+//   - Any other error: set c.outcome to unknown, and return an error that wraps both
+//     ErrUndetermined and that error. The cluster repeats requests, so an earlier copy has perhaps
+//     succeeded.
 func (c *commit) run(ctx context.Context) error {
 	if err := c.prewrite(ctx); err != nil {
 		if (c.async || c.onePhase) && c.unanswered && !isRefusal(err) { // the copy would commit the transaction

@@ -20,28 +20,29 @@ import (
 )
 
 // resolve handles the locks that have blocked a request, so that the caller can send the request
-// again. If the request is a read, *read describes it, and read.TS is its timestamp. If the request
-// is a write, *read is the zero value. The argument named "attempt" counts the caller's attempts.
+// again. It checks the transactions that own the locks, and then waits if one of them still blocks
+// the request. It returns the errors of the cluster.
 //
-// If locks is empty, resolve returns nil and makes no call to the cluster. Otherwise:
-//  1. Get exactly one timestamp from the cluster. All status checks in step 3 use this timestamp as
-//     the present time.
-//  2. Divide the locks into groups with byTransaction. The locks of one group have the same
-//     transaction and the same kind.
-//  3. Take the groups in their order. For each group, make one status check, and act as the list
-//     below says. A transaction with two groups gets two checks.
-//  4. If at least one transaction still blocks the request, call cluster.Wait(ctx, attempt) once.
+// If locks is empty, return nil and make no call to the cluster. Otherwise get exactly one
+// timestamp from the cluster. Every status check uses this timestamp as the present time.
 //
-// In step 3, the status of the group's transaction decides:
+// Divide the locks into groups with byTransaction. The locks of one group have the same transaction
+// and the same kind, so a transaction can have two groups.
+//
+// Take the groups in their order, and make one status check for each group. The check needs
+// read.TS, the timestamp of the blocked read. (If the request is a write, *read is the zero value.)
+// The status of the group's transaction decides which case applies:
 //   - The transaction is committed: commit the locks of the group.
 //   - The transaction is rolled back: roll back the locks of the group. The status check itself can
 //     cause this case, because it rolls back a transaction whose lock has expired.
 //   - Status.Action is MinCommitTSPushed, so the transaction can only commit above read.TS: add its
 //     start timestamp to read.Resolved. The next read then ignores its locks.
-//   - Otherwise the transaction is alive, and still blocks the request.
+//   - Otherwise the transaction is alive: remember that the group still blocks the request.
 //
-// resolve returns the errors of the cluster. If Wait fails, the returned error wraps two errors:
-// the error of Wait, and the KeyIsLockedError of a lock that still blocks the request.
+// After the last group, if at least one group still blocks the request, call
+// cluster.Wait(ctx, attempt) once. The argument named "attempt" counts the caller's attempts. If
+// Wait fails, return an error that wraps two errors: the error of Wait, and a KeyIsLockedError from
+// a group that still blocks the request.
 func resolve(ctx context.Context, cluster Cluster, attempt int, read *txn.Read, locks []*txn.KeyIsLockedError) error {
 	if len(locks) == 0 {
 		return nil

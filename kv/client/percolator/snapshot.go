@@ -18,20 +18,17 @@ type Snapshot struct {
 }
 
 // BatchGet returns the values that the given keys have at the timestamp s.TS. A key without a value
-// is not in the map.
+// is not in the map. BatchGet returns any error of the cluster.
 //
-// BatchGet reads in attempts, which count from 0. All attempts share one txn.Read, whose TS is
-// s.TS. The first attempt reads all keys. In each attempt:
-//  1. Read the keys with s.Cluster.BatchGet. If a lock blocks the read of a key, that key's
-//     Pair.Err is a KeyIsLockedError.
-//  2. Resolve the locks from these errors. This can add transactions to the list Resolved of the
-//     shared txn.Read.
-//  3. Begin the next attempt, with only the keys that were blocked.
-//
-// BatchGet ends when no key is left to read. The errors are:
-//   - KeyIsLockedError if a lock still blocks a key when ctx ends. This error comes from step 2.
-//   - An error in a Pair.Err that is not a KeyIsLockedError.
-//   - Any error of the cluster.
+// Make one txn.Read, whose TS is s.TS. Then read in attempts, which count from 0, as long as a key
+// is left to read. The first attempt reads all keys. Each attempt has these steps:
+//  1. Call s.Cluster.BatchGet with the keys and the txn.Read.
+//  2. Look at Pair.Err of each pair. If it is nil, put the value into the map. If it is a
+//     KeyIsLockedError, a lock blocks that key. If it is any other error, return it.
+//  3. Resolve the locks that block keys. This can add transactions to the list Resolved of the
+//     txn.Read. If resolving fails, return its error. That is a KeyIsLockedError if a lock still
+//     blocks a key when ctx ends.
+//  4. Begin the next attempt, with the same txn.Read and only the blocked keys.
 func (s Snapshot) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	values := map[string][]byte{}
 	read := txn.Read{TS: s.TS}

@@ -26,25 +26,20 @@ type followerReads struct {
 	asLeader   uint64 // set by Replica.heard, when a follower asks for a read index
 }
 
-// ReplicaRead accepts a read from a client that allows any replica to serve the read. On a leader,
-// ReplicaRead does the same as the method Read.
+// ReplicaRead accepts a read from a client that allows any replica to serve the read. An accepted
+// read is pending until the method answerReads answers it later. That method needs no change for
+// followers. (On a follower, it puts the term 0 into each answer.)
 //
-// On any other peer, an accepted read is pending until it is answered. r.followerReads.asFollower
-// is the term in which the pending reads were accepted. The first case that fits applies:
-//  1. The request fails [Replica.check]. Return the error of the check.
-//  2. The peer knows no leader. Return a NotLeaderError.
-//  3. Reads are pending, and asFollower is an earlier term than the current one. Return a
-//     NotLeaderError. The next turn must fail these old reads. Accepting a new read would change
-//     asFollower, and the old reads would then look valid.
-//  4. r.reads.count has reached Limits.MaxReads. Return a region.BusyError.
-//  5. Otherwise accept the read, and return nil.
-//
-// To accept the read:
-//   - Add id to r.reads.queued, and count the read in r.reads.count, as Read does.
-//   - Set r.followerReads.asFollower to the current term.
-//
-// ReplicaRead doesn't answer the read. The method answerReads does that later, and needs no change
-// for followers. (On a follower, that method puts the term 0 into each answer.)
+// The first case that fits applies:
+//  1. This peer is the leader. Do the same as the method Read.
+//  2. The request fails [Replica.check]. Return the error of the check.
+//  3. This peer knows no leader. Return a NotLeaderError.
+//  4. Reads are pending, and the term in which they were accepted, r.followerReads.asFollower, is
+//     earlier than the current term. Return a NotLeaderError. The next turn must fail these old
+//     reads, and they would look valid if a new read changed asFollower.
+//  5. r.reads.count has reached Limits.MaxReads. Return a region.BusyError.
+//  6. Otherwise accept the read. Add id to r.reads.queued, and count the read in r.reads.count, as
+//     Read does. Set r.followerReads.asFollower to the current term. Return nil.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)

@@ -174,25 +174,20 @@ func (r *Replica) Wakes(m *Message) bool {
 	return !expected && r.checkMessage(m) == nil
 }
 
-// Wake ends the hibernation of this peer, and tells raft how much time has passed. It uses three
-// values:
-//   - The argument named "at" is the time at which the store's last tick was due.
-//   - r.tickedAt is the time at which this peer's last tick was due, before the hibernation.
-//   - The argument named "silent" is the number of ticks since the last message from the leader's
-//     store.
+// Wake ends the hibernation of this peer, and tells raft how much time has passed. You may assume
+// that Wake runs before the peer processes anything else.
 //
-// You may assume:
-//   - "at" is not earlier than r.tickedAt.
-//   - Wake runs before the peer processes anything else.
-//
-// The peer has missed some ticks while it hibernated:
+// First compute how many ticks this peer has missed. Its own last tick, before the hibernation, was
+// due at the time r.tickedAt. The argument named "at" is the time at which the last tick of this
+// peer's store was due. You may assume that at >= r.tickedAt.
 //
 //	missed = (at - r.tickedAt) / Config.TickInterval
 //
-// Tell raft how many ticks have passed, with SkipTicks(n):
+// Then tell raft how many ticks have passed, with SkipTicks(n):
 //   - On a leader, n = missed. With a smaller n the leader would trust an old lease.
-//   - On any other peer, n = min(silent, missed). A follower's timeouts start at the last message
-//     from the leader's store.
+//   - On any other peer, n = min(silent, missed). The argument named "silent" is the number of
+//     ticks since the last message from the leader's store. A follower's timeouts start at that
+//     message.
 //
 // Example: missed is 100, and silent is 3. A leader skips 100 ticks, and a follower skips 3.
 //

@@ -124,25 +124,20 @@ func (s *Store) wakeFollowers(storeID uint64) {
 	}
 }
 
-// heardFrom records that another store is alive, and checks whether that store has restarted. The
-// other store is the sender of msg, and has the ID msg.From.StoreID. [Store.remote] returns the
-// record that this store keeps about the other store. Below, that record is called rec.
+// heardFrom checks whether the store that has sent msg has restarted, and then records that this
+// sender is alive. msg is the heartbeat of a store, or a leader's last append before hibernation.
+// So you may assume that msg.Incarnation is not 0.
 //
-// You may assume that msg.Incarnation is not 0: msg is the heartbeat of a store, or a leader's last
-// append before hibernation.
-//
-// Do two things, in this order:
-//  1. Compare msg.Incarnation with rec.incarnation. If they differ, the other store has restarted,
-//     and its peers are no longer leaders. Then wake ([Store.wake]) each hibernating peer whose
-//     field leaderStore names the other store. Wake no other peer.
-//  2. In every case, set rec.silent to 0. That field counts the ticks without a message from the
-//     other store.
-//
-// The order matters, because wake reads rec.silent. A follower's timeouts must count from the
-// last message before the restart.
-//
-// heardFrom doesn't have to update rec.incarnation. Given code does that when a leader's last
-// append arrives.
+// Do these steps, in this order:
+//  1. Call [Store.remote] with the sender's ID, msg.From.StoreID. The result, rec, is the record
+//     that s keeps about the sender.
+//  2. If msg.Incarnation differs from rec.incarnation, the sender has restarted, and its peers are
+//     no longer leaders. Then wake ([Store.wake]) each hibernating peer of s whose field
+//     leaderStore is the sender's ID. Wake no other peer. You don't have to update rec.incarnation:
+//     given code does that when a leader's last append arrives.
+//  3. In every case, set rec.silent to 0. That field counts the ticks without a message from the
+//     sender. This step is the last one because wake reads rec.silent: a follower's timeouts must
+//     count from the last message before the restart.
 func (s *Store) heardFrom(msg *replica.Message) {
 	remote := s.remote(msg.From.StoreID)
 	if remote.leaders > 0 && remote.incarnation != msg.Incarnation {
@@ -153,29 +148,27 @@ func (s *Store) heardFrom(msg *replica.Message) {
 
 // tickRemotes sends heartbeats to other stores, and detects stores that have become silent.
 // Hibernating regions need both, because they have no heartbeats and no election timeouts of their
-// own.
+// own. There are three steps.
 //
-// tickRemotes runs in every turn, but must do its work only once for each tick. s.nextTick changes
-// at each tick, and s.remotesAt is the value that tickRemotes saw last:
-//   - If s.remotesAt == s.nextTick, there was no new tick. Nothing changes.
-//   - Otherwise set s.remotesAt = s.nextTick, and do the work of exactly one tick. Count only one
-//     tick even if this store was paused and has missed many. The other stores were perhaps not
-//     silent: their heartbeats can still wait in this store's queue.
+// Step 1: check for a new tick, because tickRemotes runs in every turn. s.nextTick changes at each
+// tick, and s.remotesAt is the value that tickRemotes saw last. If the two are equal, return.
+// Otherwise set s.remotesAt = s.nextTick, and do the next two steps once, even if this store was
+// paused and has missed many ticks. The other stores were perhaps not silent: their heartbeats can
+// still wait in this store's queue.
 //
-// s.remotes has a record for each remote store. Two fields of a record count hibernating regions:
-//   - "followers" counts the regions with the leader here, and a follower on the remote store.
-//   - "leaders" counts the regions with a follower here, and the leader on the remote store.
+// Step 2: send heartbeats. Add one to s.heartbeatElapsed, even if no region hibernates. If it is
+// still below StoreHeartbeatTicks, go on to step 3. Otherwise set it to 0, and go through
+// s.remotes, which has a record for each remote store. The record's field "followers" counts the
+// hibernating regions with the leader here, and a follower on the remote store. For each record
+// with followers > 0, add one replica.Message without a region to w.Immediate:
+//   - From has only the StoreID of this store, and To has only the StoreID of the remote store.
+//   - Incarnation is s.incarnation.
+//   - Raft has the type raft.MsgHeartbeat.
 //
-// The work of one tick has two parts:
-//  1. Add one to s.heartbeatElapsed, even if no region hibernates. If s.heartbeatElapsed has then
-//     reached StoreHeartbeatTicks, set it to 0, and send one heartbeat to each remote store with
-//     followers > 0.
-//  2. For each remote store with leaders > 0, add one to the record's field "silent". If the new
-//     value is >= ElectionTicks, that store is perhaps dead. In that case wake each hibernating
-//     peer whose leader is on that store.
-//
-// To send a heartbeat, add a replica.Message without a region to w.Immediate. Its From and To have
-// only a StoreID. Its Incarnation is s.incarnation, and its Raft has the type raft.MsgHeartbeat.
+// Step 3: detect silent stores. In a record of s.remotes, the field "leaders" counts the
+// hibernating regions with a follower here, and the leader on the remote store. For each record
+// with leaders > 0, add one to its field "silent". If the new value is >= ElectionTicks, the remote
+// store is perhaps dead: wake each hibernating peer whose leader is on that store.
 func (s *Store) tickRemotes(w *replica.Work) {
 	if s.remotesAt == s.nextTick {
 		return

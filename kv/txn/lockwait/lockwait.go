@@ -59,38 +59,32 @@ func New() *Queue {
 	return &Queue{requests: map[uint64]Wait{}, keys: map[string]*line{}, transactions: map[uint64][]Wait{}}
 }
 
-// Add puts the request w into the queue, unless its wait would cause a deadlock. The request stays
-// in the queue until Remove. In w, the transaction w.StartTS wants to lock w.Key, and must wait for
-// the transaction w.LockedBy. The queue identifies each transaction by its start timestamp.
+// Add puts the request w into the queue, unless its wait would cause a deadlock. In w, the
+// transaction w.StartTS wants to lock w.Key, and must wait for the transaction w.LockedBy. The
+// queue identifies each transaction by its start timestamp. You may assume that
+// w.LockedBy != w.StartTS, and that no request in the queue has w.ID. Add has three steps.
 //
-// Two words are used below. A key is "reserved" for a transaction if [Queue.Released] has chosen
-// that transaction to lock the key next. The "holder" of a key is the transaction that has the
-// key's lock or its reservation. All requests for the key wait for the holder.
+// Step 1: make w.LockedBy the holder of w.Key. The "holder" of a key is the transaction for which
+// all requests for the key wait, also the requests that were added earlier. The holder has the
+// key's lock, or the key is "reserved" for it: [Queue.Released] has chosen it to lock the key next.
+// If w.Key is reserved, one of two cases applies:
+//   - It is reserved for w.LockedBy: keep the reservation. You may then assume that w's transaction
+//     is the younger one: w.StartTS > w.LockedBy.
+//   - It is reserved for another transaction: end the reservation.
 //
-// You may assume:
-//   - No request in the queue has w.ID.
-//   - w.LockedBy != w.StartTS.
-//   - If w.Key is reserved for w.LockedBy, then w's transaction is the younger one:
-//     w.StartTS > w.LockedBy.
+// Step 2: search whether the transaction w.LockedBy waits for the transaction w.StartTS, directly
+// or through other transactions. Go from each request to the present holder of its key, which can
+// differ from the LockedBy with which the request was added. The search must not visit a
+// transaction twice, and must end even if the queue already has a cycle. Such a cycle can form
+// without a call of Add, when the holder of a key changes.
 //
-// Do these steps, in this order:
-//  1. Make w.LockedBy the holder of w.Key, also for the requests that already wait for w.Key. If
-//     the key is reserved for w.LockedBy, the reservation stays. If the key is reserved for another
-//     transaction, the reservation ends.
-//  2. Check whether the transaction w.LockedBy waits for the transaction w.StartTS, directly or
-//     through other transactions. If so, return a DeadlockError with one such cycle of waits. w is
-//     not added, but the changes of step 1 stay.
-//  3. Otherwise add w, and return nil.
-//
-// In step 2, a request in the queue waits for the present holder of its key. That can differ from
-// the LockedBy with which the request was added. In DeadlockError.Cycle, each LockedBy is the
-// present holder.
+// Step 3: if the search has found no such chain of waits, add w, and return nil. w stays in the
+// queue until Remove. Otherwise don't add w, but keep the new holder of w.Key and any other change
+// of step 1. Return a DeadlockError whose Cycle has the waits of one such chain, and then w. In
+// each of these waits, set LockedBy to the present holder of its key.
 //
 // Example: transaction 10 waits for 20, and 20 waits for 30. A request with StartTS 30 and LockedBy
 // 10 gets a DeadlockError. The cycle has the waits of 10, 20 and 30, in this order.
-//
-// The search of step 2 must not visit a transaction twice, and must end even if the queue already
-// has a cycle. Such a cycle can form without a call of Add, when the holder of a key changes.
 func (q *Queue) Add(w Wait) error {
 	l := q.keys[string(w.Key)]
 	if l != nil && l.holder != w.LockedBy {
@@ -141,20 +135,16 @@ func (q *Queue) Locked(key []byte, startTS uint64) {
 	}
 }
 
-// Released tells the queue that key is no longer locked. Released chooses one of the requests that
-// wait for key, and returns the ID of that request. The caller then wakes the request. If no
-// request waits for key, ok is false.
-//
-// Choose the request with the lowest StartTS, so that no transaction waits forever. Among requests
-// with the same StartTS, choose the lowest ID.
+// Released tells the queue that key is no longer locked, and returns the ID of the request that the
+// caller then wakes. If no request waits for key, ok is false. Otherwise do these steps:
+//  1. Among the requests that wait for key, choose the one with the lowest StartTS, so that no
+//     transaction waits forever. Among requests with the same StartTS, choose the lowest ID.
+//  2. Record that key is reserved for the transaction of the chosen request. Make that transaction
+//     the key's holder, so that the other requests for key now wait for it.
+//  3. Return the ID of the chosen request, and true. Leave that request in the queue.
 //
 // Example: the requests (ID 1, StartTS 20), (ID 2, StartTS 10) and (ID 3, StartTS 10) wait for key.
 // Released returns 2.
-//
-// Afterwards:
-//   - The chosen request is still in the queue.
-//   - key is reserved for the transaction of the chosen request.
-//   - That transaction is the key's holder, so the other requests for key now wait for it.
 func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
 	l := q.keys[string(key)]
 	if l == nil {

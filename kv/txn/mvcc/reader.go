@@ -168,30 +168,28 @@ const (
 	RolledBack                // the transaction can't write the key
 )
 
-// Outcome returns how the transaction that began at startTS has ended on key. The write records of
-// key decide. The first case that fits applies:
-//  1. A record has CommitTS == startTS, and is a rollback: RolledBack. A rollback is stored at the
-//     start timestamp of its transaction.
-//  2. A record has CommitTS == startTS, and has the flag Write.OverlappedRollback: RolledBack. That
-//     record is the commit of another transaction. The rollback would need the same stored key as
-//     that commit, so the flag is stored instead of a rollback record.
-//  3. A record has StartTS == startTS: Committed. The result commitTS is the CommitTS of that
-//     record.
-//  4. Otherwise: Unknown. The transaction can still have a lock on key.
+// Outcome returns how the transaction that began at startTS has ended on key. It searches the write
+// records of key for one that tells this. The result commitTS is 0 unless the outcome is Committed.
 //
-// In cases 1, 2 and 4, commitTS is 0.
+// Visit only records with CommitTS >= startTS, the oldest first. A key can have very many records,
+// and the record that decides is usually close to startTS. If the snapshot or the iterator fails,
+// return its error.
 //
-// A key can have very many records, and the record that decides is usually close to startTS. So
-// search in this way:
-//   - Visit only records with CommitTS >= startTS, the oldest first.
-//   - Stop at the first record that fits case 1, 2 or 3.
-//   - If no record fits, stop after the newest record of key.
+// For each record that you visit, the first case that fits applies:
+//  1. The record doesn't decode: return engine.ErrCorrupt.
+//  2. The record has CommitTS == startTS, and is a rollback: return RolledBack. A rollback is
+//     stored at the start timestamp of its transaction.
+//  3. The record has CommitTS == startTS, and has the flag Write.OverlappedRollback: return
+//     RolledBack. That record is the commit of another transaction. The rollback would need the
+//     same stored key as that commit, so the flag is stored instead of a rollback record.
+//  4. The record has StartTS == startTS: return Committed, and the record's CommitTS.
+//  5. Otherwise go on to the next newer record of key.
+//
+// If key has no more records to visit, return Unknown. The transaction can still have a lock on
+// key.
 //
 // Example: key has records at 5, 12, 15 and 40. The transaction began at 10 and committed at 15.
 // Outcome can visit the records at 12 and 15, but must not step through the records at 5 and 40.
-//
-// Outcome returns engine.ErrCorrupt for a record that doesn't decode. It also returns any error of
-// the snapshot or of the iterator.
 func (r *Reader) Outcome(key Key, startTS uint64) (outcome Outcome, commitTS uint64, err error) {
 	it, err := r.iterator()
 	if err != nil {
