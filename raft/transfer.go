@@ -9,30 +9,25 @@ import "fmt"
 // transferLeader handles a request to move the leadership to another node, the target. The argument
 // named "to" is the id of the target.
 //
-// r.leader has two fields for a transfer in progress. transferee is the target of that transfer,
-// and transferElapsed counts the ticks since that transfer began.
-//
-// On a node that is not the leader:
-//   - If the node knows no leader, or if Config.DisableForwarding is set, the error is ErrNoLeader.
-//   - Otherwise the node sends its leader a MsgTransferLeader with Context = to.
+// On a node that is not the leader, there are two cases:
+//   - The node knows no leader, or Config.DisableForwarding is set. Return ErrNoLeader.
+//   - Otherwise send the leader a MsgTransferLeader with Context = to, and return nil.
 //
 // On the leader, the first case that fits applies:
-//  1. The target is not a voter. The error is ErrBadTransfer, and nothing changes.
+//  1. The target is not a voter. Change nothing, and return ErrBadTransfer.
 //  2. The target is the leader itself. Abort the transfer in progress, if there is one
-//     (abortTransfer).
-//  3. The target is the transferee already. Nothing changes, not even transferElapsed. If each
-//     request reset transferElapsed, a client that repeats its request could block all writes
-//     forever.
-//  4. Otherwise a new transfer begins, and replaces any earlier transfer. transferee becomes the
-//     target, and transferElapsed becomes 0.
+//     (abortTransfer). Return nil.
+//  3. A transfer to this target is in progress already: r.leader.transferee is the target. Change
+//     nothing, and return nil. Don't even reset r.leader.transferElapsed, which counts the ticks
+//     since that transfer began. If each request reset it, a client that repeats its request could
+//     block all writes forever.
+//  4. Otherwise begin a new transfer, which replaces any earlier one, and return nil.
 //
-// In case 4 there is one more step:
-//   - If the target has the leader's whole log, tell the target to campaign now
-//     (maybeSendTimeoutNow).
+// To begin a new transfer, set r.leader.transferee to the target, and r.leader.transferElapsed to
+// 0. Then there are two cases:
+//   - The target has the leader's whole log. Tell the target to campaign now (maybeSendTimeoutNow).
 //   - Otherwise set sendIfEmpty in the target's progress. The leader will then send an append even
 //     without new entries, because earlier appends can be lost.
-//
-// If a case names no error, the result is nil.
 func (r *raft) transferLeader(to uint64) error {
 	switch {
 	case r.role != StateLeader && (r.lead == None || r.cfg.DisableForwarding):

@@ -18,62 +18,63 @@ const tolerance = 0.02
 // needs most, or nil. Operators must not undo each other: if nothing else changes in the cluster, a
 // time must come when no region needs an operator.
 //
-// The receiver is named "all". It has what the balancer knows about the stores. First come some
-// definitions, and then the decision that uses them.
+// The receiver is named "all". It has what the balancer knows about the stores. The argument named
+// "settled" is false for a minute after an administrator has changed r by hand, and check must not
+// undo that change.
 //
-// A target is a store that can get a new replica. All these conditions must hold:
+// First return nil if r's leader has sent no heartbeat yet (r.Term is 0), or if the leader's store
+// doesn't respond. Only a leader can execute an operator.
+//
+// Otherwise test five needs, in order. The first need that r has decides the result. If the
+// operator for that need is not possible now, return nil, and don't go on to the next need.
+// [stores.operator] builds each operator that adds, promotes, removes or moves a replica.
+//
+// Need 1: r has a learner, left from an unfinished operator. If the learner's store is lost, remove
+// the learner. Otherwise promote the learner. Do so even if settled is false.
+//
+// Need 2: r has more than all.replicas replicas. If settled is false, return nil. Otherwise remove
+// the replica on the worst store. To compare two stores, use the first rule in which they differ:
+//  1. A lost store is worse than a store that is not lost.
+//  2. The store with the higher result of [shared] is worse. That number says how much the store's
+//     location (zone and rack) has in common with the locations of r's replicas. Compute it without
+//     the store's own replica.
+//  3. The store with the higher load is worse. The load says how full a store is.
+//
+// Need 3: r lacks a replica (lacksReplica). Add a replica on the best target, even if settled is
+// false. The best target has the lowest result of [shared], computed with all replicas of r.
+// Between equal results, the lower load decides. A store is a target if all these conditions hold:
 //   - The store is in all.accepting.
 //   - The store has no replica of r.
 //   - The store is receiving few replicas now: its field adding is < all.addLimit.
 //
-// To find the better of two stores for a replica, use the first rule in which they differ:
-//  1. A store that is not lost is better than a lost store.
-//  2. The store with the lower result of [shared] is better. That number says how much the store's
-//     location (zone and rack) has in common with the locations of r's replicas. If you move or
-//     remove a replica, leave that replica out of the comparison.
-//  3. The store with the lower load is better. The load says how full a store is.
+// Need 4: at least one move is allowed. A move takes a replica from its old store to any target.
+// Compute [shared] for both stores without the replica that moves. The move is allowed in each of
+// these cases, and in no other:
+//   - The old store is lost.
+//   - The target has a lower result of [shared] than the old store.
+//   - The two results are equal, the old store responds, and it is fuller than the target even
+//     after the move (staysFuller). The old store must respond because a silent store can come
+//     back.
 //
-// A move takes a replica from its old store to a target. A move is allowed only if the target is
-// the better of the two stores. If the target is better by rule 1 or rule 2, that is enough. If the
-// target is better only by rule 3, two more conditions must hold:
-//   - The old store responds. A store that is silent now can come back.
-//   - After the move, the old store is still fuller than the target (staysFuller).
-//
-// To find the better of two moves, use the first rule in which they differ:
+// Find the best of the allowed moves. To compare two moves, use the first rule in which they
+// differ:
 //  1. A move away from a lost store is better.
 //  2. The move with the greater difference ([shared] of the old store - [shared] of the target) is
 //     better.
 //  3. The move with the greater difference (load of the old store - load of the target) is better.
 //
-// A transfer gives the leadership to a follower that is ready to lead (see [stores.operator]).
-// Among the stores of these followers, choose the store that leads the fewest regions. After the
-// transfer, the present leader's store would lead x regions, and the chosen store would lead y
-// regions. The transfer is allowed only if x > (1+tolerance)*y. The constant tolerance is 0.02.
+// If settled is false and the old store of the best move is not lost, return nil. Otherwise make
+// the best move.
 //
-// Example: the two stores lead 10 and 4 regions now. Then x is 9 and y is 5, and the transfer is
-// allowed. With 6 and 4 regions, x and y are both 5, and the transfer is not allowed.
+// Need 5: the leader's store leads too many regions. If settled is false, return nil. Otherwise
+// take the stores of the followers that are ready to lead, as [stores.operator] defines it. Choose
+// the store that leads the fewest regions. After a transfer of the leadership, the present leader's
+// store would lead x regions, and the chosen store would lead y regions. If x > (1+tolerance)*y,
+// return an operator with the single step TransferLeader. The constant tolerance is 0.02. If x is
+// not that large, or no follower is ready, return nil.
 //
-// Now the decision. The result is nil if r's leader has sent no heartbeat yet (r.Term is 0), or if
-// the leader's store doesn't respond. Only a leader can execute an operator.
-//
-// Otherwise find the first of these five needs that r has, and return an operator for that need
-// (the last paragraph has one exception). If that operator is not possible now, return nil, and
-// don't go on to the next need. [stores.operator] builds the operators for the needs 1 to 4.
-//  1. r has a learner, left from an unfinished operator. If the learner's store is lost, remove the
-//     learner. Otherwise promote the learner.
-//  2. r has too many replicas: their number is > all.replicas. Remove the replica on the worst
-//     store.
-//  3. r lacks a replica (lacksReplica). Add a replica on the best target.
-//  4. At least one move of a replica is allowed. Make the best of the allowed moves.
-//  5. A transfer of the leadership is allowed. Return an operator with the single step
-//     TransferLeader.
-//
-// The argument named "settled" is false for a minute after an administrator has changed r by hand,
-// and check must not undo that change. If settled is false, find the first need in the same way,
-// and then:
-//   - For the needs 1 and 3, return the operator.
-//   - For need 4, return the operator only if the replica moves away from a lost store.
-//   - In all other cases return nil.
+// Example: the two stores lead 10 and 4 regions now. Then x is 9 and y is 5, so the leadership is
+// transferred. With 6 and 4 regions, x and y are both 5, and the result is nil.
 func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 	if r.Term == 0 || !all.get(r.Leader.StoreID).responds {
 		return nil // there is no leader to execute it

@@ -23,33 +23,31 @@ func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads
 
 // update applies one heartbeat, the argument info, to rs, and returns what has changed. rs is the
 // view: all that the scheduler knows about the regions. Heartbeats can arrive in any order, and the
-// view must never go back to an older state.
+// view must never go back to an older state. So update first checks info, and changes the view only
+// if there is no error.
 //
-// Below, "the record" means the RegionInfo that the view already has for the same region id. For a
-// new region there is no record.
+// Look up the old record: the RegionInfo that the view has for info's region id. A new region has
+// none. If there is an old record, return the error of the first case that fits:
+//  1. info has a lower Version or a lower ConfVer than the old record: ErrStale.
+//  2. info has the same epoch as the old record, and a lower Term: ErrStale.
+//  3. info has the same Version as the old record, but another range: ErrInvalid.
+//  4. info has the same ConfVer as the old record, but another set of peers: ErrInvalid. The order
+//     of the peers doesn't matter.
 //
-// First check info. The first case that fits gives the error, and the view doesn't change. Without
-// a record, only case 5 can fit.
-//  1. info has a lower Version or a lower ConfVer than the record: ErrStale.
-//  2. info has the same epoch as the record, and a lower Term: ErrStale.
-//  3. info has the same Version as the record, but another range: ErrInvalid.
-//  4. info has the same ConfVer as the record, but another set of peers: ErrInvalid. The order of
-//     the peers doesn't matter.
-//  5. A region with another id overlaps info's range, and that region's Version >= info's Version:
-//     ErrStale.
+// Next find the overlapped regions: the regions with another id that overlap info's range. If one
+// of them has a Version >= info's Version, return ErrStale.
 //
-// If no case fits, info enters the view. It replaces the record, and all other regions that overlap
-// info's range:
-//   - rs.byID and rs.ordered have info, and no longer have the replaced regions.
-//   - rs.loads counts info, and no longer counts the replaced regions. Every peer, even a learner,
-//     counts for the Load of its store.
-//   - If info has the same range as the record, the elements of rs.ordered should not move. Most
-//     heartbeats are of this kind, so they should be cheap.
+// Otherwise set the fields of the result:
+//   - Meta is true if there is no old record, or if info has another epoch than the old record.
+//   - Leader is true if there is no old record, or if info has another leader than the old record.
+//   - Removed has the ids of the overlapped regions, in the order of their keys.
 //
-// The result has these fields:
-//   - Meta is true if the epoch has changed, or if the view had no record.
-//   - Leader is true if the leader has changed, or if the view had no record.
-//   - Removed has the ids of the other regions that info has replaced, in the order of their keys.
+// Last, replace the old record and the overlapped regions by info, in three places:
+//   - In rs.byID.
+//   - In rs.ordered. If info has the same range as the old record, the elements of rs.ordered
+//     should not move. Most heartbeats are of this kind, so they should be cheap.
+//   - In rs.loads: subtract what is replaced, and add info. Every peer, even a learner, counts for
+//     the Load of its store.
 func (rs *regions) update(info RegionInfo) (HeartbeatResult, error) {
 	r := info.Region
 	old := rs.byID[r.ID]

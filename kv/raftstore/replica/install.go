@@ -135,30 +135,29 @@ func checkHeader(header *snapshot.Header) error {
 }
 
 // acceptSnapshot begins the installation of the snapshot that raft has accepted, and discards all
-// other received snapshots.
+// other received snapshots. The argument named "taken" is the accepted snapshot, or nil.
 //
-// r.install.received lists the snapshots that have arrived since the last turn. The argument named
-// "taken" is the snapshot that raft has accepted, or nil. taken.Data is the name of a file. Below,
-// s is the element of r.install.received whose File is that name.
+// First go through r.install.received, the snapshots that have arrived since the last turn. The
+// first case that fits applies to each element:
+//  1. taken is nil. Discard the element: add its File to w.Discards.
+//  2. The element's File differs from taken.Data, which is the name of a file. Discard the element
+//     in the same way.
+//  3. Otherwise the element is the accepted snapshot. Call it s.
 //
-// To discard an element, add the element's File to w.Discards. If taken is nil, discard all
-// elements. Otherwise discard all elements except s. In both cases r.install.received is empty
-// afterwards.
-//
-// If taken is not nil, begin the installation of s:
-//   - Make sure that the region has a log (ensureLogExists). Then add the install record to w.Log
-//     (Batch.Install). The record has s.File, and s.Header in encoded form (snapshot.EncodeHeader).
-//     Once w.Log is written, a restart finds the snapshot instead of the old log.
-//   - Call r.proposals.snapshotAccepted with s.Header.Position. That call answers the waiting
+// Then empty r.install.received. If taken is nil, return nil. Otherwise begin the installation of
+// s, with these steps in order:
+//  1. Encode s.Header (snapshot.EncodeHeader). If that fails, return the error.
+//  2. Make sure that the region has a log (ensureLogExists).
+//  3. Add the install record, with s.File and the encoded header, to w.Log (Batch.Install). Once
+//     w.Log is written, a restart finds the snapshot instead of the old log.
+//  4. Call r.proposals.snapshotAccepted with s.Header.Position. That call answers the waiting
 //     proposals whose entries this peer will now never apply.
-//   - Pass s to [Replica.adopt], which sets r.install.current and gives the replica the snapshot's
+//  5. Pass s to [Replica.adopt], which sets r.install.current and gives the replica the snapshot's
 //     region.
-//   - Stop raft from returning committed entries (PauseApply). The replica doesn't have the data
+//  6. Stop raft from returning committed entries (PauseApply). The replica doesn't have the data
 //     yet, so it must apply no entries until the installation has ended.
-//   - Start the installation in this turn: set r.install.startPending to true, and call
+//  7. Start the installation in this turn: set r.install.startPending to true, and call
 //     startInstall.
-//
-// acceptSnapshot returns the error of snapshot.EncodeHeader.
 func (r *Replica) acceptSnapshot(taken *raft.Snapshot, w *Work) error {
 	received := r.install.received
 	r.install.received = nil

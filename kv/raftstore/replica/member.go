@@ -115,37 +115,28 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //
 // First decode e.Data with decodeConfChange. If that fails, return its error as err. In all other
 // cases err is nil. decodeConfChange returns two values:
-//   - Raft's ConfChange, with the list Changes.
+//   - Raft's ConfChange. Its list Changes has one or two elements, or is empty. It is empty if raft
+//     itself has proposed the entry, to end a joint configuration.
 //   - A memberChange. It has the peer to add, change or remove, and the epoch that the region had
 //     at the time of the proposal.
 //
-// There are two kinds of entries. A normal entry has one or two Changes. An empty entry has no
-// Changes: raft itself has proposed that entry, to end a joint configuration.
-//
-// The first case that fits applies:
-//  1. The entry is normal, and the ConfVer in the memberChange differs from a.region's ConfVer. The
-//     members have changed since the proposal. Nothing changes, and result is an
-//     EpochNotMatchError.
-//  2. Raft refuses the ConfChange: a.replica.node.ApplyConfChange returns an error. Nothing
-//     changes, and result is that error.
-//  3. Otherwise raft has applied the ConfChange, and result is nil.
-//
-// In case 3 there is more to do:
-//   - Set a.conf to raft's new configuration.
-//   - For a normal entry, update a.region as described below. An empty entry doesn't change
-//     a.region.
-//   - Write the peer's Record with the new a.conf and a.region. Use the batch that also gets the
-//     applied position (batchFor), so that a crash can't separate the two.
-//   - If this peer is no longer a member, mark it as removed ([Replica.detectRemoval]).
-//
-// To update a.region, add one to its ConfVer, and give it a new slice Peers. Don't modify the old
-// slice, because copies of the region share that slice. Only the peer named in the memberChange is
-// affected:
-//   - If Changes[0] removes the peer, the new slice doesn't contain the peer.
-//   - Otherwise the new slice contains the peer exactly once, even if the peer was a member before.
-//
-// You may assume that Changes[1], if it exists, only turns a voter into a learner (joint.go). So
-// Changes[1] has no effect on Peers.
+// Then do these steps in order:
+//  1. If Changes is not empty, compare the ConfVer in the memberChange with a.region's ConfVer. If
+//     they differ, the members have changed since the proposal. Then change nothing, and return an
+//     EpochNotMatchError as result.
+//  2. Pass the ConfChange to a.replica.node.ApplyConfChange. If raft refuses it, change nothing,
+//     and return raft's error as result. Otherwise set a.conf to raft's new configuration.
+//  3. If Changes is empty, leave a.region as it is, and skip steps 4 and 5.
+//  4. Add one to a.region's ConfVer.
+//  5. Set a.region.Peers to a new slice. Don't modify the old slice, because copies of the region
+//     share it. Only the peer named in the memberChange is affected. If Changes[0] removes that
+//     peer, leave it out. Otherwise include it exactly once, even if it was a member before. Ignore
+//     Changes[1]: you may assume that it only turns a voter into a learner (joint.go).
+//  6. Write the Record of this store's peer, a.peer, with a.conf and a.region as they are now. Use
+//     the batch that also gets the applied position (batchFor), so that a crash can't separate the
+//     Record from the position.
+//  7. If a.peer is no longer a member, mark it as removed ([Replica.detectRemoval]).
+//  8. Return nil as result.
 func (a *applier) applyConfChange(e *raft.Entry) (result, err error) {
 	cc, change, err := decodeConfChange(e.Data)
 	if err != nil {

@@ -203,41 +203,41 @@ func (s *appliedState) CheckMerging() error {
 }
 
 // applyCommitMerge applies the CommitMerge c in the target, a.region. The target takes over the
-// keys of the source, the region with the id c.Source. c.Index and c.Term are the position of the
-// source's PrepareMerge. The return value named result is the answer for the proposer. The return
-// value named err stops the store if it is not nil.
+// keys of the source, the region with the id c.Source. No data is copied or deleted. The return
+// value named result is the answer for the proposer. The return value named err stops the store if
+// it is not nil.
 //
-// First check these two cases, in which nothing changes:
-//  1. c.Epoch differs from a.region.Epoch. result is an EpochNotMatchError with a.region. The
-//     source relies on this rule to know when a rollback is safe.
-//  2. The target's peer, a.peer, is no longer a member of the target (isMember). result is nil,
-//     although nothing was merged on this store.
+// Begin with these steps, in order:
+//  1. If c.Epoch differs from a.region.Epoch, change nothing, and return an EpochNotMatchError with
+//     a.region as result. The source relies on this rule to know when a rollback is safe.
+//  2. If the target's peer, a.peer, is no longer a member of the target (isMember), change nothing.
+//     Return nil as result, although nothing was merged on this store.
+//  3. Get the source's peer on this store from Config.Peer. You may assume that it exists, and that
+//     readyToMerge is true for it.
+//  4. Freeze the source's peer, because it perhaps never gets its PrepareMerge. Call its
+//     [appliedState.freeze] with c.Index, the index of that entry. If freeze fails, return its
+//     error as err.
+//  5. Only now read the source's region, because freeze can raise its epoch. Check that region and
+//     a.region with checkMerge. If the check fails, return ErrCorrupt as err.
 //
-// Otherwise get the source's peer on this store from Config.Peer. You may assume that the source's
-// peer exists, and that readyToMerge is true for it. Prepare the merge in two steps:
-//  1. Freeze the source's peer: call its [appliedState.freeze] with c.Index. The call is necessary
-//     because that peer perhaps never gets the PrepareMerge. If freeze fails, return its error as
-//     err. freeze can raise the source's epoch, so read the source's region only after this step.
-//  2. Check the two regions with checkMerge. If the check fails, err is ErrCorrupt.
-//
-// Then change a.region into the merged region. No data is copied or deleted.
-//   - The range covers the keys of both regions. The source can be on either side of the target.
-//   - The Version is max(the target's Version, the source's Version) + 1. So the merged region
+// Then change three fields of a.region, so that it becomes the merged region:
+//   - Let the range cover the keys of both regions. The source can be on either side of the target.
+//   - Set the Version to max(the target's Version, the source's Version) + 1. So the merged region
 //     replaces both regions in every cache.
-//   - The field Merged lists the ids of the regions that were merged into a region. Give a.region a
-//     new slice: the source's Merged, then the target's Merged, then the source's id. If that gives
-//     more than maxMerged ids, keep only the last maxMerged ids. Don't modify the old slices,
-//     because copies of the regions share them.
+//   - Set Merged, the ids of the regions that were merged into this one, to a new slice. Don't
+//     modify the old slices, because copies of the regions share them. The new slice has the
+//     source's Merged, then the target's Merged, then the source's id. For example, the source 7
+//     with [3] and a target with [5] give [3, 5, 7]. If there are more than maxMerged ids, keep
+//     only the last maxMerged.
 //
-// Example: the source has the id 7 and Merged [3], and the target has Merged [5]. Afterwards
-// a.region.Merged is [3, 5, 7].
-//
-// Make these three changes in one batch, so that a restart finds the whole merge or nothing of it:
+// Next make these three changes in one batch, so that a restart finds the whole merge or nothing of
+// it:
 //   - Write the record of the target's peer, with the merged region.
-//   - Write the record of the source's peer, with the source's region and with Tombstone set.
+//   - Write the record of the source's peer, with its region as it is after freeze, and with
+//     Tombstone set.
 //   - Delete the source's applied position (appliedKey).
 //
-// Last, end the source's peer (endMerged).
+// Last, end the source's peer (endMerged). The position of its PrepareMerge is c.Index and c.Term.
 func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}, nil

@@ -131,24 +131,24 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 // order of their keys. Each element of the argument named "regions" describes one new region: its
 // ID, its first key Start, and the ids of its peers.
 //
-// You may assume that the split passes checkSplit.
+// You may assume that the split passes checkSplit. Change none of the arguments. In particular,
+// don't modify the slice old.Peers, which other copies of the region share.
 //
-// In the result:
-//   - The first region is a copy of old that ends at regions[0].Start. Only its range and its epoch
-//     differ from old.
-//   - One new region follows for each element of regions. A new region ends where the next region
-//     starts, and the last region ends where old ended. So each key of old is in exactly one
-//     region.
-//   - Each new region has one peer for each peer of old. In the new region for regions[i], Peers[n]
-//     has the id regions[i].PeerIDs[n], and is on the same store as old.Peers[n].
-//   - All regions have the same epoch: ConfVer stays, and Version = old Version + len(regions). So
-//     clients and the scheduler can tell that these regions are newer than old.
+// First compute the epoch that all resulting regions get: old's ConfVer, and old's
+// Version + len(regions). So clients and the scheduler can tell that these regions are newer than
+// old.
+//
+// The first region of the result is a copy of old that has this epoch and ends at regions[0].Start.
+// Nothing else differs from old.
+//
+// One new region with the same epoch follows for each element regions[i]:
+//   - It ends where the next region starts. The last region ends where old ends. So each key of old
+//     is in exactly one region.
+//   - It has one peer for each peer of old. Peers[n] has the id regions[i].PeerIDs[n], and is on
+//     the same store as old.Peers[n].
 //
 // Example: [a, z) with Version 4 is split at g and p. The result is [a, g), [g, p) and [p, z), all
 // with Version 6.
-//
-// SplitRegion changes none of its arguments. In particular it must not modify the slice old.Peers,
-// which other copies of the region share.
 func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region {
 	all := make([]region.Region, 0, 1+len(regions))
 	remaining := old
@@ -167,47 +167,47 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 }
 
 // applySplit applies the split c. The old region, a.region, becomes smaller, and one or more new
-// regions get the rest of its keys (SplitRegion). No data moves. Every replica applies the split at
-// the same index. The returned error is the answer for the proposer.
+// regions get the rest of its keys. No data moves. Every replica applies the split at the same
+// index. The returned error is the answer for the proposer. The work has four parts, in this order.
 //
-// First check these two cases, in which nothing changes:
+// Part 1: check the split. If one of these cases fits, change nothing, and return the error of the
+// first one:
 //  1. c.Epoch differs from a.region.Epoch. The error is an EpochNotMatchError with only a.region.
-//  2. The split is impossible. Return the error of checkSplit.
+//  2. The split is impossible: checkSplit returns an error.
 //
-// Otherwise there is work for the old region, and for each new region. Put all the split's writes
-// and deletions into one batch, so that a restart finds the whole split or nothing of it. Ask
-// batchFor for a batch with enough room for all of them.
+// Part 2: compute the smaller region and the new regions (SplitRegion). Begin to collect the
+// split's writes and deletions, which must all end up in one batch. The first write is the record
+// of a.peer with the smaller region (PutRecord).
 //
-// For the old region:
-//   - Set a.region to the smaller region, so that the next entry applies to the smaller region.
-//   - Write the record of this peer with the smaller region (PutRecord).
-//   - Fail the pending reads (a.replica.reads), because their keys are perhaps in a new region now.
-//     Their error is an EpochNotMatchError with only the smaller region. Given code in the store
-//     adds the neighbouring regions to each EpochNotMatchError.
-//   - Tell the followers at once that the split is committed (BroadcastCommit). A new region can
-//     elect a leader only when a quorum of its peers exists.
+// Part 3: handle each new region. "The new peer" is that region's peer on this store. Two
+// conditions each forbid creating it:
+//   - a.peer was removed: it is not among a.region.Peers. Then there is no new peer.
+//   - Config.Superseded reports true for the new peer. This can happen on a store that applies the
+//     split late. For example, a message has already created the new peer, and the store has
+//     removed that peer since then.
 //
-// For each new region, "the new peer" is that region's peer on this store. The first case that fits
-// applies:
-//  1. This peer, a.peer, was removed: it is not among the peers of the old region. Then there is no
-//     new peer. Delete the data in the new region's range ([Replica.deleteRange]), and do nothing
-//     else for that region. Don't write or delete its record.
-//  2. Config.Superseded reports true for the new peer. Do the same as in case 1. This case can
-//     happen on a store that applies the split late. For example, a message has already created the
-//     new peer, and the store has removed that peer since then.
-//  3. Otherwise create the new peer.
-//
-// To create the new peer:
-//   - Write its record (PutRecord). The ConfState in the record is a.conf with other ids: in each
-//     list, replace the id of each old peer by the id of the new region's peer on the same store.
-//     So voters stay voters, learners stay learners, and a joint configuration stays joint.
-//   - Write InitialPosition as its applied position (PutApplied).
-//   - Add a NewRegion to a.w.Created, so that the store runs the new peer. Set Campaign if a.peer
+// If one of them holds, only collect the deletion of the data in the new region's range
+// ([Replica.deleteRange]). Don't write or delete that region's record. If neither holds, create the
+// new peer with these steps:
+//  1. Make its ConfState from a.conf: in each list, replace the id of each old peer by the id of
+//     the new region's peer on the same store. So voters stay voters, learners stay learners, and a
+//     joint configuration stays joint. Example: the old peers 11, 12 and 13 are on the same stores
+//     as the peers 21, 22 and 23. The voters 11 and 12 become the voters 21 and 22, and the learner
+//     13 becomes the learner 23.
+//  2. Collect two writes: its record with that ConfState (PutRecord), and InitialPosition as its
+//     applied position (PutApplied).
+//  3. Add a NewRegion to a.w.Created, so that the store runs the new peer. Set Campaign if a.peer
 //     is the leader of the old region.
 //
-// Example: the old peers 11, 12 and 13 are on the same stores as the peers 21, 22 and 23 of a new
-// region. a.conf has the voters 11 and 12, and the learner 13. The new ConfState has the voters 21
-// and 22, and the learner 23.
+// Part 4: finish the split, with these steps:
+//  1. Ask batchFor for a batch with enough room for all collected writes and deletions, and put
+//     them into it. So a restart finds the whole split or nothing of it.
+//  2. Set a.region to the smaller region, so that the next entry applies to the smaller region.
+//  3. Fail the pending reads (a.replica.reads), because their keys are perhaps in a new region now.
+//     Their error is an EpochNotMatchError with only the smaller region. Given code in the store
+//     adds the neighbouring regions to each EpochNotMatchError.
+//  4. Tell the followers at once that the split is committed (BroadcastCommit). A new region can
+//     elect a leader only when a quorum of its peers exists.
 func (a *applier) applySplit(c *command.Split) error {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}

@@ -46,9 +46,10 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 	return &Installer{file: bufio.NewReader(file), header: h, records: records, limit: batchBytes}
 }
 
-// Next returns the next batch of writes for the data store. Together, the batches replace the
-// region's data by the key-value pairs in the snapshot's file. After the last batch, Next returns
-// io.EOF. A batch is valid until the next call.
+// Next returns the next batch of writes for the data store, or io.EOF after the last batch. A batch
+// is valid until the next call. Together, the batches replace the region's data: afterwards its
+// range has exactly the key-value pairs of the snapshot's file, in each column family of
+// snapshotCFs.
 //
 // You may assume that:
 //   - The caller writes the batches in their order, with engine.Buffered.
@@ -56,32 +57,29 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 //   - After a crash, the caller starts again with a new Installer, unless the installation was
 //     complete.
 //
-// When all batches are written, the region's range has exactly the snapshot's pairs, in each column
-// family of snapshotCFs. The batches contain these operations, in this order, and no others:
-//  1. The first batch begins with the deletion of the region's range in each of these column
-//     families.
-//  2. The pairs of the file follow. Call Installer.begin once, to read and check the file's header.
-//     After that, each call of Installer.read returns the next chunk, and verifies it. openPairs
-//     returns the pairs of a chunk. The file's last chunk is the end chunk, which has no pairs.
-//  3. The last batch ends with in.records, the operations that mark the installation as complete.
-//     Add in.records only after Installer.read has returned the end chunk. Only then is the whole
-//     file verified.
+// Whenever reading the file fails, return the error. A damaged file gives ErrCorrupt, ErrVersion,
+// ErrOutOfOrder, ErrKeyNotInRange or ErrTooLarge. After an error the region's data is incomplete,
+// and must not be served.
 //
-// in.limit is the size limit of a batch, in bytes. The rules are:
-//   - A batch that has no operation yet (no pair and no deletion) always takes the next pair, even
-//     if that pair is larger than in.limit. So no batch is empty.
-//   - Any other batch takes the next pair if the batch, with that pair, has at most in.limit bytes.
-//     A pair adds len(key) + len(value) + engine.OpOverhead bytes to Batch.Size.
-//   - If only some pairs of a chunk fit, keep the other pairs in in.rest for the next batch.
-//   - in.records goes into the last batch even if that batch then exceeds in.limit.
+// The installation has three parts, in this order. The batches contain no other operations.
 //
-// Besides io.EOF, the errors are:
-//   - ErrMismatch if the file's header differs from in.header.
-//   - ErrCorrupt, ErrVersion, ErrOutOfOrder, ErrKeyNotInRange or ErrTooLarge if the file is
-//     damaged.
-//   - The errors from reading the file.
+// Part 1, only in the first call: the deletions. Read and check the file's header with
+// Installer.begin. Its error is ErrMismatch if that header differs from in.header. Begin the first
+// batch with the deletion of the region's range in each column family of snapshotCFs.
 //
-// After such an error the region's data is incomplete, and must not be served.
+// Part 2: the pairs. Each call of Installer.read returns the next chunk, and verifies it. The
+// file's last chunk is the end chunk, which has no pairs. For every other chunk, openPairs returns
+// the pairs. The first case that fits applies to each pair:
+//  1. The batch has no operation yet (no pair and no deletion). Add the pair, however large it is.
+//     So no batch is empty.
+//  2. With the pair, Batch.Size would be at most in.limit bytes. Add the pair. It takes
+//     len(key) + len(value) + engine.OpOverhead bytes.
+//  3. Otherwise the batch is full. Keep this pair and the later pairs of its chunk in in.rest, and
+//     return the batch. The next call continues with in.rest.
+//
+// Part 3: in.records, the operations that mark the installation as complete. Add them only after
+// Installer.read has returned the end chunk, because only then is the whole file verified. Add them
+// at the end of the present batch, even if it then exceeds in.limit. That batch is the last one.
 func (in *Installer) Next() (*engine.Batch, error) {
 	if in.done {
 		return nil, io.EOF

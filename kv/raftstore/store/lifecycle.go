@@ -18,35 +18,34 @@ import (
 )
 
 // targetPeer returns the peer on this store that handles msg, and creates that peer if necessary. A
-// removed peer is never created again, because that peer could vote a second time in a term.
+// removed peer is never created again, because that peer could vote a second time in a term. If
+// targetPeer returns a [refusal] as its error, the sender will repeat the message.
 //
-// Below, "refuse msg" means: return a [refusal] with the given reason as the error. The sender will
-// repeat the message.
+// First call checkAddress, and return its error if there is one. The rest depends on whether the
+// region msg.RegionID has a peer on this store.
 //
-// First call checkAddress, and return its error if there is one. The next step depends on whether
-// the region msg.RegionID has a peer on this store.
-//
-// If the region has a peer here, call that peer the old peer. A newer peer has perhaps replaced the
-// old peer. msg is a proof of this replacement if all these conditions hold:
+// If the region has a peer here, a newer peer has perhaps replaced this existing peer. msg proves
+// the replacement if all these conditions hold:
 //   - msg can create a peer (isInitialMessage).
-//   - msg.To.ID is higher than the id of the old peer.
-//   - At least one of these two is true: the old peer is marked as removed, or msg.Epoch.ConfVer is
-//     higher than the ConfVer of the old peer's region.
+//   - msg.To.ID is higher than the id of the existing peer.
+//   - The existing peer is marked as removed, or msg.Epoch.ConfVer is higher than the ConfVer of
+//     the existing peer's region, or both.
 //
-// With this proof, remove the old peer (removeStale), and refuse msg with the reason StalePeer.
-// Without the proof, return the old peer, even if msg.To.ID is not its id. The peer checks the id
-// later.
+// With this proof, remove the existing peer (removeStale), and return a refusal with the reason
+// StalePeer. Without the proof, return the existing peer, even if msg.To.ID is not its id. The peer
+// checks the id later.
 //
 // If the region has no peer here, look at the region's slot. A slot is what the store remembers
 // about a region (state.go). The first case that fits applies:
-//  1. The store still has the log of a destroyed peer (slot.occupied). Refuse msg with the reason
+//  1. The store still has the log of a destroyed peer (slot.occupied). Return a refusal with the
+//     reason StalePeer.
+//  2. The receiver of msg was removed: msg.To.ID <= slot.removed. Return a refusal with the reason
 //     StalePeer.
-//  2. The receiver of msg was removed: msg.To.ID <= slot.removed. Refuse msg with the reason
-//     StalePeer.
-//  3. msg can't create a peer (isInitialMessage). Refuse msg with the reason UnknownRegion.
+//  3. msg can't create a peer (isInitialMessage). Return a refusal with the reason UnknownRegion.
 //  4. The store has no room for the peer: checkRoom returns an error. Return that error.
-//  5. Otherwise create the peer msg.To (replica.New), add it to the store ([Store.add]), and return
-//     it. If replica.New fails because it can't read the log, return that error.
+//  5. Otherwise create the peer msg.To (replica.New). If replica.New fails because it can't read
+//     the log, return that error. If it succeeds, add the peer to the store ([Store.add]), and
+//     return the peer.
 func (s *Store) targetPeer(msg *replica.Message) (*peer, error) {
 	if err := s.checkAddress(msg); err != nil {
 		return nil, err

@@ -91,10 +91,10 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 	return view
 }
 
-// createLog makes sure that the region regionID has a log. In this turn, the store has applied the
-// split that creates the region. Other stores can have applied the split earlier, so a message has
-// perhaps created the region's peer here already. Such a peer must keep its term, its vote and its
-// entries.
+// createLog makes sure that the region regionID has a log, and returns the term of the region's
+// peer on this store. In this turn, the store has applied the split that creates the region. Other
+// stores can have applied the split earlier, so a message has perhaps created the peer here
+// already. Such a peer must keep its term, its vote and its entries.
 //
 // Read the state of the region's log from Config.Log. If that fails, return the error. Then find
 // the peer's term and vote. The first case that fits applies:
@@ -104,19 +104,17 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 //  3. Otherwise both values are 0. The term 0 lets the peer campaign at once. (A peer that starts
 //     with a term above 0 first waits until any lease of an earlier leader has ended.)
 //
-// The field Last of the log's state is the position of the last entry. Last decides what happens to
-// the log:
-//   - Last is zero. Either there is no log, or the log belongs to a peer that was created by a
-//     message and has no data yet. Create a new log in w.Log, with the term and the vote from
-//     above.
-//   - Last is not zero. This happens when the split is applied a second time, after a crash. Leave
-//     the log as it is, because other peers rely on its entries.
+// Next look at the field Last of the log's state, the position of the last entry. If Last is not
+// zero, leave the log as it is, and return the peer's term. This happens when the split is applied
+// a second time, after a crash. Other peers rely on the entries of that log.
 //
-// A new log starts at replica.InitialPosition, and its commit index is the index of that position.
-// The write of a new log must be synced (Work.Durability). Otherwise a crash could leave the
-// region's record without a log.
-//
-// createLog returns the term from above, whether it has created a log or not.
+// If Last is zero, either there is no log, or the log belongs to a peer that was created by a
+// message and has no data yet. Do these steps:
+//  1. Create a new log in w.Log, with the peer's term and vote. The log starts at
+//     replica.InitialPosition, and its commit index is the index of that position.
+//  2. Set w.Durability so that the write is synced. Otherwise a crash could leave the region's
+//     record without a log.
+//  3. Return the peer's term.
 func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err error) {
 	state, _, err := s.cfg.Log.State(regionID)
 	if err != nil {
