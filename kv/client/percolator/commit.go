@@ -155,12 +155,13 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 
 // run prewrites all keys of the transaction (the first phase), and commits the transaction (the
 // second phase). It sets c.outcome to committed, to rolledBack (the transaction can never commit),
-// or to unknown. run itself sends no rollback: it leaves the keys that are perhaps locked in
-// c.rest, and the given method Finish later commits or rolls back these keys.
+// or to unknown (a request that would commit it has perhaps succeeded). run itself sends no
+// rollback. It leaves in c.rest the keys that are perhaps locked. The given method Finish later
+// commits or rolls back these keys, unless the outcome is unknown.
 //
 // A "fast commit" needs no second phase. There are two kinds: c.async says whether to try an async
 // commit, and c.onePhase says whether to try a commit in one phase. Both fields can be true. If
-// both are false, you can skip what is said about fast commits.
+// both are false, you can skip each step below that needs one of them to be true.
 //
 // # Before the first phase
 //

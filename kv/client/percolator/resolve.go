@@ -27,11 +27,13 @@ import (
 // timestamp from the cluster. Every status check uses this timestamp as the present time.
 //
 // Divide the locks into groups with byTransaction. The locks of one group have the same transaction
-// and the same kind, so a transaction can have two groups.
+// and the same Lock.Kind. So a transaction with locks of several kinds has several groups.
+//
+// If the blocked request is a read, *read describes it, and read.TS is its timestamp. If the
+// request is a write, *read is the zero value.
 //
 // Take the groups in their order, and make one status check for each group. The check needs
-// read.TS, the timestamp of the blocked read. (If the request is a write, *read is the zero value.)
-// The status of the group's transaction decides which case applies:
+// read.TS. The status of the group's transaction decides which case applies:
 //   - The transaction is committed: commit the locks of the group.
 //   - The transaction is rolled back: roll back the locks of the group. The status check itself can
 //     cause this case, because it rolls back a transaction whose lock has expired.

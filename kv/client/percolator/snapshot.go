@@ -26,8 +26,8 @@ type Snapshot struct {
 //  2. Look at Pair.Err of each pair. If it is nil, put the value into the map. If it is a
 //     KeyIsLockedError, a lock blocks that key. If it is any other error, return it.
 //  3. Resolve the locks that block keys. This can add transactions to the list Resolved of the
-//     txn.Read. If resolving fails, return its error. That is a KeyIsLockedError if a lock still
-//     blocks a key when ctx ends.
+//     txn.Read. If resolving fails, return its error. For example, it fails if ctx ends while a
+//     lock still blocks a key. The error then wraps a KeyIsLockedError.
 //  4. Begin the next attempt, with the same txn.Read and only the blocked keys.
 func (s Snapshot) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	values := map[string][]byte{}

@@ -34,9 +34,9 @@ type followerReads struct {
 //  1. This peer is the leader. Do the same as the method Read.
 //  2. The request fails [Replica.check]. Return the error of the check.
 //  3. This peer knows no leader. Return a NotLeaderError.
-//  4. Reads are pending, and the term in which they were accepted, r.followerReads.asFollower, is
-//     earlier than the current term. Return a NotLeaderError. The next turn must fail these old
-//     reads, and they would look valid if a new read changed asFollower.
+//  4. Reads of an earlier term are still pending. (r.followerReads.asFollower is the term in which
+//     the pending reads were accepted.) Return a NotLeaderError. The next turn must fail these old
+//     reads. Accepting a new read would change asFollower, and the old reads would then look valid.
 //  5. r.reads.count has reached Limits.MaxReads. Return a region.BusyError.
 //  6. Otherwise accept the read. Add id to r.reads.queued, and count the read in r.reads.count, as
 //     Read does. Set r.followerReads.asFollower to the current term. Return nil.

@@ -152,9 +152,9 @@ func (s *Store) heardFrom(msg *replica.Message) {
 //
 // Step 1: check for a new tick, because tickRemotes runs in every turn. s.nextTick changes at each
 // tick, and s.remotesAt is the value that tickRemotes saw last. If the two are equal, return.
-// Otherwise set s.remotesAt = s.nextTick, and do the next two steps once, even if this store was
-// paused and has missed many ticks. The other stores were perhaps not silent: their heartbeats can
-// still wait in this store's queue.
+// Otherwise set s.remotesAt = s.nextTick, and do the next two steps once. If this store was paused
+// and has missed many ticks, still count only one tick. With more ticks, the other stores would
+// look silent, although their heartbeats are perhaps waiting in this store's queue.
 //
 // Step 2: send heartbeats. Add one to s.heartbeatElapsed, even if no region hibernates. If it is
 // still below StoreHeartbeatTicks, go on to step 3. Otherwise set it to 0, and go through

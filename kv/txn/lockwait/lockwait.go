@@ -64,10 +64,12 @@ func New() *Queue {
 // queue identifies each transaction by its start timestamp. You may assume that
 // w.LockedBy != w.StartTS, and that no request in the queue has w.ID. Add has three steps.
 //
-// Step 1: make w.LockedBy the holder of w.Key. The "holder" of a key is the transaction for which
-// all requests for the key wait, also the requests that were added earlier. The holder has the
-// key's lock, or the key is "reserved" for it: [Queue.Released] has chosen it to lock the key next.
-// If w.Key is reserved, one of two cases applies:
+// A key is "reserved" for a transaction if [Queue.Released] has chosen that transaction to lock the
+// key next. The "holder" of a key is the transaction that has the key's lock or its reservation.
+// All requests for the key wait for the holder.
+//
+// Step 1: make w.LockedBy the holder of w.Key. The earlier requests for w.Key now wait for
+// w.LockedBy, too. If w.Key is reserved, one of two cases applies:
 //   - It is reserved for w.LockedBy: keep the reservation. You may then assume that w's transaction
 //     is the younger one: w.StartTS > w.LockedBy.
 //   - It is reserved for another transaction: end the reservation.
