@@ -104,8 +104,8 @@ func (r *raft) outputDue() bool {
 //
 // If the caller has not called Advance for the previous Ready, panic with ErrReadyTwice.
 //
-// Storage can fail in the first two steps. If it does, return the wrapped error. No work may be
-// lost then: the next call must return all the work.
+// Begin with the two steps below. If Storage fails in one of them, return the wrapped error. No
+// work may be lost then: the next call must return all the work.
 //  1. Call buildOutput. It adds messages to the outbox, where the node collects its output.
 //  2. Read the entries to apply: the entries after the index log.applying, up to and including the
 //     index that applyLimit returns. Config.MaxApplyBytes limits their total size in one Ready.
@@ -330,7 +330,7 @@ func (rn *RawNode) Applied(index uint64) {
 // truncated, or when a newer snapshot arrives.
 //
 // For each record w with w.number <= number:
-//   - The term w.term is durable (durableTerm).
+//   - The term w.term is durable: store it in r.durableTerm.
 //   - The entries up to w.last are durable (stableTo). Later entries of the log are not durable
 //     yet.
 //   - If w has a snapshot, that snapshot is no longer pending: log.snapshot becomes nil. The

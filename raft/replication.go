@@ -283,8 +283,8 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 //  2. Set p.next = max(p.next, p.match+1), with the new p.match.
 //  3. Remove the appends that end at an index <= m.Index from p.inflights (inflights.freeTo). They
 //     are no longer in flight.
-//  4. If p.state is ProgressProbe and m.Index >= p.next-1, with the new p.next, change to
-//     ProgressReplicate ([progress.become]).
+//  4. If p.state is ProgressProbe and m.Index >= p.next-1, with the new p.next, the probe has
+//     succeeded: change to ProgressReplicate ([progress.become]).
 //  5. If p.state is ProgressSnapshot and the new p.match is >= p.pendingSnapshot, change to
 //     ProgressReplicate. p.pendingSnapshot is the index of the snapshot for this follower.
 //

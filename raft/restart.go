@@ -11,8 +11,8 @@ import "fmt"
 // If any read of storage fails, return an error that wraps the error of storage and says which read
 // failed.
 //
-// Read F, storage's FirstIndex, and L, storage's LastIndex. If hard.Commit > L, or if the argument
-// applied is > L, return ErrBadConfig. No crash can cause such a state.
+// Let F be storage's FirstIndex, and let L be storage's LastIndex. If hard.Commit > L, or if the
+// argument applied is > L, return ErrBadConfig. No crash can cause such a state.
 //
 // Let n be the maximum of the argument applied and F-1. The application has the entries up to F-1
 // from the snapshot, and must not apply them again. Set these fields of the result:

@@ -38,9 +38,10 @@ func (l *engineLog) Bytes(region uint64) uint64 {
 // First call regionWith, which finds the region's log and checks that the log has all entries from
 // lo to hi-1. If regionWith fails, return its error.
 //
-// The newest entries are also in a cache in memory, from the index regionLog.cacheFrom on. Never
-// write to the array of the cache, because a result must never change later (G4 in doc.go). If
-// lo >= cacheFrom, return a part of the cache's slice (limitSize), not a copy.
+// The newest entries are also in a cache in memory. regionLog.cacheFrom returns the index of the
+// first cached entry. Never write to the array of the cache, because a result must never change
+// later (G4 in doc.go). If lo >= cacheFrom, return a part of the cache's slice (limitSize), not a
+// copy.
 //
 // If lo < cacheFrom, read the part of the result with index < cacheFrom from the engine (entryKey,
 // decodeEntry). Close every snapshot and iterator that you open, also after an error. An entry must
@@ -51,8 +52,8 @@ func (l *engineLog) Bytes(region uint64) uint64 {
 //   - If the engine fails, return the engine's error. For an error of the iterator, add the entry's
 //     index and the region to the text.
 //
-// If hi and maxBytes let the result continue at the index cacheFrom, take the further entries from
-// the cache, not from the engine.
+// A result that begins in the engine can also have entries with index >= cacheFrom. Take these
+// entries from the cache, not from the engine. The limits hi and maxBytes apply to them, too.
 func (l *engineLog) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 	r, err := l.regionWith(region, lo, hi)
 	if err != nil {

@@ -37,8 +37,8 @@ func (r *Replica) newApplier(w *Work) applier {
 }
 
 // apply applies the committed entries in their order. It adds the changes of the data and the
-// answers for the clients to w. Both must be the same on every replica, so they must depend only on
-// the log (R1 in doc.go).
+// answers for the clients to w. An entry's changes and its answer must be the same on every
+// replica, so they must depend only on the log (R1 in doc.go).
 //
 // If entries is empty, do nothing. Otherwise call newApplier once, and use that applier for all
 // entries.

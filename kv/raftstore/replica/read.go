@@ -62,7 +62,8 @@ func (r *Replica) Read(id uint64, rc *RequestContext) error {
 //  3. If RawNode.ReadIndex returns an error, this peer is no longer the leader. Leave the reads in
 //     r.reads.queued, and return. Given code (handleRoleChange) refuses them in the next turn.
 //  4. Move the queued reads to r.reads.requested, as one new batch with the new number. Never add
-//     them to an earlier batch: raft has perhaps chosen its read index before these reads arrived.
+//     them to an earlier batch: raft has perhaps chosen that batch's read index before these reads
+//     arrived.
 func (r *Replica) requestReadIndex() {
 	q := &r.reads
 	if len(q.queued) == 0 {
