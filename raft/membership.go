@@ -132,8 +132,8 @@ func (c *membership) members() []uint64 {
 //     element has the NodeID None, or an unknown Type, return ErrBadConfChange.
 //  3. Count the ids that differ between c.voters and the result's voters. Each added voter and each
 //     removed voter counts, so {1, 2, 3} and {1, 2, 4} differ in two ids.
-//  4. If at most one id differs and cc.Transition is ConfChangeAuto, skip step 5. With two or more
-//     ids, an old and a new majority could have no node in common.
+//  4. If at most one id differs and cc.Transition is ConfChangeAuto, skip step 5. That is safe,
+//     because every old majority then has a node in common with every new majority.
 //  5. Make the result joint. Keep its voters, and set its outgoing to c.voters. Set autoLeave,
 //     unless cc.Transition is ConfChangeJointExplicit. Move each of its learners that is in
 //     c.voters from learners to learnersNext. Such a node still votes until the joint configuration

@@ -40,16 +40,18 @@ const tolerance = 0.02
 //     the store's own replica.
 //  3. The store with the higher load is worse. The load says how full a store is.
 //
-// Need 3: r lacks a replica (lacksReplica). Add a replica on the best target, even if settled is
-// false. The best target has the lowest result of [shared], computed with all replicas of r.
-// Between equal results, the lower load decides. A store is a target if all these conditions hold:
+// Need 3: r lacks a replica (lacksReplica). A target is a store that can get a new replica. All
+// these conditions must hold for it:
 //   - The store is in all.accepting.
 //   - The store has no replica of r.
 //   - The store is receiving few replicas now: its field adding is < all.addLimit.
 //
-// Need 4: at least one move is allowed. A move takes a replica from its old store to any target.
-// Compute [shared] for both stores without the replica that moves. The move is allowed in each of
-// these cases, and in no other:
+// Add a replica on the best target, even if settled is false. The best target has the lowest result
+// of [shared], computed with all replicas of r. Between equal results, the lower load decides.
+//
+// Need 4: at least one move is allowed. A move takes a replica from its old store to any target,
+// not only to the best one. Compute [shared] for both stores without the replica that moves. The
+// move is allowed in each of these cases, and in no other:
 //   - The old store is lost.
 //   - The target has a lower result of [shared] than the old store.
 //   - The two results are equal, the old store responds, and it is fuller than the target even

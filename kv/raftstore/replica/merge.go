@@ -215,8 +215,8 @@ func (s *appliedState) CheckMerging() error {
 //  3. Get the source's peer on this store from Config.Peer. You may assume that it exists, and that
 //     readyToMerge is true for it.
 //  4. Freeze the source's peer, because it perhaps never gets its PrepareMerge. Call its
-//     [appliedState.freeze] with c.Index, the index of that entry. If freeze fails, return its
-//     error as err.
+//     [appliedState.freeze] with c.Index, the index of the PrepareMerge. If freeze fails, return
+//     its error as err.
 //  5. Only now read the source's region, because freeze can raise its epoch. Check that region and
 //     a.region with checkMerge. If the check fails, return ErrCorrupt as err.
 //
@@ -237,7 +237,8 @@ func (s *appliedState) CheckMerging() error {
 //     Tombstone set.
 //   - Delete the source's applied position (appliedKey).
 //
-// Last, end the source's peer (endMerged). The position of its PrepareMerge is c.Index and c.Term.
+// Last, end the source's peer (endMerged). Pass the position of its PrepareMerge, which is c.Index
+// and c.Term.
 func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}, nil

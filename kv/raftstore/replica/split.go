@@ -179,16 +179,16 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 // split's writes and deletions, which must all end up in one batch. The first write is the record
 // of a.peer with the smaller region (PutRecord).
 //
-// Part 3: handle each new region. "The new peer" is that region's peer on this store. Two
-// conditions each forbid creating it:
-//   - a.peer was removed: it is not among a.region.Peers. Then there is no new peer.
+// Part 3: handle each new region. "The new peer" is that region's peer on this store. Don't
+// create the new peer in these two cases:
+//   - a.peer was removed: it is not among a.region.Peers. So the new region has no peer here.
 //   - Config.Superseded reports true for the new peer. This can happen on a store that applies the
 //     split late. For example, a message has already created the new peer, and the store has
 //     removed that peer since then.
 //
-// If one of them holds, only collect the deletion of the data in the new region's range
-// ([Replica.deleteRange]). Don't write or delete that region's record. If neither holds, create the
-// new peer with these steps:
+// In both cases, only collect the deletion of the data in the new region's range
+// ([Replica.deleteRange]). Don't write or delete that region's record. In all other cases, create
+// the new peer with these steps:
 //  1. Make its ConfState from a.conf: in each list, replace the id of each old peer by the id of
 //     the new region's peer on the same store. So voters stay voters, learners stay learners, and a
 //     joint configuration stays joint. Example: the old peers 11, 12 and 13 are on the same stores
