@@ -104,13 +104,15 @@ func (s *MemoryStorage) Append(entries []Entry) error {
 }
 
 // ApplySnapshot replaces the log and the current snapshot s.snap by the argument snap, which this
-// node has received. Afterwards the log has no entries, and Term(snap.Metadata.Index) returns
-// snap.Metadata.Term. ApplySnapshot doesn't change the hard state: the caller does that.
+// node has received.
 //
 // You may assume that snap never changes, so snap needs no copy.
 //
-// If snap.Metadata.Index <= s.snap.Metadata.Index, snap is not newer than the current snapshot.
-// Then ApplySnapshot returns an error and changes nothing.
+// There are two cases:
+//   - snap.Metadata.Index <= s.snap.Metadata.Index: snap is not newer than the current snapshot.
+//     Change nothing, and return an error.
+//   - Otherwise set s.snap to snap, and remove all entries. Term(snap.Metadata.Index) must now
+//     return snap.Metadata.Term. Don't change the hard state: the caller does that.
 func (s *MemoryStorage) ApplySnapshot(snap Snapshot) error {
 	if snap.Metadata.Index <= s.snap.Metadata.Index {
 		return fmt.Errorf("snapshot at %d is not newer than the one at %d", snap.Metadata.Index, s.snap.Metadata.Index)
@@ -121,17 +123,19 @@ func (s *MemoryStorage) ApplySnapshot(snap Snapshot) error {
 }
 
 // CreateSnapshot makes a new snapshot, which replaces the current snapshot s.snap. Followers that
-// need a snapshot will get the new one. The log doesn't change. The new snapshot has:
-//   - Data: the argument data, which is the application's state after the entry at index.
+// need a snapshot will get the new one. The log doesn't change.
+//
+// You may assume that the argument data never changes.
+//
+// In two cases change nothing, and return an error. Check them in this order:
+//  1. Term(index) returns ErrCompacted or ErrUnavailable: the log doesn't have the entry. Your
+//     error must wrap the error of Term.
+//  2. index <= s.snap.Metadata.Index: the new snapshot would not be newer than the current one.
+//
+// Otherwise set s.snap to a snapshot with these fields:
+//   - Data: the argument data, not a copy. It is the application's state after the entry at index.
 //   - Metadata: index, the term of the entry at index, and a copy of conf. The copy is necessary
 //     because the caller can change conf later.
-//
-// You may assume that data never changes. data is not copied.
-//
-// In two cases CreateSnapshot returns an error and changes nothing. Check them in this order:
-//  1. Term(index) returns ErrCompacted or ErrUnavailable: the log doesn't have the entry. The error
-//     of CreateSnapshot wraps that error.
-//  2. index <= s.snap.Metadata.Index: the new snapshot would not be newer than the current one.
 func (s *MemoryStorage) CreateSnapshot(index uint64, conf ConfState, data []byte) error {
 	term, err := s.Term(index)
 	if err != nil {
@@ -144,16 +148,18 @@ func (s *MemoryStorage) CreateSnapshot(index uint64, conf ConfState, data []byte
 	return nil
 }
 
-// Compact deletes the entries up to and including index. Afterwards FirstIndex is index+1, and
-// Term(index) still returns the term of the last deleted entry.
+// Compact deletes the entries up to and including index.
 //
-// The remaining entries move to a new array. Readers can still hold the old array, so the old array
-// must not change. Its memory is freed when the readers are done.
-//
-// In two cases Compact returns an error and changes nothing:
+// First check index. In two cases change nothing, and return an error:
 //   - index < FirstIndex, so the entries are already deleted. The error is ErrCompacted.
 //   - index is above the index of the current snapshot. A follower could then get neither the
 //     deleted entries nor a snapshot that covers them. The error is not ErrCompacted.
+//
+// Otherwise move the entries after index to a new array. Don't change the old array, because
+// readers can still hold it. Its memory is freed when the readers are done.
+//
+// Afterwards FirstIndex must return index+1, and Term(index) must still return the term of the last
+// deleted entry.
 func (s *MemoryStorage) Compact(index uint64) error {
 	base := s.ents[0].Index
 	if index <= base {

@@ -132,7 +132,7 @@ func (l *raftLog) restore(s *Snapshot) {
 // Otherwise let p be the member's progress. Don't change p.match, because the member perhaps has
 // not installed the snapshot yet. Take these steps in order:
 //  1. If status is SnapshotFinish, the snapshot has arrived: set p.next to p.pendingSnapshot+1. For
-//     any other status, don't change p.next. The entry at p.next is then compacted, so the leader
+//     any other status, don't change p.next. The entry at p.next is still compacted, so the leader
 //     will send another snapshot.
 //  2. Change p.state to ProgressProbe. A change of state resets p.pendingSnapshot to 0.
 //  3. Set p.probeSent to true, so that the next append waits for a response to a heartbeat.

@@ -74,26 +74,24 @@ func (r *Replica) CompactableBytes() uint64 {
 }
 
 // applyCompactLog applies cmd, a command that allows a later compaction of the log up to cmd.Index.
-// applyCompactLog itself deletes no entry. The argument named "own" is the index of the entry that
-// contains cmd.
+// applyCompactLog itself deletes no entry. It raises r.compact.target, the index up to which
+// compaction is allowed so far.
 //
-// Below, c is r.compact. c.target is the index up to which compaction is allowed so far. c.bytes
-// estimates the size of the entries after c.target.
+// First check the command. The argument named "own" is the index of the entry that contains cmd.
+// Change nothing, and return nil, unless both conditions hold:
+//  1. r.compact.target < cmd.Index < own: the command allows more than before, and covers only
+//     entries before its own entry.
+//  2. In this log, the entry at cmd.Index has the term cmd.Term (TermOf). If TermOf fails, return
+//     its error.
 //
-// The command has an effect only if both conditions hold:
-//   - c.target < cmd.Index < own: the command allows more than before, and covers only entries
-//     before its own entry.
-//   - In this log, the entry at cmd.Index has the term cmd.Term (TermOf).
-//
-// If a condition is false, nothing changes, and the result is nil. If both hold, c.target becomes
-// cmd.Index. Fewer entries now follow c.target, so c.bytes shrinks in the same proportion. Here
-// last is the last index of the log:
+// If both hold, set r.compact.target to cmd.Index. Also reduce r.compact.bytes, the estimated size
+// of the entries after the target, in the same proportion as the number of these entries. Let last
+// be the last index of the log:
 //
 //	new bytes = old bytes * (last - new target) / (last - old target)
 //
-// Example: last is 100, and c.target rises from 20 to 80. c.bytes falls from 4000 to 1000.
-//
-// applyCompactLog returns the errors of the log.
+// Example: last is 100, and the target rises from 20 to 80. r.compact.bytes falls from 4000 to
+// 1000.
 func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
 	c := &r.compact
 	if cmd.Index <= c.target || cmd.Index >= own {
@@ -118,21 +116,18 @@ func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
 // peer that is not the leader.
 //
 // r.compact.proposed is the index of the entry that holds this leader's last CompactLog, or 0. On a
-// leader, first call [compaction.enterTerm]. In a new term, that call sets r.compact.proposed to 0,
-// because a proposal of an earlier term is perhaps lost.
-//
-// Then propose a new command.CompactLog if all these conditions hold:
-//   - The last CompactLog is applied: r.compact.proposed <= r.applied.Index. Without this
-//     condition, the leader would propose again at each tick.
-//   - The log is too long (logTooLong).
-//   - The result of compactionIndex is not 0.
-//
-// The command's Index is the result of compactionIndex. Its Term is the term of the entry at that
-// index.
-//
-// If raft accepts the proposal, r.compact.proposed becomes the index of the new entry that holds
-// the command. If raft drops the proposal, or if the term can't be read, r.compact.proposed doesn't
-// change. A later tick then tries again.
+// leader, take these steps in order:
+//  1. Call [compaction.enterTerm]. In a new term, that call sets r.compact.proposed to 0, because a
+//     proposal of an earlier term is perhaps lost.
+//  2. Return if the last CompactLog is not applied yet: r.compact.proposed > r.applied.Index.
+//     Without this check, the leader would propose again at each tick.
+//  3. Return if the log is not too long (logTooLong).
+//  4. Let n be the result of compactionIndex. Return if n is 0.
+//  5. Read the term of the entry at n. If that fails, return: a later tick tries again.
+//  6. Propose a command.CompactLog whose Index is n, and whose Term is that entry's term.
+//  7. If raft accepts the proposal, set r.compact.proposed to the index of the new entry that holds
+//     the command. If raft drops the proposal, don't change r.compact.proposed: a later tick tries
+//     again.
 func (r *Replica) tickCompaction() {
 	c := &r.compact
 	if !r.node.IsLeader() {

@@ -197,19 +197,17 @@ func (r *Replica) adopt(in *Install) {
 }
 
 // startInstall asks the store to install the snapshot r.install.current. It runs in each turn. If
-// r.install.startPending is false, nothing happens. Otherwise:
-//   - Set r.install.startPending to false, so that each installation starts only once.
-//   - Increase the counter r.install.started by one. Readers use the counter to detect an
+// r.install.startPending is false, change nothing. Otherwise take these steps in order:
+//  1. Set r.install.startPending to false, so that each installation starts only once.
+//  2. Increase the counter r.install.started by one. Readers use the counter to detect an
 //     installation. An engine snapshot from the time of an installation can have a mix of old and
 //     new data.
-//   - Append a copy of r.install.current to w.Installs. In the copy, the field Records is a new
-//     batch.
-//
-// The store writes the batch Records after all data of the snapshot, to mark the data as valid. The
-// snapshot's region, configuration and position are in r.install.current.Header. Put two things
-// into the batch:
-//   - A Record with r.peer, and with the snapshot's region and configuration (PutRecord).
-//   - The snapshot's position as the applied position (PutApplied).
+//  3. Copy r.install.current, and set the copy's field Records to a new batch. The store writes
+//     that batch after all data of the snapshot, to mark the data as valid.
+//  4. Put a Record into the batch (PutRecord). It has r.peer, and the region and the configuration
+//     from the copy's Header.
+//  5. Put the position from that Header into the batch, as the applied position (PutApplied).
+//  6. Append the copy to w.Installs.
 func (r *Replica) startInstall(w *Work) {
 	if !r.install.startPending {
 		return
@@ -226,14 +224,14 @@ func (r *Replica) startInstall(w *Work) {
 // Installed tells the peer that a snapshot is installed and durable in the data store. The argument
 // file is the name of that snapshot's file.
 //
-// If r.install.current is nil, or has another File, Installed changes nothing and returns false.
+// If r.install.current is nil, or has another File, change nothing and return false.
 //
-// Otherwise Installed returns true, and afterwards:
-//   - r.applied is the position of the snapshot.
-//   - r.install.current is nil.
-//   - Raft is no longer paused (PauseApply), and returns committed entries again.
-//   - r.install.installed is the name of the file. The next turn then clears the install record and
-//     deletes the file.
+// Otherwise take these steps in order, and return true:
+//  1. Set r.applied to the position of the snapshot r.install.current.
+//  2. Set r.install.current to nil.
+//  3. End the pause of raft (PauseApply), so that raft returns committed entries again.
+//  4. Set r.install.installed to file. The next turn then clears the install record and deletes the
+//     file.
 func (r *Replica) Installed(file string) bool {
 	in := r.install.current
 	if in == nil || in.File != file {
@@ -262,22 +260,22 @@ func (r *Replica) clearInstalled(w *Work) {
 // resumeInstall continues an installation after a restart. The argument named "recorded" is the
 // install record that the log has stored. If recorded is nil, there is nothing to do.
 //
-// You may assume that r.applied comes from the data store. The raft node doesn't exist yet, and
-// will start paused if r.install.current is not nil.
+// You may assume that r.applied comes from the data store, and that the raft node doesn't exist
+// yet.
 //
-// The record can still exist although the installation has finished. Such an installation must not
-// run again, because it would overwrite the data of later entries. An installation writes the
-// applied position last, so r.applied shows whether the installation has finished.
+// Decode recorded.Header (snapshot.DecodeHeader), and call the result h. If that fails, return the
+// error.
 //
-// Let h be the decoded recorded.Header. h.Position.Index is the index of the snapshot.
-//   - If r.applied.Index >= h.Position.Index, the installation has finished. Set
-//     r.install.installed to recorded.File. A later turn then clears the record and deletes the
-//     file.
+// The record can still exist although the installation has finished. An installation writes the
+// applied position last, so compare r.applied.Index with h.Position.Index, the index of the
+// snapshot. There are two cases:
+//   - r.applied.Index >= h.Position.Index: the installation has finished. It must not run again,
+//     because it would overwrite the data of later entries. Set r.install.installed to
+//     recorded.File. A later turn then clears the record and deletes the file.
 //   - Otherwise the installation must start again from the beginning. Make an Install with the
 //     region's id, recorded.File and h. Pass that Install to [Replica.adopt], which sets
-//     r.install.current. Set r.install.startPending to true.
-//
-// resumeInstall returns the errors of snapshot.DecodeHeader.
+//     r.install.current. Because that field is not nil, the raft node will start paused. Set
+//     r.install.startPending to true.
 func (r *Replica) resumeInstall(recorded *raftlog.Install) error {
 	if recorded == nil {
 		return nil

@@ -88,25 +88,24 @@ type mergeProgress struct {
 }
 
 // Merge proposes to merge this region, the source, into a neighbouring region, the argument named
-// "target". The entry is a command.PrepareMerge with the present epochs of both regions. The
-// argument id identifies the client's request.
+// "target". The argument id identifies the client's request. If Merge returns an error, nothing was
+// proposed, and the client gets that error.
 //
 // You may assume that this peer is the leader.
 //
-// The first case that fits applies:
-//  1. The merge is impossible. Return the error of checkMerge.
-//  2. At least one peer of the source, voter or learner, lacks entries of this leader's log.
-//     raft.Status has the progress of each peer. Return a BusyError. After the merge, the source
-//     would have no leader that could send the missing entries.
-//  3. Otherwise propose the command, in the same way as Split does. If the proposal fails, return
-//     the error of the proposal.
-//
-// After an error nothing was proposed, and the client gets that error.
-//
-// If the proposal succeeds, Merge returns nil, and:
-//   - The request with this id waits. It gets its answer when the merge has ended on this store.
-//   - r.split is the position (index and term) of the new entry. Merges use this field too: as
-//     during a split, readers get no lease until the entry is applied.
+// Take these steps in order:
+//  1. If checkMerge finds the merge impossible, return its error.
+//  2. If any peer of the source, voter or learner, lacks entries of this leader's log, return a
+//     BusyError. raft.Status has the progress of each peer. After the merge, the source would have
+//     no leader that could send the missing entries.
+//  3. Encode a command.PrepareMerge with the present epochs of both regions. If that fails, return
+//     the error.
+//  4. Propose the encoded command to raft (RawNode.Propose).
+//  5. Pass id and the result of step 4 to [Replica.propose]. If propose returns an error, return
+//     it. Otherwise propose has made the request wait. Later, the code that applies the
+//     PrepareMerge keeps the request waiting until the merge has ended on this store.
+//  6. Set r.split, which merges use too, to the position (index and term) of the new entry. Readers
+//     then get no lease until the entry is applied. Return nil.
 func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if err := checkMerge(&r.region, target); err != nil {
 		return err
@@ -161,24 +160,24 @@ func (r *Replica) allHaveLog() bool {
 }
 
 // applyPrepareMerge applies the PrepareMerge c in the source, a.region. The command freezes the
-// source: its data no longer changes, and it serves no client. The argument named "at" is the
-// position of the entry that contains c. The returned error is the answer for the proposer.
+// source: its data no longer changes, and it serves no client. The returned error is the answer for
+// the proposer.
 //
-// In two cases nothing changes, and the error is an EpochNotMatchError with a.region:
+// In two cases change nothing, and return an EpochNotMatchError with a.region:
 //   - c.Epoch differs from a.region.Epoch.
 //   - The configuration a.conf is joint.
 //
-// Otherwise freeze the source, and return nil:
-//   - Raise a.region.Epoch with frozenEpoch.
-//   - Set a.merging. Its fields Target and TargetEpoch come from c, and Prepared is the argument
-//     "at".
-//   - Write the peer's Record with the new a.region and a.merging, so that the region is still
+// Otherwise freeze the source with these steps in order, and return nil:
+//  1. Raise a.region.Epoch with frozenEpoch.
+//  2. Set a.merging. Its fields Target and TargetEpoch come from c. Prepared is the argument named
+//     "at", the position of the entry that contains c.
+//  3. Write the peer's Record with the new a.region and a.merging, so that the region is still
 //     frozen after a restart.
-//   - Fail the pending reads with the error of CheckMerging. CheckMerging returns that error only
-//     after you have set a.merging.
-//   - If a.replica.proposals has the request that proposed this entry, move that request to
-//     a.replica.merge.requests. There the request waits until the merge ends.
-//   - Tell the followers at once that the entry is committed (BroadcastCommit). The target's leader
+//  4. Call CheckMerging, which returns an error now that a.merging is set. Fail the pending reads
+//     with that error.
+//  5. If a.replica.proposals has the request that proposed this entry, move that request to
+//     a.replica.merge.requests. There the request gets no answer until the merge ends.
+//  6. Tell the followers at once that the entry is committed (BroadcastCommit). The target's leader
 //     can be on a follower's store, and learns of the merge from that follower.
 func (a *applier) applyPrepareMerge(c *command.PrepareMerge, at raftlog.Position) error {
 	if c.Epoch != a.region.Epoch || len(a.conf.VotersOutgoing) > 0 {

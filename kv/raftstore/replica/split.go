@@ -42,21 +42,21 @@ type NewRegion struct {
 	Campaign bool   // this store led the region that was split, so the new peer campaigns at once
 }
 
-// Split proposes to split this peer's region. The entry is a command.Split. It contains the new
-// regions (the argument named "regions") and the present epoch of this peer's region. The argument
-// id identifies the client's request.
+// Split proposes to split this peer's region. The argument id identifies the client's request. If
+// Split returns an error, nothing was proposed, and the client gets that error.
 //
 // You may assume that this peer is the leader.
 //
-// The steps are:
-//  1. Check the split with checkSplit. If the split is impossible, the error is ErrBadSplit.
-//  2. Encode the command. If it is too large to encode, the error is ErrBadSplit too.
-//  3. Propose the command to raft, and let the request wait for the entry ([Replica.propose]). If
-//     that fails, return the error of propose.
-//  4. Set r.split to the position (index and term) of the new entry, and return nil.
-//
-// After an error nothing was proposed, and the client gets that error. Without an error, the
-// request gets its answer when this peer applies the split.
+// Take these steps in order:
+//  1. Check the new regions, the argument named "regions", with checkSplit. If the split is
+//     impossible, return ErrBadSplit.
+//  2. Encode a command.Split with the new regions and the present epoch of this peer's region. If
+//     it is too large to encode, return ErrBadSplit too.
+//  3. Propose the encoded command to raft (RawNode.Propose).
+//  4. Pass id and the result of step 3 to [Replica.propose]. If propose returns an error, return
+//     it. Otherwise propose has made the request wait: it gets its answer when this peer applies
+//     the split.
+//  5. Set r.split to the position (index and term) of the new entry, and return nil.
 //
 // Given code (splitPending) reads r.split, and gives readers no lease until this peer has applied
 // the split. The reason is that other stores can apply the split earlier, and accept writes for the
@@ -179,16 +179,16 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 // split's writes and deletions, which must all end up in one batch. The first write is the record
 // of a.peer with the smaller region (PutRecord).
 //
-// Part 3: handle each new region. "The new peer" is that region's peer on this store. Don't
-// create the new peer in these two cases:
-//   - a.peer was removed: it is not among a.region.Peers. So the new region has no peer here.
-//   - Config.Superseded reports true for the new peer. This can happen on a store that applies the
-//     split late. For example, a message has already created the new peer, and the store has
-//     removed that peer since then.
+// Part 3: go through the new regions. For each one, the first case that fits applies:
+//  1. a.peer was removed: it is not among a.region.Peers. So the new region has no peer on this
+//     store. Collect the deletion of the data in the new region's range ([Replica.deleteRange]).
+//     Don't write or delete that region's record.
+//  2. Config.Superseded reports true for the new region and its peer on this store. This can happen
+//     on a store that applies the split late: for example, the store has already had that peer, and
+//     has removed it. Collect the same deletion as in case 1, and don't write or delete the record.
+//  3. Otherwise prepare the new region's peer on this store. This is the usual case.
 //
-// In both cases, only collect the deletion of the data in the new region's range
-// ([Replica.deleteRange]). Don't write or delete that region's record. In all other cases, create
-// the new peer with these steps:
+// To prepare that peer, take these steps in order:
 //  1. Make its ConfState from a.conf: in each list, replace the id of each old peer by the id of
 //     the new region's peer on the same store. So voters stay voters, learners stay learners, and a
 //     joint configuration stays joint. Example: the old peers 11, 12 and 13 are on the same stores
@@ -196,8 +196,8 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 //     13 becomes the learner 23.
 //  2. Collect two writes: its record with that ConfState (PutRecord), and InitialPosition as its
 //     applied position (PutApplied).
-//  3. Add a NewRegion to a.w.Created, so that the store runs the new peer. Set Campaign if a.peer
-//     is the leader of the old region.
+//  3. Add a NewRegion to a.w.Created, so that the store runs the peer. Set Campaign if a.peer is
+//     the leader of the old region.
 //
 // Part 4: finish the split, with these steps:
 //  1. Ask batchFor for a batch with enough room for all collected writes and deletions, and put

@@ -88,22 +88,21 @@ func (s *Source) first() (Chunk, error) {
 //
 // You may assume that s.chunk has no pairs yet.
 //
-// The pairs come from the column family snapshotCFs[s.family], in the order of their keys. Their
-// keys are >= s.next, and in the region's range, s.header.Region.Range. The first pair is always
-// taken, even if it is too large for a chunk. Each further pair is taken as long as the chunk, with
-// its checksum, still fits:
+// Read the column family snapshotCFs[s.family] with an iterator, in the order of the keys. Read
+// only keys that are >= s.next, and in the region's range, s.header.Region.Range. If the engine
+// fails, return its error. No iterator may stay open when fillChunk returns.
+//
+// Always append the first pair, even if it is too large for a chunk. Append each further pair as
+// long as the chunk, with its checksum, still fits:
 //
 //	len(s.chunk) + pairBytes(key, value) + sumBytes <= s.chunkBytes
 //
-// Afterwards s.family and s.next say where the next chunk begins:
-//   - If a pair did not fit, s.next is the key of that pair.
-//   - If no pair of this column family is left, s.family increases by one, and s.next is the start
-//     of the region's range.
-//
-// When fillChunk returns, no iterator is open, and s.next shares no memory with an iterator.
-//
-// fillChunk returns the errors of the engine, including Iterator.Err. An iterator that has failed
-// looks like an iterator at its end. So check Err when the iterator has no more pairs.
+// Reading ends in one of two cases. In each, record where the next chunk begins:
+//   - A pair doesn't fit. Set s.next to the key of that pair. s.next must share no memory with the
+//     iterator.
+//   - The iterator has no more pairs. Increase s.family by one, and set s.next to the start of the
+//     region's range. Return the error of Iterator.Err, because an iterator that has failed looks
+//     like an iterator at its end.
 func (s *Source) fillChunk() (count int, err error) {
 	keys := s.header.Region.Range
 	it, err := s.snap.Iterator(snapshotCFs[s.family], engine.IterOptions{Lower: s.next, Upper: keys.End})

@@ -195,12 +195,11 @@ const maxEarlyVotes = 16
 // You may assume that the store has refused msg because a split is pending.
 //
 // There are two cases:
-//   - msg.Raft is a MsgVote or a MsgPreVote. Add msg to s.earlyVotes, because a candidate would
-//     repeat its request only after an election timeout.
-//   - msg.Raft has another type. Nothing changes, because a leader repeats its messages soon.
-//
-// s.earlyVotes holds at most maxEarlyVotes requests, for all regions together. If the list is full,
-// drop the oldest request to make room for msg.
+//   - msg.Raft is neither a MsgVote nor a MsgPreVote. Change nothing, because a leader repeats its
+//     messages soon.
+//   - Otherwise keep msg, because a candidate would repeat its request only after an election
+//     timeout. s.earlyVotes holds at most maxEarlyVotes requests, for all regions together. If that
+//     list is full, drop its oldest request. Then add msg to the list.
 func (s *Store) keepEarlyVote(msg *replica.Message) {
 	if msg.Raft.Type != raft.MsgVote && msg.Raft.Type != raft.MsgPreVote {
 		return

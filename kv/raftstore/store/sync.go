@@ -77,11 +77,12 @@ func (s *Store) changesNeedSync() bool { return s.syncing.wanted > s.syncing.tok
 // dataSynced handles the end of the sync with this token. If token is not the token of the running
 // sync, nothing changes.
 //
-// Otherwise that sync has ended: afterwards s.syncing.running is false, and s.syncing.covered is
-// empty. For each peer that was in s.syncing.covered:
+// Otherwise that sync has ended. For each peer in s.syncing.covered, do all of this:
 //   - Call Replica.DataSynced with the applied index that startDataSync has stored with the peer.
 //   - Queue the peer for a turn ([Store.enqueue]), so that the peer can truncate its log.
 //   - Set the peer's syncWanted to false, so that the peer can ask for another sync.
+//
+// Then empty s.syncing.covered, and set s.syncing.running to false.
 func (s *Store) dataSynced(token uint64) {
 	q := &s.syncing
 	if token != q.token {

@@ -172,24 +172,23 @@ const (
 // records of key for one that tells this. The result commitTS is 0 unless the outcome is Committed.
 //
 // Visit only records with CommitTS >= startTS, the oldest first. A key can have very many records,
-// and the record that decides is usually close to startTS. If the snapshot or the iterator fails,
-// return its error.
+// and the record that decides is usually close to startTS. Example: key has records at 5, 12, 15
+// and 40. The transaction began at 10 and committed at 15. Outcome visits the records at 12 and 15,
+// and must not visit the records at 5 and 40.
 //
-// For each record that you visit, the first case that fits applies:
+// If the snapshot or the iterator fails, return its error. For each record that you visit, the
+// first case that fits applies:
 //  1. The record doesn't decode: return engine.ErrCorrupt.
 //  2. The record has CommitTS == startTS, and is a rollback: return RolledBack. A rollback is
 //     stored at the start timestamp of its transaction.
 //  3. The record has CommitTS == startTS, and has the flag Write.OverlappedRollback: return
-//     RolledBack. That record is the commit of another transaction. The rollback would need the
-//     same stored key as that commit, so the flag is stored instead of a rollback record.
+//     RolledBack. This record is the commit of another transaction. A key can have only one record
+//     at each timestamp, so the flag stands for the rollback at startTS.
 //  4. The record has StartTS == startTS: return Committed, and the record's CommitTS.
-//  5. Otherwise go on to the next newer record of key.
+//  5. Otherwise visit the next newer record of key.
 //
 // If key has no more records to visit, return Unknown. The transaction can still have a lock on
 // key.
-//
-// Example: key has records at 5, 12, 15 and 40. The transaction began at 10 and committed at 15.
-// Outcome can visit the records at 12 and 15, but must not step through the records at 5 and 40.
 func (r *Reader) Outcome(key Key, startTS uint64) (outcome Outcome, commitTS uint64, err error) {
 	it, err := r.iterator()
 	if err != nil {
