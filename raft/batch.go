@@ -72,9 +72,9 @@ func (r *raft) ackAppend(m *Message, index uint64) {
 	r.sendDeferred(Message{Type: MsgAppResp, To: m.From, Index: index, Context: m.Context})
 }
 
-// maybeBroadcastCommit decides whether the followers must learn the commit index at once. It runs
-// after each attempt of the leader to raise the commit index. The argument named "before" is the
-// commit index before that attempt.
+// maybeBroadcastCommit decides whether the followers must learn the commit index at once. The
+// leader calls it after each rise of the commit index, and is also allowed to call it without a
+// rise. The argument named "before" is the old commit index, and r.log.committed is the new one.
 //
 // You may assume that this node is the leader.
 //

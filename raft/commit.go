@@ -4,20 +4,21 @@ import "fmt"
 
 // The commit rule (§5.3, §5.4.2).
 
-// maybeCommit raises the leader's commit index to the highest index that is safe.
+// maybeCommit raises the leader's commit index, r.log.committed, to the highest index that is safe.
 //
 // You may assume that this node is the leader. r.leader.progress has the progress of each member,
 // including the leader.
 //
-// Let n be the highest index that a quorum has on disk. quorumValue computes n from the field match
-// of each member's progress. r.leader.termStart is the index of the first entry of the leader's own
-// term.
-//   - If n >= r.leader.termStart, the commit index becomes max(r.log.committed, n).
-//   - If n < r.leader.termStart, nothing changes. Entry n is of an earlier term, and a later leader
-//     can still replace such an entry (§5.4.2, figure 8).
-//
-// If the commit index rises, pass the old commit index to maybeBroadcastCommit, which decides when
-// the followers learn the new commit index.
+// The steps, in order:
+//  1. Find n, the highest index that a quorum has on disk. quorumValue computes n from the field
+//     match of each member's progress.
+//  2. The leader's own term begins at the index r.leader.termStart. If n < r.leader.termStart,
+//     return without a change. Entry n is of an earlier term, and a later leader can still replace
+//     such an entry (§5.4.2, figure 8).
+//  3. Remember the old commit index, and set the commit index to max(r.log.committed, n).
+//  4. If the commit index has risen, pass the old commit index to maybeBroadcastCommit, which
+//     decides when the followers learn the new one. A call without a rise is allowed, and does
+//     nothing.
 //
 // Example: three voters have match 9, 7 and 4, so n is 7. With termStart 6 the commit index becomes
 // 7. With termStart 8 the commit index doesn't change.

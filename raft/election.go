@@ -289,9 +289,10 @@ func (r *raft) loseElection() {
 //     begin (dissertation §9.6).
 //  2. m is a MsgVote with Force = false, and this node still trusts its present leader
 //     (sticksToLeader; §6). No state changes, and the result is false.
-//  3. In all other cases the node becomes a follower in m.Term (becomeFollower; §5.1), and the
-//     result is true. fromLeader tells whether m has a type that only leaders send. If so, the
-//     node's new leader is m.From. Otherwise the node knows no leader (None).
+//  3. In all other cases, first find the leader of m.Term. If only leaders send messages of this
+//     type (the method m.Type.fromLeader), the leader is m.From. Otherwise the leader is unknown
+//     (None). Make the node a follower in m.Term, with that leader (becomeFollower; §5.1). The
+//     result is true.
 func (r *raft) enterLaterTerm(m *Message) bool {
 	switch m.Type {
 	case MsgPreVote:

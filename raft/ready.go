@@ -269,20 +269,17 @@ func (u *unstable) takeSnapshot() *Snapshot {
 	return u.snapshot
 }
 
-// Advance tells the node that the caller is done with the last Ready. Afterwards the caller is
-// allowed to call Ready again.
+// Advance tells the node that the caller is done with the last Ready.
 //
-// If Config.AsyncStorage is set, Advance does nothing more. Otherwise Advance takes two steps, in
-// this order:
-//  1. Record that the write of the last Ready is durable (persistedTo).
-//  2. If log.snapshot is nil after step 1, record that the entries up to log.applying are applied
-//     (appliedTo).
-//
-// The reason for the condition in step 2: a new snapshot can arrive between Ready and Advance.
-// log.applying is then already the index of that snapshot, but the caller has not applied the
-// snapshot yet.
-//
-// If there was no Ready since the last Advance, Advance panics with ErrAdvanceWithoutReady.
+// The steps, in order:
+//  1. If there was no Ready since the last Advance, panic with ErrAdvanceWithoutReady.
+//  2. Record that the caller is allowed to call Ready again.
+//  3. If Config.AsyncStorage is set, return.
+//  4. Record that the write of the last Ready is durable (persistedTo).
+//  5. If log.snapshot is nil now, record that the entries up to log.applying are applied
+//     (appliedTo). If log.snapshot is not nil, a new snapshot has arrived between Ready and
+//     Advance. In that case log.applying is already the index of that snapshot, but the caller has
+//     not applied the snapshot yet.
 func (rn *RawNode) Advance() {
 	if !rn.outstanding {
 		panic(ErrAdvanceWithoutReady)

@@ -94,23 +94,20 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 }
 
 // byLease tries to serve a read with the leader's lease, without the store's loop. rc names the
-// region of the read. s.views has the newest view of each region.
+// region of the read. If byLease returns false, the caller passes the read to the store's loop,
+// which serves the read or returns an error.
 //
-// Follow the three steps in the comment of the type replica.View. First check that the region's
-// view allows the read. Second, take an engine snapshot. Third, get the region's view again, and
-// compare the two views. For these steps, [RaftStore.now] returns the present time, and contextOf
-// converts rc to the type that the view needs.
-//
-// On success byLease returns a [regionSnapshot] and true. The regionSnapshot has the engine
-// snapshot, and the region and the term of the view from the first step.
-//
-// byLease returns false in each of these cases, and leaves no engine snapshot open:
-//   - The region has no view.
-//   - The check in the first step or in the third step fails.
-//   - The engine fails.
-//
-// After false, the caller passes the read to the store's loop, which serves the read or returns an
-// error.
+// Do these steps in order. The comment of the type replica.View names the methods for the checks.
+//  1. Get the region's view from s.views, which has the newest view of each region. If the region
+//     has no view, return false.
+//  2. Check that this view allows the read, and return false if it doesn't. For this check,
+//     contextOf converts rc to the type that the view needs, and [RaftStore.now] returns the
+//     present time.
+//  3. Take an engine snapshot. If the engine fails, return false.
+//  4. Get the region's view again, and compare the two views to check that the data is still valid.
+//     If this check fails, close the engine snapshot, and return false.
+//  5. Return a [regionSnapshot] and true. The regionSnapshot has the engine snapshot, and the
+//     region and the term of the first view.
 func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
 	view := s.views.of(rc.GetRegionId())
 	if view == nil || !view.Serves(contextOf(rc), s.opts.ClusterID, rc.GetTerm(), s.now()) {

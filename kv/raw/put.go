@@ -19,20 +19,19 @@ func Put(cf engine.CF, key, value []byte, ttl, now uint64) (*engine.Batch, error
 	return batch, nil
 }
 
-// BatchPut returns one batch that has a put for each of the pairs. If two pairs have the same key,
-// the key gets the value of the later pair. The argument now is the present time, in seconds.
+// BatchPut returns one batch that has a put for each of the pairs. After an error there is no
+// batch. The argument now is the present time, in seconds.
 //
-// ttls gives each pair its time to live (TTL). Three lengths of ttls are valid:
+// First check the length of ttls, which gives each pair its time to live (TTL). Return ErrBadTTL
+// unless the length is one of these:
 //   - 0: no pair expires.
 //   - 1: ttls[0] is for all pairs.
 //   - len(pairs): ttls[i] is for pairs[i].
 //
-// The given helper ttlOf returns the TTL of one pair. ttlOf doesn't check the length of ttls.
-//
-// After an error there is no batch. The errors are:
-//   - ErrBadTTL if the length of ttls is not valid.
-//   - ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge or ErrBadTTL if the key, the value or the TTL
-//     of any pair is invalid.
+// Then add the puts. If two pairs have the same key, the key must get the value of the later pair.
+// The given helper ttlOf returns the TTL of one pair, without checking the length of ttls. If the
+// key, the value or the TTL of any pair is invalid, return the error: ErrEmptyKey, ErrKeyTooLarge,
+// ErrValueTooLarge or ErrBadTTL.
 func BatchPut(cf engine.CF, pairs []Pair, ttls []uint64, now uint64) (*engine.Batch, error) {
 	if len(ttls) > 1 && len(ttls) != len(pairs) {
 		return nil, fmt.Errorf("%w: %d of them for %d pairs, give none, one, or one for each",

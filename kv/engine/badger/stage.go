@@ -11,20 +11,16 @@ import (
 	"tinykv/kv/engine"
 )
 
-// stageBatch adds the operations of the batch b to the transaction txn, in the order of b.Ops().
+// stageBatch adds the operations of the batch b to the transaction txn, in the order of b.Ops(). If
+// an operation fails, stageBatch stops and returns that error.
 //
 // You may assume that b is valid. The caller commits txn, or discards txn after an error.
 //
 // For each operation op, op.Kind says what to do in the column family op.CF:
-//   - engine.OpPut: set op.Key to op.Value, with txn.put.
-//   - engine.OpDelete: remove op.Key, with txn.delete.
-//   - engine.OpDeleteRange: remove a range of keys, with stageRangeDelete. op.Key is the start of
-//     the range, and op.Value is its end.
-//
-// txn.put and txn.delete take encoded keys (EncodeKey). stageRangeDelete takes keys that are not
-// encoded.
-//
-// If one of these calls fails, stageBatch stops and returns that error.
+//   - engine.OpPut: encode op.Key (EncodeKey), and set the encoded key to op.Value with txn.put.
+//   - engine.OpDelete: encode op.Key, and remove the encoded key with txn.delete.
+//   - engine.OpDeleteRange: op.Key is the start of a range, and op.Value is its end. Don't encode
+//     them. Remove the keys of that range with stageRangeDelete.
 func stageBatch(txn *transaction, b *engine.Batch) error {
 	for op := range b.Ops() {
 		var err error

@@ -60,18 +60,18 @@ func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 }
 
 // snapshotAccepted runs when a snapshot has replaced the log up to the position upTo. This peer
-// will never apply the replaced entries. So snapshotAccepted answers the proposals of the cases 1
-// and 2 below, and removes them from the queue.
+// will never apply the replaced entries, so some proposals must get their answers now.
 //
-// For a proposal p, the first case that fits applies:
-//  1. p.index <= upTo.Index and p.term <= upTo.Term. The peer can't know whether the snapshot
-//     includes p's entry. The answer is a region.UndeterminedError.
-//  2. p.index > upTo.Index and p.term < upTo.Term. Terms never fall along the log, so p's entry
-//     can't follow the snapshot's last entry: p is lost. The answer is a region.StaleCommandError.
-//  3. Otherwise p keeps waiting.
+// For each proposal p in the queue, the first case that fits applies:
+//  1. p.index <= upTo.Index and p.term <= upTo.Term. Answer p with a region.UndeterminedError, and
+//     remove p from the queue. The peer can't know whether the snapshot includes p's entry.
+//  2. p.index > upTo.Index and p.term < upTo.Term. Answer p with a region.StaleCommandError, and
+//     remove p from the queue. Terms never fall along the log, so p's entry can't follow the
+//     snapshot's last entry: p is lost.
+//  3. Otherwise keep p in the queue.
 //
-// Example: upTo has index 10 and term 4. The proposal (index 9, term 3) is case 1, (12, 3) is case
-// 2, and (12, 4) is case 3.
+// Example: upTo has index 10 and term 4. The proposal (index 9, term 3) is undetermined, (12, 3) is
+// lost, and (12, 4) keeps waiting.
 func (q *proposalQueue) snapshotAccepted(upTo raftlog.Position, w *Work) {
 	kept := q.queue[:0]
 	for _, p := range q.queue {
@@ -129,17 +129,17 @@ func (q *proposalQueue) cancel(id uint64) bool {
 // expireCancelled answers the proposals whose clients have cancelled their requests. leadTerm is
 // the term in which this peer is the leader, or 0 if the peer is not the leader.
 //
-// For each proposal p in the queue:
-//   - p is not cancelled: p keeps waiting.
-//   - p is cancelled, and p.term != leadTerm: answer p with UndeterminedError, and remove p from
-//     the queue.
-//   - p is cancelled, and p.term == leadTerm: p keeps waiting. The outcome of p will be known soon.
-//     The request can hold latches, which must protect its keys until then. p stays cancelled, so a
-//     later call with another leadTerm must answer p.
-//
 // Each turn of each peer calls expireCancelled. So the call must be cheap when no proposal is
 // cancelled. Use the counter q.cancelled for this. The counter is an upper bound of the number of
 // cancelled proposals in the queue, and must still be an upper bound after the call.
+//
+// For each proposal p in the queue, one of these cases applies:
+//   - p is not cancelled: keep p in the queue.
+//   - p is cancelled, and p.term != leadTerm: answer p with UndeterminedError, and remove p from
+//     the queue.
+//   - p is cancelled, and p.term == leadTerm: keep p in the queue. p stays cancelled, so a later
+//     call with another leadTerm must answer p. The outcome of p will be known soon, and the
+//     request can hold latches, which must protect its keys until then.
 func (q *proposalQueue) expireCancelled(leadTerm uint64, w *Work) {
 	if q.cancelled == 0 {
 		return

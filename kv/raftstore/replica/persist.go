@@ -8,24 +8,24 @@ import (
 	"tinykv/raft"
 )
 
-// persist adds the Ready rd to w, the work of a turn. w can already contain the work of other
-// peers. Don't remove that work.
+// persist adds the Ready rd to w, the work of a turn: first what to write, then the messages. w can
+// already contain the work of other peers. Don't remove that work.
 //
-// Add three things to w.Log, in the order below. The order matters because a large w.Log is written
-// in several parts. After a crash, perhaps only the first parts are on disk.
+// Add three things to w.Log, in this order. The order matters because a large w.Log is written in
+// several parts. After a crash, perhaps only the first parts are on disk.
 //  1. The snapshot (acceptSnapshot). Call acceptSnapshot even if rd.Snapshot is nil, because that
-//     call also discards the received snapshots that raft has refused.
+//     call also discards the received snapshots that raft has refused. If the call fails, return
+//     its error.
 //  2. The entries (appendEntries).
-//  3. The hard state, if rd.HardState is not empty. The region perhaps has no log yet, so call
-//     ensureLogExists first.
+//  3. The hard state, if rd.HardState is not empty. Before you add it, call ensureLogExists,
+//     because the region perhaps has no log yet.
 //
-// A message such as a vote must leave only after the state that it reports is on disk. So:
+// A message such as a vote must leave only after the state that it reports is on disk. So do all of
+// these:
+//   - If rd.MustSync is true, set w.Durability to engine.Synced. Otherwise don't change
+//     w.Durability, because another peer's Ready can need the sync.
 //   - Append the messages of rd.Immediate() to w.Immediate (buildMessages).
 //   - Append the messages of rd.Deferred() to w.Deferred (buildMessages).
-//   - If rd.MustSync is true, w.Durability becomes engine.Synced. Otherwise w.Durability doesn't
-//     change, because another peer's Ready can need the sync.
-//
-// persist returns the error of acceptSnapshot.
 func (r *Replica) persist(rd *raft.Ready, w *Work) error {
 	if err := r.acceptSnapshot(rd.Snapshot, w); err != nil {
 		return err

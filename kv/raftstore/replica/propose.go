@@ -72,19 +72,16 @@ func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batc
 
 // propose records that the request with this id waits for its entry. The caller has just proposed
 // that entry to raft, and the argument err is what RawNode.Propose has returned. propose itself
-// proposes nothing.
+// proposes nothing. If propose returns an error, the request doesn't wait, and the client gets that
+// error.
 //
-// You may assume that, if err is nil, this peer is the leader and the new entry is the last one in
-// its log.
-//
-// There are three cases:
-//   - err is nil. Add the request to r.proposals, with the index and the term of the new entry.
-//     Return nil.
+// One of three cases applies:
 //   - err wraps raft.ErrProposalDropped. Return a region.BusyError, because the client can try
 //     again.
 //   - err is another error. Return err.
-//
-// In the last two cases the request doesn't wait. The client gets the returned error.
+//   - err is nil. You may assume that this peer is the leader, and that the new entry is the last
+//     one in its log. Add the request to r.proposals, with the index and the term of that entry.
+//     Return nil.
 func (r *Replica) propose(id uint64, err error) error {
 	switch {
 	case errors.Is(err, raft.ErrProposalDropped):

@@ -91,20 +91,19 @@ func (r *Replica) view() View {
 
 // leaseUntil returns the time until which readers are allowed to use the data store without asking
 // this peer. No other peer can become the leader before this time. The only exception is a
-// leadership transfer, and then [Replica.publish] revokes the lease first.
+// leadership transfer, and in that case [Replica.publish] revokes the lease first.
 //
 // In each of these cases there is no lease, and the result is 0:
-//   - Raft has no lease: LeaseTicks returns 0.
-//   - The peer has applied no entry of raft's current term yet. The data store could then lack
-//     writes that earlier leaders have acknowledged.
+//   - Raft has no lease: r.node.LeaseTicks() returns 0.
+//   - The peer has applied no entry of raft's current term yet. The data store could lack writes
+//     that earlier leaders have acknowledged.
 //   - The peer was removed from the region: r.removed is not nil.
 //
-// Otherwise raft's lease lasts LeaseTicks more ticks, counted from the last tick. The result is:
+// Otherwise raft's lease lasts r.node.LeaseTicks() more ticks. Count them from r.tickedAt, the time
+// at which the last tick was due. Don't count from the present time: it can be later, and the lease
+// would be too long. The result is:
 //
 //	r.tickedAt + r.node.LeaseTicks() * Config.TickInterval
-//
-// r.tickedAt is the time at which the last tick was due. Don't use the present time instead: the
-// present time can be later than r.tickedAt, and the lease would be too long.
 //
 // Example: r.tickedAt is 5s, LeaseTicks is 8, and TickInterval is 100ms. The result is 5.8s.
 func (r *Replica) leaseUntil() time.Duration {

@@ -78,13 +78,11 @@ func (s *Store) Done(now time.Duration) {
 //
 // You may assume that the driver has carried out all effects of the turn.
 //
-// Afterwards:
-//   - Replica.Done has been called for every peer in s.turn.processed. These are the peers whose
-//     Ready was part of this turn.
-//   - Each of these peers that has more work after its Done (HasReady) is queued for the next turn.
-//   - s.turn.processed and s.turn.work are empty for the next turn.
-//   - forgetDestroyed has been called. It lets the store forget the regions whose logs this turn
-//     has removed.
+// The steps, in order:
+//  1. s.turn.processed has the peers whose Ready was part of this turn. Call Replica.Done for each
+//     of them. If a peer has more work after its Done (HasReady), queue the peer for the next turn.
+//  2. Empty s.turn.processed and s.turn.work for the next turn.
+//  3. Call forgetDestroyed. It lets the store forget the regions whose logs this turn has removed.
 func (s *Store) finishTurn() {
 	for _, p := range s.turn.processed {
 		p.Done()
@@ -248,23 +246,19 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 }
 
 // effects returns the list of effects for w, the work of all regions in this turn. An effect is one
-// action for the driver, such as a write or a send.
+// action for the driver, such as a write or a send. The driver carries out the effects in their
+// order, and the store can crash between any two effects.
 //
-// The driver carries out the effects in their order, and the store can crash between any two
-// effects. Put the effects in the order in which the struct replica.Work declares its fields. The
-// comments of these fields give the reasons.
-//
-// These fields of w become effects. The list below is sorted by kind, not in the order of the
-// effects:
-//   - w.Revoked and w.Views: one Publish for each of the two lists.
-//   - w.Immediate and w.Deferred: pass each of the two lists to [Store.send], which appends the
+// First turn fields of w into effects. Take the fields in the order in which the struct
+// replica.Work declares them: their comments give the reasons. An empty field gets no effect. These
+// are the fields and their effects, sorted by kind and not in the order to use:
+//   - w.Revoked and w.Views: one Publish for each of the two fields.
+//   - w.Immediate and w.Deferred: pass each of the two fields to [Store.send], which appends the
 //     effect for these messages.
-//   - w.Log: one WriteLog with w.Durability. Count the write with countLogWrite.
+//   - w.Log: one WriteLog with w.Durability. Count the write with countLogWrite. An empty w.Log
+//     gets no WriteLog, even if w.Durability asks for a sync.
 //   - w.Data: one WriteData for each batch. Count each write in stats.DataWrites.
 //   - w.Answers: one Answer with all the answers.
-//
-// An empty field gets no effect. So an empty w.Log gets no WriteLog, even if w.Durability asks for
-// a sync.
 //
 // At the end, call [Store.background], which appends the effects that run in the background.
 func (s *Store) effects(w *replica.Work) []Effect {
