@@ -43,23 +43,21 @@ func (r *raft) forwardProposal(t EntryType, data []byte) error {
 }
 
 // ackAppend acknowledges the append m: it tells the leader m.From how far this node's log matches.
-// The argument named "index" is the index of the last matching entry. An acknowledgement must leave
-// only after the write to disk, so it goes to outbox.deferred.
+// The argument named "index" is the index of the last matching entry. Consecutive acknowledgements
+// share one message.
 //
-// Consecutive acknowledgements share one message. Let prev be the last message in outbox.deferred.
-// The new acknowledgement joins prev if all these conditions hold:
+// An acknowledgement must leave only after the write to disk, so it goes to outbox.deferred. Let
+// prev be the last message in that list. Check whether all these conditions hold:
 //   - prev exists, and is a MsgAppResp with Reject = false.
 //   - prev.To == m.From.
 //   - prev.Term == r.term.
 //
-// There are two cases:
-//   - The acknowledgement joins prev. Set prev.Index = max(prev.Index, index) and
-//     prev.Context = max(prev.Context, m.Context). Add no new message.
-//   - Otherwise add a new MsgAppResp for m.From, with Index = index and Context = m.Context.
+// If all hold, add no message, and change only prev: set prev.Index = max(prev.Index, index) and
+// prev.Context = max(prev.Context, m.Context). For example, (Index 7, Context 2) and then
+// (Index 5, Context 3) become (Index 7, Context 3).
 //
-// ackAppend changes no other message in the outbox.
-//
-// Example: (Index 7, Context 2) and then (Index 5, Context 3) become (Index 7, Context 3).
+// Otherwise change no message in the outbox. Add a new MsgAppResp for m.From to outbox.deferred,
+// with Index = index and Context = m.Context.
 func (r *raft) ackAppend(m *Message, index uint64) {
 	if out := r.outbox.deferred; len(out) > 0 {
 		last := &out[len(out)-1]

@@ -4,13 +4,11 @@ package raft
 // about its own disk, so they may leave before its write ends. In return the leader must know
 // exactly which of its entries are durable.
 
-// send adds m to outbox.immediate. Messages in that list are allowed to leave before this node's
-// state is durable.
-//
-// send also sets two fields of m:
-//   - m.From becomes r.id.
-//   - If m.Term is 0, it becomes r.term. The exception is a type of message that has no term
-//     (isTermless): there m.Term stays 0.
+// send fills in two fields of m, and then adds m to outbox.immediate. Messages in that list are
+// allowed to leave before this node's state is durable.
+//   - Set m.From to r.id.
+//   - If messages of m.Type have no term (isTermless), leave m.Term unchanged. Otherwise set m.Term
+//     to r.term if m.Term is 0.
 func (r *raft) send(m Message) {
 	m.From = r.id
 	if !m.Type.isTermless() && m.Term == 0 {
@@ -42,13 +40,10 @@ func (rd *Ready) Deferred() []Message { return rd.Messages[rd.immediate:] }
 //   - This node is not the leader.
 //   - The leader has no progress for itself, because it was removed from the configuration.
 //
-// Otherwise the leader's own progress gets these values, even while later entries are still being
-// written:
-//
-//	match = the index of the last durable entry (see the invariant U1 in unstable.go)
-//	next  = match + 1
-//
-// Entries that now have a quorum are committed (maybeCommit).
+// Otherwise do these steps in order, even while later entries are still being written:
+//  1. In the leader's own progress, set "match" to the index of the last durable entry (see the
+//     invariant U1 in unstable.go). Set "next" to match + 1.
+//  2. Commit the entries that now have a quorum (maybeCommit).
 func (r *raft) persisted() {
 	if r.role != StateLeader {
 		return

@@ -37,21 +37,21 @@ func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*eng
 	return batch, nil
 }
 
-// commitKey adds the commit of userKey to batch. Below, "this transaction" is the one that began at
-// startTS. The first case that fits applies:
-//  1. The key has no lock of this transaction, and this transaction is committed on the key: the
-//     result is nil. This client or another client has sent the commit before.
-//  2. The key has no lock of this transaction: the error is TxnLockNotFoundError.
-//  3. commitTS < lock.MinCommitTS: the error is CommitTSExpiredError. A commit below MinCommitTS
-//     would change what a reader has seen.
-//  4. Otherwise replace the lock by a write record, in the steps below.
+// commitKey adds the commit of userKey to batch: it replaces the key's lock by a write record.
+// "This transaction" is the one that began at startTS. If reader fails, return its error.
 //
-// In cases 1 to 3, batch stays unchanged. The steps of case 4 are:
-//   - Build the write record with the function [committed].
-//   - Pass the record to the given helper extendCommit, which can change the record.
-//   - Add the record to batch, at commitTS. Also add the deletion of the lock.
+// First check the key's lock. In these cases, leave batch unchanged. The first that fits applies:
+//  1. The key has no lock of this transaction, and this transaction is committed on the key: return
+//     nil. This client or another client has sent the commit before.
+//  2. The key has no lock of this transaction: return TxnLockNotFoundError.
+//  3. commitTS < lock.MinCommitTS: return CommitTSExpiredError. A commit below MinCommitTS would
+//     change what a reader has seen.
 //
-// commitKey also returns the errors of reader and of extendCommit.
+// If no case fits, do these steps in order:
+//  1. Build the write record with the function [committed].
+//  2. Pass the record to the given helper extendCommit, which can change the record. If the helper
+//     fails, return its error.
+//  3. Add the record to batch, at commitTS. Also add the deletion of the lock.
 func commitKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS, commitTS uint64) error {
 	key := mvcc.NewKey(userKey)
 	lock, err := reader.Lock(key)

@@ -52,21 +52,19 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 	return batch, nil
 }
 
-// rollbackKey adds the rollback of userKey to batch. Below, "this transaction" is the one that
-// began at startTS. The first case that fits applies:
-//  1. This transaction is committed on the key: the error is CommittedError.
-//  2. This transaction is already rolled back on the key: batch stays unchanged, and the result is
-//     nil.
-//  3. Otherwise add the writes of the rollback to batch.
+// rollbackKey adds the rollback of userKey to batch. "This transaction" is the one that began at
+// startTS. If reader fails, return its error.
 //
-// In case 3, all of the following must be true after batch is written:
-//   - The key has no lock of this transaction. A lock of another transaction stays.
-//   - The key has no long value of this transaction. A long value is stored outside the lock, and
-//     exists if the lock has the Kind KindPut and a nil ShortValue.
-//   - The key has a record of the rollback, even if the key had no lock. The given helper
-//     recordRollback adds that record. The record stops a prewrite that arrives later.
+// In two cases this transaction has already ended on the key, and batch stays unchanged:
+//   - It is committed on the key: return CommittedError.
+//   - It is rolled back on the key: return nil.
 //
-// rollbackKey also returns the errors of reader.
+// Otherwise add both of these changes to batch:
+//   - If the key has a lock of this transaction, delete that lock. If that lock has the Kind
+//     KindPut and a nil ShortValue, also delete its long value, which is stored outside the lock. A
+//     lock of another transaction stays.
+//   - Add a record of the rollback with the given helper recordRollback, even if the key has no
+//     lock. The record stops a prewrite that arrives later.
 func rollbackKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS uint64) error {
 	key := mvcc.NewKey(userKey)
 	lock, err := reader.Lock(key)

@@ -55,21 +55,22 @@ func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterato
 	return &Iterator{scanner: scanner, reader: mvcc.NewReader(snap), read: read, keyOnly: options.KeyOnly}, nil
 }
 
-// Next returns the next pair of the scan. Pair.Key is the user's key, which is not encoded. If the
-// scan's options have KeyOnly set, Pair.Value is nil.
+// Next returns the next pair of the scan. It treats each key as the function [Get] does.
+// Whenever Next returns a pair, even a pair with an error, ok is true.
 //
-// Next takes entries from the iterator's scanner, and treats each key as the function [Get] does.
-// For each entry, the first case that fits applies:
-//  1. The entry's key doesn't decode: return a pair with that error in Pair.Err.
+// Take an entry from the iterator's scanner. If there is none, return ok = false. The range has
+// ended, or the scanner has failed. The caller gets the scanner's error from Close.
+//
+// Pair.Key is the user's key, so decode the entry's key. The first case that fits applies:
+//  1. The key doesn't decode: the pair has that error in Pair.Err.
 //  2. The entry has a lock that blocks the read (blockedBy): call valueOfLock. If the call returns
-//     an error, such as a KeyIsLockedError, return the key with that error in Pair.Err. If the call
-//     finds a value, return the key with that value. If it finds no value, skip the entry.
-//  3. The entry has a value (Entry.Found): return the key with that value.
-//  4. Otherwise skip the entry, and take the next one.
+//     an error, such as a KeyIsLockedError, the pair has the key, and that error in Pair.Err. If it
+//     finds a value, the pair has the key and that value. If it finds no value, skip the entry.
+//  3. The entry has a value (Entry.Found): the pair has the key and that value.
+//  4. Otherwise skip the entry.
 //
-// ok is true whenever Next returns a pair, even a pair with an error. ok is false at the end of the
-// range. ok is also false if the scanner has failed. The caller then gets the scanner's error from
-// Close.
+// After a skipped entry, take the next one. Before you return a pair, set Pair.Value to nil if the
+// scan's options have KeyOnly set.
 func (it *Iterator) Next() (pair Pair, ok bool) {
 	for {
 		entry, ok := it.scanner.Next()

@@ -139,16 +139,17 @@ func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError
 // You may assume that locks is not empty, and that all locks have the same Lock.StartTS and the
 // same Lock.Kind.
 //
-// callerTS is the timestamp of the read that the locks have blocked, or 0 for a write. The argument
-// named "now" is a recent timestamp, which decides whether a lock has expired.
+// Get the status with one call of statusOf. Pass it one of the locks, and these two arguments:
+//   - callerTS, the timestamp of the read that the locks have blocked, or 0 for a write.
+//   - "now", a recent timestamp, which decides whether a lock has expired.
 //
-// Get the status with one call of statusOf. The first case that fits applies:
-//  1. statusOf fails with TxnNotFoundError: the transaction is alive, and endDead returns no error.
-//     The prewrite of the primary can still arrive.
-//  2. statusOf fails with another error: endDead returns that error.
-//  3. status.Lock is not nil, or status.Action is MinCommitTSPushed: the transaction is alive.
-//  4. Otherwise the transaction is not alive. Call endOther with status.CommitTS. endOther commits
-//     the locks, or rolls them back if status.CommitTS is 0. endDead returns any error of endOther.
+// Then the first case that fits applies:
+//  1. statusOf has failed with TxnNotFoundError: return alive = true, and no error. The prewrite of
+//     the primary can still arrive.
+//  2. statusOf has failed with another error: return that error.
+//  3. status.Lock is not nil, or status.Action is MinCommitTSPushed: return alive = true.
+//  4. Otherwise call endOther with status.CommitTS. endOther commits the locks, or rolls them back
+//     if status.CommitTS is 0. Return alive = false, and any error of endOther.
 func endDead(
 	ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError, callerTS, now uint64,
 ) (status txn.Status, alive bool, err error) {

@@ -165,20 +165,19 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 	return 0
 }
 
-// Remove removes the request with this id from the queue. If the queue has no such request, nothing
-// changes.
+// Remove removes the request with this id from the queue. If a woken request leaves without locking
+// its key, Remove also chooses the next request to wake. Nothing else would wake it.
 //
-// A woken request can leave without locking its key. Then Remove must choose another request to
-// wake, because nothing else would wake the remaining requests. Remove does that if all three
-// conditions hold:
-//   - The key of the removed request is reserved. A reservation ends when Locked or Add tells the
-//     queue that a transaction has locked the key.
-//   - The removed request is the one that was chosen for this reservation, by Released or by an
-//     earlier call of Remove.
+// If no request has this id, change nothing, and return ok = false. Otherwise remove the request.
+// Then check whether all three conditions hold:
+//   - Its key is still reserved: Released or an earlier call of Remove has reserved the key, and
+//     neither Locked nor Add has ended that reservation.
+//   - The removed request is the one that was chosen for that reservation.
 //   - Another request waits for the key.
 //
-// Then do what Released does: choose the next request, reserve the key for its transaction, and
-// return its ID and true. In all other cases ok is false.
+// If a condition is false, return ok = false. If all hold, choose the key's request with the lowest
+// StartTS, and among equals the lowest ID. Reserve the key for that request's transaction, which
+// becomes the key's holder. Leave the request in the queue, and return its ID and true.
 //
 // Example: the requests 1 and 2 wait for a key, and Released has chosen request 1. Remove(1)
 // returns 2 and true. But if Locked is called for the key before Remove(1), ok is false.
@@ -206,12 +205,13 @@ func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 	return 0, false
 }
 
-// Waits returns the requests that wait for another transaction, in ascending order of ID. These are
-// all requests in the queue whose StartTS differs from the present holder of their key. For
-// example, a request is left out while its key is reserved for the request's own transaction.
+// Waits returns the requests that wait for another transaction, in ascending order of ID.
 //
-// In each returned request, LockedBy is the present holder of the key. That can differ from the
-// LockedBy that was passed to Add.
+// The holder of a key is the transaction that has the key's lock or its reservation now. For each
+// request in the queue, one of two cases applies:
+//   - Its StartTS is the holder of its key: leave the request out.
+//   - Otherwise return it with LockedBy set to the holder. The holder can differ from the LockedBy
+//     that was passed to Add.
 func (q *Queue) Waits() (waits []Wait) {
 	for _, w := range q.requests {
 		w.LockedBy = q.keys[string(w.Key)].holder
