@@ -17,8 +17,8 @@ import "fmt"
 //     such an entry (§5.4.2, figure 8).
 //  3. Remember the old commit index, and set the commit index to max(r.log.committed, n).
 //  4. If the commit index has risen, pass the old commit index to maybeBroadcastCommit, which
-//     decides when the followers learn the new one. A call without a rise is allowed, and does
-//     nothing.
+//     decides when the followers learn the new one. (You can also call that function if the index
+//     has not risen. It then does nothing.)
 //
 // Example: three voters have match 9, 7 and 4, so n is 7. With termStart 6 the commit index becomes
 // 7. With termStart 8 the commit index doesn't change.

@@ -158,9 +158,9 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 //  5. This node has not voted, but knows a leader of this term: you can grant or reject. The
 //     candidate can't win anyway.
 //
-// Only for a grant, set r.vote to m.From, and set r.electionElapsed to 0 to restart the election
-// timer. After a grant or a rejection, answer with a MsgVoteResp. Use sendDeferred, which waits for
-// the write to disk: a crash must not undo a vote.
+// Only if you grant the MsgVote, set r.vote to m.From, and set r.electionElapsed to 0 to restart
+// the election timer. After a grant or a rejection, answer with a MsgVoteResp. Use sendDeferred,
+// which waits for the write to disk: a crash must not undo a vote.
 func (r *raft) handleVote(m *Message) {
 	grant := r.log.upToDate(m.Index, m.LogTerm)
 	if m.Type == MsgPreVote {

@@ -128,9 +128,10 @@ func (r *raft) outputDue() bool {
 //   - ReadStates: the read states in the outbox. Remove them from the outbox.
 //   - Messages: the list outbox.immediate, followed by the list outbox.deferred. Empty both lists.
 //   - Ready.immediate: how many messages at the start of Messages can leave before the write to
-//     disk. Use 0 if Config.SequentialAppend is set, or if durableTerm != term. (In the second case
-//     the term is not on disk yet. If messages left now, the node could lead the same term a second
-//     time after a crash.) Otherwise use the number of messages that came from outbox.immediate.
+//     disk. Normally this is the number of messages that came from outbox.immediate. Use 0 instead
+//     if Config.SequentialAppend is set. Also use 0 if the node's term is not on disk yet
+//     (durableTerm != term): if messages left now, the node could lead the same term a second time
+//     after a crash.
 //
 // Last, add one record to log.writes. The record says what the caller will write for this Ready.
 // The node's state can change during the write, so the node later needs the record to know what has

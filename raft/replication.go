@@ -154,7 +154,7 @@ func (p *progress) sent(entries []Entry) {
 // If the log doesn't match, reject the append in two steps:
 //  1. Find k, the last index at which the two logs can still be equal. With k, the leader can skip
 //     whole terms (end of §5.3). Let term(k) be the term of the follower's entry k. Start at
-//     k = min(m.Index, r.log.last()). Lower k until term(k) <= m.LogTerm, or until term(k) is
+//     k = min(m.Index, r.log.last()). Decrease k until term(k) <= m.LogTerm, or until term(k) is
 //     unknown because of compaction.
 //  2. Send the response (sendDeferred) with Reject = true, Index = m.Index, Context = m.Context and
 //     Hint = k. Its LogTerm is term(k), or 0 if term(k) is unknown.
@@ -296,11 +296,11 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 //
 // For any other rejection, take these steps in order:
 //  1. Find k, the last index at which the two logs can still be equal. Let term(k) be the term of
-//     the leader's entry k. Start at k = min(m.Hint, r.log.last()). Lower k until
+//     the leader's entry k. Start at k = min(m.Hint, r.log.last()). Decrease k until
 //     term(k) <= m.LogTerm, or until term(k) is unknown because the entry is compacted (deleted
 //     from the log). If Storage fails, return its error.
 //  2. Change to ProgressProbe ([progress.become]).
-//  3. Lower p.next to max(p.match+1, min(m.Index, k+1)).
+//  3. Decrease p.next to max(p.match+1, min(m.Index, k+1)).
 //
 // Example: the leader's entries 1 to 5 have the terms 1 1 4 4 5, and p.match is 0. A rejection has
 // Index 5, Hint 4 and LogTerm 2. Entry 2 is the last entry with a term <= 2, so k is 2, and p.next

@@ -86,8 +86,8 @@ func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) (
 	return found.pairs, nil
 }
 
-// walk calls the function visit for each pair of cf with lower <= key < upper that has not expired.
-// An empty bound means no limit.
+// walk calls the function visit for each pair of cf with lower <= key < upper, unless the pair has
+// expired. An empty bound means no limit.
 //
 // Read the pairs with an iterator of snap, and return any error of snap. Close the iterator before
 // walk returns, also after an error. Take the keys in ascending order, or in descending order if

@@ -43,10 +43,10 @@ func (l *engineLog) Bytes(region uint64) uint64 {
 // later (G4 in doc.go). If lo >= cacheFrom, return a part of the cache's slice (limitSize), not a
 // copy.
 //
-// If lo < cacheFrom, read the part of the result with index < cacheFrom from the engine (entryKey,
-// decodeEntry). Close every snapshot and iterator that you open, also after an error. An entry must
-// not share memory with an iterator, because the iterator reuses its memory. If an entry can't be
-// read, return an error, and never a shorter result:
+// If lo < cacheFrom, the result begins in the engine. Read its entries with index < cacheFrom from
+// there (entryKey, decodeEntry). Close every snapshot and iterator that you open, also after an
+// error. An entry must not share memory with an iterator, because the iterator reuses its memory.
+// If an entry can't be read, return an error, and never a shorter result:
 //   - If the engine lacks the entry, return corruptEntry(..., "is missing").
 //   - If the entry is damaged, return the error of decodeEntry.
 //   - If the engine fails, return the engine's error. For an error of the iterator, add the entry's

@@ -180,7 +180,7 @@ func (r *Replica) logTooLong() bool {
 //     first tick in this term.)
 //  2. Each member lacks last - m entries, or 0 entries if m > last. Pass that number to lagsTooFar,
 //     and ignore the member if lagsTooFar reports true.
-//  3. Let n be the minimum of r.applied.Index and the m of each remaining member.
+//  3. Let n be the lowest of these values: r.applied.Index, and the m of each remaining member.
 //  4. The result is n if n >= target and 8*(n - target) >= last - target. Otherwise the result is
 //     0: a compaction must delete at least one eighth of the entries after target.
 //

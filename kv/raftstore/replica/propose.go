@@ -13,7 +13,8 @@ import (
 )
 
 // Propose asks raft to replicate batch, the write of the client's request with this id. It returns
-// (done, err). An error means that the write is refused and never takes effect.
+// (done, err). done is true if the write has succeeded already, so the request doesn't wait. An
+// error means that the write is refused and never takes effect.
 //
 // You may assume that the caller doesn't change batch afterwards.
 //

@@ -249,9 +249,9 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 // action for the driver, such as a write or a send. The driver carries out the effects in their
 // order, and the store can crash between any two effects.
 //
-// First turn fields of w into effects. Take the fields in the order in which the struct
-// replica.Work declares them: their comments give the reasons. An empty field gets no effect. These
-// are the fields and their effects, sorted by kind and not in the order to use:
+// First build the effects for the fields of w. Take the fields in the order in which the struct
+// replica.Work declares them: their comments give the reasons. An empty field gets no effect. The
+// list below gives the effects of each field, but it is not in that order:
 //   - w.Revoked and w.Views: one Publish for each of the two fields.
 //   - w.Immediate and w.Deferred: pass each of the two fields to [Store.send], which appends the
 //     effect for these messages.
