@@ -28,7 +28,7 @@ type followerReads struct {
 
 // ReplicaRead accepts a read from a client that allows any replica to serve the read. An accepted
 // read is pending until the method answerReads answers it later. That method needs no change for
-// followers. (On a follower, it puts the term 0 into each answer.)
+// followers. (On a follower, answerReads puts the term 0 into each answer, and that is correct.)
 //
 // The first case that fits applies:
 //  1. This peer is the leader. Do the same as the method Read.

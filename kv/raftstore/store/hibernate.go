@@ -130,14 +130,16 @@ func (s *Store) wakeFollowers(storeID uint64) {
 //
 // Do these steps, in this order:
 //  1. Call [Store.remote] with the sender's ID, msg.From.StoreID. The result, rec, is the record
-//     that s keeps about the sender. rec.incarnation is from an earlier message. You don't have to
-//     update it: if msg is a last append, the caller does that after heardFrom has returned.
+//     that s keeps about the sender.
 //  2. If msg.Incarnation differs from rec.incarnation, the sender has restarted, and its peers are
 //     no longer leaders. In that case, wake ([Store.wake]) each hibernating peer of s whose field
 //     leaderStore is the sender's ID. Wake no other peer.
 //  3. In every case, set rec.silent to 0. That field counts the ticks without a message from the
 //     sender. Do this last, because wake reads rec.silent: the timeouts of a woken peer must count
 //     from the sender's last message before the sender restarted.
+//
+// You don't have to update rec.incarnation. Given code does that after each last append that makes
+// a follower hibernate.
 func (s *Store) heardFrom(msg *replica.Message) {
 	remote := s.remote(msg.From.StoreID)
 	if remote.leaders > 0 && remote.incarnation != msg.Incarnation {

@@ -62,11 +62,13 @@ func New() *Queue {
 // Add puts the request w into the queue, unless its wait would cause a deadlock. In w, the
 // transaction w.StartTS wants to lock w.Key, and must wait for the transaction w.LockedBy. The
 // queue identifies each transaction by its start timestamp. You may assume that
-// w.LockedBy != w.StartTS, and that no request in the queue has w.ID. Add has three steps.
+// w.LockedBy != w.StartTS, and that no request in the queue has w.ID.
 //
-// A key is "reserved" for a transaction if [Queue.Released] has chosen that transaction to lock the
-// key next. The "holder" of a key is the transaction that has the key's lock or its reservation.
-// All requests for the key wait for the holder.
+// A key is "reserved" for a transaction if [Queue.Released] or [Queue.Remove] has chosen that
+// transaction to lock the key next. The "holder" of a key is the transaction that has the key's
+// lock or its reservation. All requests for the key wait for the holder.
+//
+// Add has three steps.
 //
 // Step 1: make w.LockedBy the holder of w.Key. The earlier requests for w.Key now wait for
 // w.LockedBy, too. If w.Key is reserved, one of two cases applies:
@@ -209,7 +211,7 @@ func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 //
 // The holder of a key is the transaction that has the key's lock or its reservation now. For each
 // request in the queue, one of two cases applies:
-//   - Its StartTS is the holder of its key: leave the request out.
+//   - The request's own transaction is the holder of its key: leave the request out.
 //   - Otherwise return it with LockedBy set to the holder. The holder can differ from the LockedBy
 //     that was passed to Add.
 func (q *Queue) Waits() (waits []Wait) {
