@@ -135,9 +135,9 @@ func (c *membership) members() []uint64 {
 //  4. If at most one id differs and cc.Transition is ConfChangeAuto, skip step 5. That is safe,
 //     because every old majority then has a node in common with every new majority.
 //  5. Make the result joint. Keep its voters, and set its outgoing to c.voters. Set autoLeave,
-//     unless cc.Transition is ConfChangeJointExplicit. Move each of its learners that is in
-//     c.voters from learners to learnersNext. Such a node still votes until the joint configuration
-//     ends.
+//     unless cc.Transition is ConfChangeJointExplicit. If a node in c.voters has become a learner,
+//     move it from the result's learners to learnersNext. Such a node still votes until the joint
+//     configuration ends.
 //  6. Return the result with the error of [membership.check], which is ErrBadConfChange if the
 //     result is not valid.
 //

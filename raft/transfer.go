@@ -67,14 +67,14 @@ func (r *raft) transferring() bool {
 // maybeSendTimeoutNow tells the member p.id to campaign, with a MsgTimeoutNow ([raft.send]), if
 // both conditions hold:
 //   - p.id is the target of the leadership transfer, r.leader.transferee.
-//   - p.match == r.log.last(), so no voter will reject the transferee because of its log.
+//   - p.match == r.log.last(), so no voter will reject the target because of its log.
 //
 // You may assume that this node is the leader. Given code calls this function whenever p.match has
 // risen.
 //
 // When you send the message, also set r.leader.reads.leaseRevoked. The leader then has no lease for
 // the rest of its term. The reason: the message can arrive at any later time, even after the
-// transfer was aborted. The transferee can then become the leader while a lease still runs.
+// transfer was aborted. The target can then become the leader while a lease still runs.
 func (r *raft) maybeSendTimeoutNow(p *progress) {
 	if p.id != r.leader.transferee || p.match != r.log.last() {
 		return

@@ -49,17 +49,17 @@ const tolerance = 0.02
 // Add a replica on the best target, even if settled is false. The best target has the lowest result
 // of [shared], computed with all replicas of r. Between equal results, the lower load decides.
 //
-// Need 4: at least one move is allowed. A move takes a replica from its old store to any target,
-// not only to the best one. Compute [shared] for both stores without the replica that moves. The
-// move is allowed in each of these cases, and in no other:
+// Need 4: a replica of r can move to a better store. A move takes one replica from its old store to
+// one target. Try each replica with each target, not only with the best target. Compute [shared]
+// for both stores without the replica that moves. A move is allowed only in these three cases:
 //   - The old store is lost.
 //   - The target has a lower result of [shared] than the old store.
 //   - The two results are equal, the old store responds, and it is fuller than the target even
 //     after the move (staysFuller). The old store must respond because a silent store can come
 //     back.
 //
-// Find the best of the allowed moves. To compare two moves, use the first rule in which they
-// differ:
+// If no move is allowed, go on to need 5. Otherwise find the best of the allowed moves. To compare
+// two moves, use the first rule in which they differ:
 //  1. A move away from a lost store is better.
 //  2. The move with the greater difference ([shared] of the old store - [shared] of the target) is
 //     better.

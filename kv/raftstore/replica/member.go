@@ -123,15 +123,15 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 // Then do these steps in order:
 //  1. If Changes is not empty, compare the ConfVer in the memberChange with a.region's ConfVer. If
 //     they differ, the members have changed since the proposal. Then change nothing, and return an
-//     EpochNotMatchError as result.
+//     EpochNotMatchError with a.region as result.
 //  2. Pass the ConfChange to a.replica.node.ApplyConfChange. If raft refuses it, change nothing,
 //     and return raft's error as result. Otherwise set a.conf to raft's new configuration.
 //  3. If Changes is empty, leave a.region as it is, and skip steps 4 and 5.
 //  4. Add one to a.region's ConfVer.
-//  5. Set a.region.Peers to a new slice. Don't modify the old slice, because copies of the region
-//     share it. Only the peer named in the memberChange is affected. If Changes[0] removes that
-//     peer, leave it out. Otherwise include it exactly once, even if it was a member before. Ignore
-//     Changes[1]: you may assume that it only turns a voter into a learner (joint.go).
+//  5. Set a.region.Peers to a copy of the old slice, without the peer named in the memberChange.
+//     Then append that peer, unless Changes[0] removes it. Don't modify the old slice, because
+//     copies of the region share it. Ignore Changes[1]: you may assume that it only turns a voter
+//     into a learner (joint.go).
 //  6. Write the Record of this store's peer, a.peer, with a.conf and a.region as they are now. Use
 //     the batch that also gets the applied position (batchFor), so that a crash can't separate the
 //     Record from the position.

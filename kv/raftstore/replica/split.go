@@ -176,8 +176,8 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 //  2. The split is impossible: checkSplit returns an error.
 //
 // Part 2: compute the smaller region and the new regions (SplitRegion). Begin to collect the
-// split's writes and deletions, which must all end up in one batch. The first write is the record
-// of a.peer with the smaller region (PutRecord).
+// split's writes and deletions in an engine.Batch of your own. The first write is the record of
+// a.peer with the smaller region (PutRecord).
 //
 // Part 3: go through the new regions. For each one, the first case that fits applies:
 //  1. a.peer was removed: it is not among a.region.Peers. So the new region has no peer on this

@@ -24,8 +24,8 @@ import (
 // First call checkAddress, and return its error if there is one. The rest depends on whether the
 // region msg.RegionID has a peer on this store.
 //
-// If the region has a peer here, a newer peer has perhaps replaced this existing peer. msg proves
-// the replacement if all these conditions hold:
+// If the region has a peer here, msg is perhaps for a newer peer that has replaced the existing
+// one. msg proves the replacement if all these conditions hold:
 //   - msg can create a peer (isInitialMessage).
 //   - msg.To.ID is higher than the id of the existing peer.
 //   - The existing peer is marked as removed, or msg.Epoch.ConfVer is higher than the ConfVer of

@@ -96,9 +96,9 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 // stores can have applied the split earlier, so a message has perhaps created the peer here
 // already. Such a peer must keep its term, its vote and its entries.
 //
-// Read the state of the region's log from Config.Log, which also reports whether the log exists. If
-// that fails, return the error. Then find the peer's term and vote. The first case that fits
-// applies:
+// Read the state of the region's log from Config.Log. If that fails, return the error. If the
+// region has no log, all fields of the state are zero. Then find the peer's term and vote. The
+// first case that fits applies:
 //  1. The region has a running peer ([Store.peer]). Take both values from Replica.HardState,
 //     because the values on disk can be older.
 //  2. The region has a log. Take both values from the field Hard of the log's state.
