@@ -133,9 +133,9 @@ func (r *raft) outputDue() bool {
 //     (durableTerm != term): if messages left now, the node could lead the same term a second time
 //     after a crash.
 //
-// Last, add one record to log.writes. The record says what the caller will write for this Ready.
-// The node's state can change during the write, so the node later needs the record to know what has
-// become durable.
+// Last, add one record to log.writes. The record says what the caller will write for this Ready,
+// and the comments of its type explain each field. The node's state can change during the write, so
+// the node later needs the record to know what has become durable.
 func (rn *RawNode) Ready() (Ready, error) {
 	if rn.outstanding {
 		panic(ErrReadyTwice)
