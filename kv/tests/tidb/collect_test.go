@@ -43,6 +43,9 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 	db := open(t, c.servers[0], "test")
 	execute(t, db, "CREATE TABLE kept (n INT)", "INSERT INTO kept VALUES (1)",
 		"CREATE TABLE dropped (noise MEDIUMBLOB)")
+	// This transaction stays open while the other tests run. TiDB would warn about it every ten
+	// minutes, so on a slow machine it would be a recurring warning.
+	execute(t, db, "SET GLOBAL tidb_expensive_txn_time_threshold = 86400") // seconds
 	old, err := db.Begin()
 	require.NoError(t, err)
 	defer old.Rollback()
