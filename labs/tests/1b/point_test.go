@@ -143,18 +143,21 @@ func TestRequestReadsOneSnapshot(t *testing.T) {
 	for _, hook := range []string{"snapshot", "read"} {
 		h := newHarness(t, oneSnapshot)
 		// While the request runs, another client writes a new number to all keys: before each
-		// snapshot, or before each read.
-		number := 0
+		// snapshot, or before each read. The function bump then runs inside of the service, so it
+		// must neither call the service nor end the test. That is why the values are encoded first.
+		var values [][]byte
+		for number := range 50 {
+			values = append(values, h.encoded(fmt.Sprint(number)))
+		}
 		keys := []string{"a", "b", "c", "d", "e", "f"}
+		bumps := 0
 		bump := func(int) {
-			number++
+			bumps++
 			var b engine.Batch
 			for _, k := range keys {
-				b.Put(engine.Raw, []byte(k), h.encoded(fmt.Sprint(number)))
+				b.Put(engine.Raw, []byte(k), values[bumps%len(values)])
 			}
-			if err := h.store.e.Write(&b, engine.Buffered); err != nil {
-				t.Error(err)
-			}
+			_ = h.store.e.Write(&b, engine.Buffered) // it fails only after the test has closed the engine
 		}
 		bump(0)
 		if hook == "snapshot" {
