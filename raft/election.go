@@ -56,25 +56,30 @@ func (r *raft) promotable() bool {
 // transfers leadership. If a quorum rejects its campaign, the node isn't needed (loseElection).
 func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.log.committed }
 
-// campaign begins a new election: the node takes a new role, asks the other voters, and counts its
-// own grant. The argument force is true if the leader has asked this node to take over.
+// campaign begins a new election. The responses to an earlier campaign no longer count. The
+// argument force is true if the leader has asked this node to take over.
 //
 // You may assume that this node is allowed to campaign.
 //
-// Take these steps in order:
-//  1. Forget the leader (r.lead), and draw a new election timeout. Set r.candidate, which collects
-//     the responses of one campaign, to a new value. Earlier responses then no longer count.
-//  2. Set r.role. If force or Config.DisablePreVote is true, become a candidate: enter the next
-//     term (enterTerm), and vote for this node (r.vote). Otherwise become a pre-candidate, which
-//     only asks whether it would win: don't change r.term and r.vote.
-//  3. Send a request to every other voter (members, isVoter). A candidate sends a MsgVote with
-//     Force = force. A pre-candidate sends a MsgPreVote with Term = r.term+1. In both, Index and
-//     LogTerm are the index and the term of this node's last entry. Use sendDeferred, which waits
-//     for the write to disk: a crash must not undo the candidate's own vote.
-//  4. Record in r.candidate that this node has granted its own request. If this node is the only
-//     voter, that grant is a quorum, and the node must win within this call. A candidate then
-//     becomes the leader. A pre-candidate first becomes a candidate in the next term, and then the
-//     leader.
+// The node takes one of two roles:
+//   - If force is true or Config.DisablePreVote is true, the node becomes a candidate. The node
+//     enters the next term (enterTerm), and votes for itself. Its requests have the type MsgVote,
+//     and Force = force.
+//   - Otherwise the node becomes a pre-candidate, which only asks whether it would win. r.term and
+//     r.vote don't change. Its requests have the type MsgPreVote, and Term = r.term+1.
+//
+// In both roles:
+//   - The node knows no leader, and has a new election timeout.
+//   - r.candidate, which collects the responses of one campaign, is new.
+//   - Every other voter gets a request (members, isVoter). Index and LogTerm of the request are the
+//     index and the term of this node's last entry.
+//   - The requests must leave only after the write to disk (sendDeferred), because a crash must not
+//     undo the candidate's own vote.
+//   - The node counts as having granted its own request.
+//
+// If this node is the only voter, its own grant is a quorum, and the node wins within this call. A
+// candidate then becomes the leader. A pre-candidate first becomes a candidate in the next term,
+// and then the leader.
 func (r *raft) campaign(force bool) {
 	if force || r.cfg.DisablePreVote {
 		r.becomeCandidate()
@@ -236,26 +241,29 @@ func (r *raft) recordVote(id uint64, granted bool) {
 }
 
 // countVotes ends the campaign if the responses in r.candidate decide the election. Code outside
-// this file also calls countVotes, when the set of voters has changed.
+// this file also calls countVotes, when the set of voters has changed. Use hasQuorum to test
+// whether a set of nodes is a quorum.
 //
 // You may assume that this node is a candidate or a pre-candidate.
 //
-// Use hasQuorum to test whether a set of nodes is a quorum. For example, with 4 voters, 3 grants
-// win the election, and 2 rejections lose the election. Exactly one of these cases applies:
-//   - No quorum can grant the request any more, even if all missing responses are grants. The node
-//     has lost: call loseElection.
-//   - No quorum has granted the request yet, but a quorum is still possible. Change nothing.
-//   - A quorum has granted the request, and this node is a pre-candidate. Begin the real election:
-//     become a candidate of the next term, vote for this node, and ask for votes with
+// There are four cases:
+//   - This node is a pre-candidate, and a quorum has granted its request. The node begins the real
+//     election: it becomes a candidate of the next term, votes for itself, and asks for votes with
 //     Force = false.
-//   - A quorum has granted the request, and this node is a candidate. Become the leader of r.term.
+//   - This node is a candidate, and a quorum has granted its request. The node becomes the leader
+//     of r.term.
+//   - A quorum is impossible, even if all missing responses are grants. The node has lost
+//     (loseElection).
+//   - Otherwise nothing changes.
 //
-// To become the leader, take these steps in order:
-//  1. Reset the timers (enterTerm, with the present term), and set r.candidate to nil.
-//  2. Set r.role to StateLeader and r.lead to r.id. Give r.leader the state of a new leader
+// When the node has become the leader:
+//   - The timers are reset (enterTerm, with the present term), and r.candidate is nil.
+//   - r.role is StateLeader, r.lead is r.id, and r.leader has the state of a new leader
 //     (initLeader).
-//  3. Append an empty entry to the log (appendEntry). Entries of earlier terms will be committed
-//     together with this entry (§5.4.2, §8).
+//   - The log ends with a new, empty entry (appendEntry). Entries of earlier terms will be
+//     committed together with this entry (§5.4.2, §8).
+//
+// Example: with 4 voters, 3 grants win the election, and 2 rejections lose the election.
 func (r *raft) countVotes() {
 	switch r.members.tally(r.candidate.votes) {
 	case voteWon:

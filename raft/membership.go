@@ -117,32 +117,34 @@ func (c *membership) members() []uint64 {
 // lists must not change (rule M4 in this file). The helpers insertSorted and [remove] return new
 // lists.
 //
-// If c has no voters, return ErrBadConfChange: this node doesn't know any configuration yet
-// (rule M1).
+// First check c and cc. The error is ErrBadConfChange in each of these cases:
+//   - c has no voters: this node doesn't know any configuration yet (rule M1).
+//   - c is joint, and cc.Changes is not empty.
+//   - c is not joint, and cc.Changes is empty.
+//   - An element of cc.Changes has the NodeID None, or an unknown Type.
 //
-// If cc.Changes is empty, cc asks to leave the joint configuration. There are two cases:
-//   - c is not joint. Return ErrBadConfChange.
-//   - c is joint. The result is not joint. Its voters are c.voters, and its learners are c.learners
-//     together with c.learnersNext. Return it with the error of [membership.check].
+// If cc.Changes is empty, cc asks to leave the joint configuration. The result is not joint. Its
+// voters are c.voters. Its learners are c.learners together with c.learnersNext.
 //
-// If cc.Changes is not empty, do these steps in order:
-//  1. If c is joint, return ErrBadConfChange.
-//  2. Begin with a result that equals c, and apply the elements of cc.Changes to it in their order.
-//     Each element makes one node a voter, makes one node a learner, or removes one node. If an
-//     element has the NodeID None, or an unknown Type, return ErrBadConfChange.
-//  3. Count the ids that differ between c.voters and the result's voters. Each added voter and each
-//     removed voter counts, so {1, 2, 3} and {1, 2, 4} differ in two ids.
-//  4. If at most one id differs and cc.Transition is ConfChangeAuto, skip step 5. That is safe,
-//     because every old majority then has a node in common with every new majority.
-//  5. Make the result joint. Keep its voters, and set its outgoing to c.voters. Set autoLeave,
-//     unless cc.Transition is ConfChangeJointExplicit. If a node in c.voters has become a learner,
-//     move it from the result's learners to learnersNext. Such a node still votes until the joint
-//     configuration ends.
-//  6. Return the result with the error of [membership.check], which is ErrBadConfChange if the
-//     result is not valid.
+// If cc.Changes is not empty, its elements take effect in their order. Each element makes one node
+// a voter, makes one node a learner, or removes one node. After the last element, the result
+// becomes a joint configuration if at least one of these conditions holds:
+//   - Two or more ids differ between c.voters and the new voters. An old and a new majority could
+//     then have no node in common. Each added voter and each removed voter counts, so {1, 2, 3} and
+//     {1, 2, 4} differ in two ids.
+//   - cc.Transition is not ConfChangeAuto.
+//
+// In a joint result:
+//   - voters has the new voters, and outgoing has the old voters, c.voters.
+//   - autoLeave is true, unless cc.Transition is ConfChangeJointExplicit.
+//   - An old voter that becomes a learner is in learnersNext, not in learners. That node still
+//     votes until the joint configuration ends.
 //
 // Example: the voters are 1, 2 and 3. cc adds the voter 4 and makes 3 a learner. The result has the
 // voters 1, 2, 4, the outgoing voters 1, 2, 3, and 3 in learnersNext.
+//
+// Last, check the result with [membership.check]. If the result is not valid, the error is
+// ErrBadConfChange.
 func (c *membership) apply(cc ConfChange) (membership, error) {
 	switch {
 	case len(c.voters) == 0:
@@ -283,28 +285,31 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 	return nil
 }
 
-// switchToConfig gives this node a new configuration, the argument named "next". The responses that
-// have already arrived can be enough for a quorum of next. The node must check that now, because
-// perhaps no further message arrives.
+// switchToConfig gives this node a new configuration, the argument named "next". First call
+// noteRemoval with next, while r.members is still the old configuration. Then set r.members = next.
 //
-// First call noteRemoval with next, while r.members is still the old configuration. Then set
-// r.members = next. The rest depends on the node's role. A follower has nothing more to do.
+// The rest depends on the node's role. The responses that have already arrived can be enough for a
+// quorum of the new configuration. The node must check that now, because perhaps no further message
+// arrives.
 //
-// On a leader, do these steps in order:
-//  1. Set r.leader.progress to a list with a progress for each member of next, and for no other
-//     node (progressOf).
-//  2. If the target of a leadership transfer is no longer a voter, abort the transfer
+// A leader does these things:
+//   - It updates r.leader.progress (progressOf). Each member of the new configuration has a
+//     progress afterwards, and no other node has one.
+//   - If the target of a leadership transfer is no longer a voter, the leader aborts the transfer
 //     (abortTransfer).
-//  3. Give up the lease (dropLease), because a quorum of the old configuration granted it.
-//  4. Commit the entries that a quorum of next has stored (maybeCommit).
-//  5. Confirm the reads that a quorum of next has acknowledged (confirmReads).
-//  6. If the leader is no longer a voter, try to transfer its leadership
+//   - It gives up its lease (dropLease), because a quorum of the old configuration granted the
+//     lease.
+//   - It commits the entries that a quorum of the new configuration has stored (maybeCommit).
+//   - It confirms the reads that a quorum of the new configuration has acknowledged (confirmReads).
+//   - If the leader is no longer a voter, it tries to transfer its leadership
 //     (maybeTransferAfterRemoval).
 //
-// On a candidate or pre-candidate, there are two cases:
-//   - The node is still [raft.promotable] (allowed to campaign). Count its votes again
+// On a candidate or pre-candidate:
+//   - If the node is still [raft.promotable] (allowed to campaign), it counts its votes again
 //     (countVotes).
-//   - Otherwise make the node a follower without a leader, in the same term.
+//   - Otherwise the node becomes a follower without a leader, in the same term.
+//
+// A follower has nothing more to do.
 func (r *raft) switchToConfig(next membership) {
 	r.noteRemoval(&next)
 	r.members = next

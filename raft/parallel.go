@@ -40,10 +40,13 @@ func (rd *Ready) Deferred() []Message { return rd.Messages[rd.immediate:] }
 //   - This node is not the leader.
 //   - The leader has no progress for itself, because it was removed from the configuration.
 //
-// Otherwise do these steps in order, even while later entries are still being written:
-//  1. In the leader's own progress, set "match" to the index of the last durable entry (see the
-//     invariant U1 in unstable.go). Set "next" to match + 1.
-//  2. Commit the entries that now have a quorum (maybeCommit).
+// Otherwise the leader's own progress gets these values, even while later entries are still being
+// written:
+//
+//	match = the index of the last durable entry (see the invariant U1 in unstable.go)
+//	next  = match + 1
+//
+// Entries that now have a quorum are committed (maybeCommit).
 func (r *raft) persisted() {
 	if r.role != StateLeader {
 		return

@@ -71,16 +71,15 @@ func (r *raft) readsDue() bool { return len(r.leader.reads.asked) > 0 && r.commi
 //
 // You may assume that this node is the leader.
 //
-// If the given method readsDue reports false, change nothing. Otherwise take all requests out of
-// r.leader.reads.asked, so that the list is empty. Set the field "index" of each request to the
-// present commit index.
+// If the given method readsDue reports false, nothing changes. Otherwise, for each request req, set
+// req.index to the present commit index. Then there are two cases:
+//   - The leader holds a lease (inLease), or is a quorum by itself (selfIsQuorum). Answer each
+//     request at once (answerRead).
+//   - Otherwise start one new round (startRound). Its number is then in r.leader.reads.round. For
+//     each request, set req.round to that number, and add req to r.leader.reads.waiting. Send one
+//     heartbeat to each other member (broadcastHeartbeat).
 //
-// If the leader holds a lease (inLease), or is a quorum by itself (selfIsQuorum), answer each
-// request at once (answerRead). Otherwise do these steps in order:
-//  1. Start one new round (startRound).
-//  2. Set the field "round" of each request to r.leader.reads.round, the number of the new round.
-//     Add each request to r.leader.reads.waiting.
-//  3. Send one heartbeat to each other member (broadcastHeartbeat).
+// In both cases r.leader.reads.asked is empty afterwards.
 func (r *raft) serveReads() {
 	if !r.readsDue() {
 		return

@@ -64,21 +64,22 @@ func TTL(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (ttl uint64
 	return expiresAt - now, true, nil
 }
 
-// lookup reads the pair of key in the column family cf. It returns the pair's value and its expiry
-// time, which is the time at which the pair expires. That time and the present time (the argument
-// now) are in seconds.
+// lookup reads the pair of key in the column family cf. The argument now is the present time, in
+// seconds.
 //
-// The steps, in order:
-//  1. Check key (checkKey). If key is invalid, read nothing, and return the error: ErrEmptyKey or
-//     ErrKeyTooLarge.
-//  2. Read the stored bytes of key from snap. If snap returns engine.ErrNotFound, key has no pair:
-//     return found = false and a nil error. If snap returns another error, return that error.
-//  3. Separate the stored bytes into the value and the expiry time (decodeValue). If the bytes
-//     don't decode, return engine.ErrCorrupt.
-//  4. A pair never expires if its expiry time is the constant noExpiry. Any other pair has expired
-//     if its expiry time is <= now. For an expired pair, return found = false and a nil error.
-//  5. Return the value, the expiry time, and found = true. The caller is allowed to keep and change
-//     the value.
+// The snapshot stores the value together with its expiry time, and decodeValue separates the two.
+// The expiry time is the time at which the pair expires, in seconds. For a pair that never expires,
+// the expiry time is the constant noExpiry.
+//
+// The first case that fits applies:
+//  1. key is invalid (checkKey): the error is ErrEmptyKey or ErrKeyTooLarge. lookup reads nothing.
+//  2. key has no pair, so the snapshot returns engine.ErrNotFound: found is false, and err is nil.
+//  3. The snapshot returns another error: lookup returns that error.
+//  4. The stored bytes don't decode: the error is engine.ErrCorrupt.
+//  5. The pair has an expiry time other than noExpiry, and that time is <= now. The pair has
+//     expired: found is false, and err is nil.
+//  6. Otherwise lookup returns the value and the expiry time, and found is true. The caller is
+//     allowed to keep and change the value.
 func lookup(snap engine.Snapshot, cf engine.CF, key []byte, now uint64,
 ) (value []byte, expiresAt uint64, found bool, err error) {
 	if err := checkKey(key); err != nil {

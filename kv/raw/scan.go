@@ -86,21 +86,21 @@ func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) (
 	return found.pairs, nil
 }
 
-// walk calls the function visit for each pair of cf with lower <= key < upper, unless the pair has
-// expired. An empty bound means no limit.
+// walk calls the function visit for each pair of cf with lower <= key < upper. An empty bound means
+// no limit. walk reads the pairs with an iterator of snap.
+//   - The keys come in ascending order, or in descending order if reverse is true.
+//   - A stored value also contains the pair's expiry time, and decodeValue separates the two. visit
+//     gets the key and the decoded value.
+//   - A pair that has expired is skipped. The argument now is the present time, in seconds.
+//   - The walk ends early if visit returns more = false, or an error.
 //
-// Read the pairs with an iterator of snap, and return any error of snap. Close the iterator before
-// walk returns, also after an error. Take the keys in ascending order, or in descending order if
-// reverse is true. For each pair, do these steps in order:
-//  1. Separate the stored bytes into the value and the expiry time (decodeValue). If the bytes
-//     don't decode, return engine.ErrCorrupt.
-//  2. If the pair has expired, skip it. The argument now is the present time, in seconds.
-//  3. Call visit with the key and the decoded value. You may assume that visit doesn't keep these
-//     two slices after the call.
-//  4. If visit returns an error, return that error. If visit returns more = false, end the walk.
+// You may assume that visit doesn't keep the slices key and value after the call.
 //
-// When the iterator has no more pairs, check its error, and return that error if there is one. A
-// failed iterator looks like an iterator at the end of the range.
+// walk closes its iterator before it returns, also after an error. The errors are:
+//   - Any error of visit or of the snapshot.
+//   - The error of the iterator. A failed iterator looks like an iterator at the end of the range.
+//     So check its error when the iterator has no more pairs.
+//   - engine.ErrCorrupt if a stored value doesn't decode.
 func walk(snap engine.Snapshot, cf engine.CF, lower, upper []byte, reverse bool, now uint64,
 	visit func(key, value []byte) (more bool, err error)) (err error) {
 	it, err := snap.Iterator(cf, engine.IterOptions{Lower: lower, Upper: upper})

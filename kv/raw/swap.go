@@ -31,21 +31,26 @@ type Swapped struct {
 	Previous []byte // the value of that pair
 }
 
-// CompareAndSwap decides whether swap.Key gets the new value swap.Value. It returns the outcome (a
-// Swapped) and a batch. CompareAndSwap only builds the batch, and the caller writes it.
+// CompareAndSwap reads swap.Key from snap, and decides whether the key gets the new value
+// swap.Value. The key gets the new value if the condition of swap is true (Swap.matches).
+// CompareAndSwap only builds the batch, and the caller writes it.
 //
 // You may assume that no other request writes the key between the snapshot and the write of the
-// batch. The argument now is the present time, in seconds.
+// batch.
 //
-// The steps, in order:
-//  1. If swap.Key, swap.Value or swap.TTL is invalid, return the error, whatever snap contains:
-//     ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge or ErrBadTTL.
-//  2. Read swap.Key from snap, and return any error of snap. A pair that has expired counts as
-//     missing. Set Swapped.Existed and Swapped.Previous to what you have read.
-//  3. Check the condition of swap against what you have read (Swap.matches). If the condition is
-//     false, set Swapped.Succeed to false, and return the outcome with a nil batch.
-//  4. Otherwise set Swapped.Succeed to true. Return the outcome with a batch that sets swap.Key to
+// The argument now is the present time, in seconds. A pair that has expired counts as missing, both
+// for the condition and in the result. The result has the type Swapped:
+//   - If the condition is true, Swapped.Succeed is true. The returned batch sets swap.Key to
 //     swap.Value, with the time to live swap.TTL.
+//   - If the condition is false, Swapped.Succeed is false. The returned batch is nil.
+//
+// In both cases Swapped.Existed and Swapped.Previous describe the key as it is in snap, before the
+// write.
+//
+// The errors are:
+//   - ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge or ErrBadTTL if swap.Key, swap.Value or
+//     swap.TTL is invalid. Return these errors even if the condition is false.
+//   - Any error of the snapshot.
 func CompareAndSwap(snap engine.Snapshot, cf engine.CF, swap Swap, now uint64) (Swapped, *engine.Batch, error) {
 	batch, err := Put(cf, swap.Key, swap.Value, swap.TTL, now)
 	if err != nil {

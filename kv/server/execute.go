@@ -72,21 +72,22 @@ func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, 
 }
 
 // readModifyWrite runs a request that reads and then writes, as one atomic step. The function f
-// reads, and builds the batch. rc is the Context field of the request, which s.storage needs.
-//
-// The steps, in order:
-//  1. Find the column family that has the name cfName (engine.ParseCF). For an unknown cfName,
-//     return engine.ErrUnknownCF.
-//  2. Take exclusive latches on the argument keys (s.latches.Exclusive), so that no other request
-//     writes these keys in the meantime. If ctx ends during the wait, return the error of
-//     Exclusive. Otherwise hold the latches until readModifyWrite returns, and release them then,
-//     also after an error.
+// reads, and builds the batch. The argument keys lists the keys that other requests must not write
+// in the meantime. rc is the Context field of the request, which s.storage needs.
+//  1. Find the column family that has the name cfName (engine.ParseCF).
+//  2. Take exclusive latches on keys (s.latches.Exclusive).
 //  3. Call the given helper evaluate. It takes a snapshot, runs f, and closes the snapshot. It
-//     returns the batch of f and a new rc, or an error of f or of the storage. Return such an
-//     error.
-//  4. If the batch is nil or empty, write nothing. Otherwise pass the new rc and the batch to Write
-//     of s.storage, and return its error. Don't pass the argument rc: from project 2 on, the new rc
-//     makes the Write fail if the region has had another leader since the snapshot.
+//     returns the batch of f, and a new rc.
+//  4. If the batch is nil or empty, write nothing. Otherwise write the batch to s.storage. Pass the
+//     new rc to Write, not the argument rc.
+//  5. Release the latches, also after an error.
+//
+// The new rc matters from project 2 on: it makes the Write fail if the region has had another
+// leader since the snapshot.
+//
+// readModifyWrite returns engine.ErrUnknownCF for an unknown cfName, and any error of f or of the
+// storage. If ctx ends while readModifyWrite waits for the latches, it returns the error of
+// Exclusive.
 func (s *Server) readModifyWrite(
 	ctx context.Context, rc *kvrpcpb.Context, cfName string, keys [][]byte, f evaluator,
 ) error {

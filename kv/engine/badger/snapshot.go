@@ -24,11 +24,14 @@ type snapshot struct {
 	iters   map[*iterator]struct{} // the open ones
 }
 
-// Snapshot implements engine.Engine. It returns a new *snapshot of the engine e, in three steps:
-//  1. Call e.gate.Enter, which counts the snapshot as a user of the engine. Engine.Close waits for
-//     all users. If the engine is closed, Enter returns engine.ErrClosed: return that error.
+// Snapshot implements engine.Engine. It returns a new *snapshot of the engine e.
+//  1. Call e.gate.Enter. If the engine is closed, Enter returns engine.ErrClosed, and Snapshot
+//     returns that error.
 //  2. Begin a read-only transaction (e.beginRead).
 //  3. Return a *snapshot that has e, the new transaction, and an empty map of open iterators.
+//
+// e.gate counts the users of the engine, so that Engine.Close can wait for them. An open snapshot
+// is such a user.
 func (e *Engine) Snapshot() (engine.Snapshot, error) {
 	if err := e.gate.Enter(); err != nil {
 		return nil, err
@@ -36,16 +39,16 @@ func (e *Engine) Snapshot() (engine.Snapshot, error) {
 	return &snapshot{e: e, txn: e.beginRead(), iters: map[*iterator]struct{}{}}, nil
 }
 
-// Get implements engine.Snapshot. It returns the value of key in the column family cf.
+// Get implements engine.Snapshot. It returns the value of key in the column family cf. Read the
+// value with s.txn.get, which takes an encoded key. The argument key is not encoded.
 //
 // Other goroutines can call Get, Iterator and Close at the same time. The comment of the mutex s.mu
 // says what to lock.
 //
-// The steps, in order:
-//  1. If cf doesn't exist (checkCF), return engine.ErrUnknownCF.
-//  2. If s is closed (s.txn is nil), return engine.ErrClosed.
-//  3. Encode key, and read its value with s.txn.get. Return the value, or the error of s.txn.get,
-//     such as engine.ErrNotFound.
+// Errors:
+//   - engine.ErrUnknownCF if cf doesn't exist (checkCF);
+//   - engine.ErrClosed if s is closed (s.txn is nil);
+//   - the errors of s.txn.get, such as engine.ErrNotFound.
 func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	if err := checkCF(cf); err != nil {
 		return nil, err
@@ -60,16 +63,16 @@ func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 
 // Iterator implements engine.Snapshot. It returns a new *iterator over the range [opts.Lower,
 // opts.Upper) of the column family cf.
+//   - Set the iterator's fields s, cf, lower and upper. lower and upper are the encoded bounds of
+//     the range: see EncodeRange. The other fields keep their zero values.
+//   - Add the iterator to s.iters, so that Close can stop the iterator.
 //
 // Other goroutines can call Get, Iterator and Close at the same time. The comments of the mutexes
 // s.mu and s.itersMu say what to lock.
 //
-// The steps, in order:
-//  1. If cf doesn't exist (checkCF), return engine.ErrUnknownCF.
-//  2. If s is closed (s.txn is nil), return engine.ErrClosed.
-//  3. Create the iterator, and set its fields s and cf. Set its fields lower and upper to the
-//     encoded bounds of the range (EncodeRange). The other fields keep their zero values.
-//  4. Add the iterator to s.iters, so that Close can stop the iterator.
+// Errors:
+//   - engine.ErrUnknownCF if cf doesn't exist (checkCF);
+//   - engine.ErrClosed if s is closed (s.txn is nil).
 func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterator, error) {
 	if err := checkCF(cf); err != nil {
 		return nil, err

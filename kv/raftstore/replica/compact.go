@@ -116,18 +116,21 @@ func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
 // peer that is not the leader.
 //
 // r.compact.proposed is the index of the entry that holds this leader's last CompactLog, or 0. On a
-// leader, take these steps in order:
-//  1. Call [compaction.enterTerm]. In a new term, that call sets r.compact.proposed to 0, because a
-//     proposal of an earlier term is perhaps lost.
-//  2. Return if the last CompactLog is not applied yet: r.compact.proposed > r.applied.Index.
-//     Without this check, the leader would propose again at each tick.
-//  3. Return if the log is not too long (logTooLong).
-//  4. Let n be the result of compactionIndex. Return if n is 0.
-//  5. Read the term of the entry at n. If that fails, return: a later tick tries again.
-//  6. Propose a command.CompactLog whose Index is n, and whose Term is that entry's term.
-//  7. If raft accepts the proposal, set r.compact.proposed to the index of the new entry that holds
-//     the command. If raft drops the proposal, don't change r.compact.proposed: a later tick tries
-//     again.
+// leader, first call [compaction.enterTerm]. In a new term, that call sets r.compact.proposed to 0,
+// because a proposal of an earlier term is perhaps lost.
+//
+// Then propose a new command.CompactLog if all these conditions hold:
+//   - The last CompactLog is applied: r.compact.proposed <= r.applied.Index. Without this
+//     condition, the leader would propose again at each tick.
+//   - The log is too long (logTooLong).
+//   - The result of compactionIndex is not 0.
+//
+// The command's Index is the result of compactionIndex. Its Term is the term of the entry at that
+// index.
+//
+// If raft accepts the proposal, r.compact.proposed becomes the index of the new entry that holds
+// the command. If raft drops the proposal, or if the term can't be read, r.compact.proposed doesn't
+// change. A later tick then tries again.
 func (r *Replica) tickCompaction() {
 	c := &r.compact
 	if !r.node.IsLeader() {

@@ -197,17 +197,19 @@ func (r *Replica) adopt(in *Install) {
 }
 
 // startInstall asks the store to install the snapshot r.install.current. It runs in each turn. If
-// r.install.startPending is false, change nothing. Otherwise take these steps in order:
-//  1. Set r.install.startPending to false, so that each installation starts only once.
-//  2. Increase the counter r.install.started by one. Readers use the counter to detect an
+// r.install.startPending is false, nothing happens. Otherwise:
+//   - Set r.install.startPending to false, so that each installation starts only once.
+//   - Increase the counter r.install.started by one. Readers use the counter to detect an
 //     installation. An engine snapshot from the time of an installation can have a mix of old and
 //     new data.
-//  3. Copy r.install.current, and set the copy's field Records to a new batch. The store writes
-//     that batch after all data of the snapshot, to mark the data as valid.
-//  4. Put a Record into the batch (PutRecord). It has r.peer, and the region and the configuration
-//     from the copy's Header.
-//  5. Put the position from that Header into the batch, as the applied position (PutApplied).
-//  6. Append the copy to w.Installs.
+//   - Append a copy of r.install.current to w.Installs. In the copy, the field Records is a new
+//     batch.
+//
+// The store writes the batch Records after all data of the snapshot, to mark the data as valid. The
+// snapshot's region, configuration and position are in r.install.current.Header. Put two things
+// into the batch:
+//   - A Record with r.peer, and with the snapshot's region and configuration (PutRecord).
+//   - The snapshot's position as the applied position (PutApplied).
 func (r *Replica) startInstall(w *Work) {
 	if !r.install.startPending {
 		return
@@ -224,14 +226,14 @@ func (r *Replica) startInstall(w *Work) {
 // Installed tells the peer that a snapshot is installed and durable in the data store. The argument
 // file is the name of that snapshot's file.
 //
-// If r.install.current is nil, or has another File, change nothing and return false.
+// If r.install.current is nil, or has another File, Installed changes nothing and returns false.
 //
-// Otherwise take these steps in order, and return true:
-//  1. Set r.applied to the position of the snapshot r.install.current.
-//  2. Set r.install.current to nil.
-//  3. End the pause of raft (PauseApply), so that raft returns committed entries again.
-//  4. Set r.install.installed to file. The next turn then clears the install record and deletes the
-//     file.
+// Otherwise Installed returns true, and afterwards:
+//   - r.applied is the position of the snapshot.
+//   - r.install.current is nil.
+//   - Raft is no longer paused (PauseApply), and returns committed entries again.
+//   - r.install.installed is the name of the file. The next turn then clears the install record and
+//     deletes the file.
 func (r *Replica) Installed(file string) bool {
 	in := r.install.current
 	if in == nil || in.File != file {

@@ -160,24 +160,24 @@ func (r *Replica) allHaveLog() bool {
 }
 
 // applyPrepareMerge applies the PrepareMerge c in the source, a.region. The command freezes the
-// source: its data no longer changes, and it serves no client. The returned error is the answer for
-// the proposer.
+// source: its data no longer changes, and it serves no client. The argument named "at" is the
+// position of the entry that contains c. The returned error is the answer for the proposer.
 //
-// In two cases change nothing, and return an EpochNotMatchError with a.region:
+// In two cases nothing changes, and the error is an EpochNotMatchError with a.region:
 //   - c.Epoch differs from a.region.Epoch.
 //   - The configuration a.conf is joint.
 //
-// Otherwise freeze the source with these steps in order, and return nil:
-//  1. Raise a.region.Epoch with frozenEpoch.
-//  2. Set a.merging. Its fields Target and TargetEpoch come from c. Prepared is the argument named
-//     "at", the position of the entry that contains c.
-//  3. Write the peer's Record with the new a.region and a.merging, so that the region is still
+// Otherwise freeze the source, and return nil:
+//   - Raise a.region.Epoch with frozenEpoch.
+//   - Set a.merging. Its fields Target and TargetEpoch come from c, and Prepared is the argument
+//     "at".
+//   - Write the peer's Record with the new a.region and a.merging, so that the region is still
 //     frozen after a restart.
-//  4. Call CheckMerging, which returns an error now that a.merging is set. Fail the pending reads
-//     with that error.
-//  5. If a.replica.proposals has the request that proposed this entry, move that request to
-//     a.replica.merge.requests. There the request gets no answer until the merge ends.
-//  6. Tell the followers at once that the entry is committed (BroadcastCommit). The target's leader
+//   - Fail the pending reads with the error of CheckMerging. CheckMerging returns that error only
+//     after you have set a.merging.
+//   - If a.replica.proposals has the request that proposed this entry, move that request to
+//     a.replica.merge.requests. There the request waits until the merge ends.
+//   - Tell the followers at once that the entry is committed (BroadcastCommit). The target's leader
 //     can be on a follower's store, and learns of the merge from that follower.
 func (a *applier) applyPrepareMerge(c *command.PrepareMerge, at raftlog.Position) error {
 	if c.Epoch != a.region.Epoch || len(a.conf.VotersOutgoing) > 0 {

@@ -84,21 +84,25 @@ func (t *OutgoingSnapshots) Release() {
 // result doesn't contain the region's pairs. Other code sends the pairs later, from an engine
 // snapshot that makeSnapshot opens.
 //
-// First return raft.ErrSnapshotTemporarilyUnavailable if at least one of these conditions holds:
+// In each of these cases, return raft.ErrSnapshotTemporarilyUnavailable:
 //   - cfg.Outgoing, the set of open engine snapshots, has reached its limit.
 //   - This peer still waits for its first snapshot, and so has no data (Initialized reports false).
 //   - This peer is installing a snapshot.
 //   - This peer was removed from the region.
 //
-// Otherwise do these steps in order:
-//  1. Open one new engine snapshot of the data store, cfg.Data. If that fails, return the error.
+// Otherwise:
+//  1. Open one new engine snapshot of the data store, cfg.Data.
 //  2. Read the applied position and the peer's Record from that engine snapshot (readState). Don't
-//     use the fields of r instead: they can be newer than the data that will be sent. If readState
-//     fails, close the engine snapshot and return the error.
+//     use the fields of r instead: they can be newer than the data that will be sent.
 //  3. Leave the engine snapshot open, and store it in cfg.Outgoing. OutgoingSnapshots.add does
 //     that, and returns an id.
-//  4. Return a raft.Snapshot. Its Data is that id, as 8 bytes in big endian. Its Metadata has the
-//     applied position and the Record's configuration, both as readState returned them.
+//
+// The result has two fields:
+//   - Data is the id from step 3, as 8 bytes in big endian.
+//   - Metadata has the applied position and the Record's configuration, both from step 2.
+//
+// makeSnapshot also returns the errors of readState and of the data store. After an error no engine
+// snapshot stays open.
 func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
 	outgoing := r.cfg.Outgoing
 	if len(outgoing.live) >= outgoing.limit || r.installing() || !r.Initialized() || r.removed != nil {

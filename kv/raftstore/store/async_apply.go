@@ -49,15 +49,15 @@ func (s *Store) takeWaiting() []*peer {
 // startApply starts a job with the tasks of the waiting peers. The argument named "list" has the
 // effects of this turn. startApply returns that list, with one more effect if a job starts.
 //
-// Do these steps in order:
-//  1. If a job is already running (s.applying.running is not empty), return list unchanged. The
-//     peers keep waiting.
-//  2. Get the waiting peers from takeWaiting, and call Replica.StartApply for each of them. If a
-//     peer returns a task, add the task to s.applying.job, and the peer to s.applying.running.
-//  3. If no peer has returned a task, return list unchanged.
+// If a job is already running (s.applying.running is not empty), return list unchanged. The peers
+// keep waiting. Otherwise:
+//  1. Get the waiting peers from takeWaiting, and call Replica.StartApply for each of them.
+//  2. For each peer that returns a task, add the task to s.applying.job, and add the peer to
+//     s.applying.running.
+//  3. If no peer has returned a task, return list unchanged. Otherwise add an Apply effect for
+//     s.applying.job to list.
 //
-// Last, insert an Apply effect for s.applying.job into list. Its place matters, because the driver
-// carries out the effects in their order:
+// The driver carries out the effects in their order, so the place of Apply in list matters:
 //   - If list has a WriteData, put Apply after every WriteData. A WriteData can contain entries
 //     that the loop has applied. A task can have later entries of the same region, which must be
 //     written later.
@@ -84,12 +84,12 @@ func (s *Store) startApply(list []Effect) []Effect {
 }
 
 // applied handles the end of the running job. All work that has waited for the job must continue
-// now, and not only at the next tick. Do these steps in order:
-//  1. End each task of s.applying.job (ApplyTask.End). Queue each peer in s.applying.running for a
-//     turn (enqueue). These are the peers of the tasks.
-//  2. Record that no job is running: empty s.applying.running and s.applying.job.Tasks.
-//  3. Pass each delayed snapshot in s.applying.snapshots to receiveSnapshot exactly once, in the
-//     order of that list. Then empty the list.
+// now, and not only at the next tick:
+//   - End each task of the job (ApplyTask.End), and queue the task's peer for a turn (enqueue). The
+//     peers are in s.applying.running.
+//   - Record that no job is running: s.applying.running is empty, and s.applying.job has no tasks.
+//   - Pass each delayed snapshot in s.applying.snapshots to receiveSnapshot exactly once, in the
+//     order of that list. Afterwards the list is empty.
 func (s *Store) applied() {
 	q := &s.applying
 	for i, p := range q.running {

@@ -89,27 +89,33 @@ func (s *Store) advanceMergeIfSafe(p *peer) error {
 // advanceMerge takes the next step of a merge: commit the merge, roll it back, or wait. p is this
 // store's peer of the source. The store calls advanceMerge after each turn of p.
 //
-// You may assume that p is frozen. You don't have to check which peer leads: CommitMerge,
-// RollbackMerge and PassLeadership do nothing on a follower, and a repeated call does no harm.
+// You may assume that p is frozen. Below, m is p.Merging(). m.Target is the id of the target, and
+// m.TargetEpoch is the epoch that the target had when the merge was proposed.
 //
-// Let m be p.Merging(). m.Target is the id of the target, and m.TargetEpoch is the epoch that the
-// target had when the merge was proposed. Get the target's peer on this store, or nil
-// ([Store.peer]). If that peer exists and its epoch is m.TargetEpoch, commit the merge with these
-// steps, and return nil:
-//  1. Wake the target's peer ([Store.wake]), because it is perhaps hibernating (stage 5e).
-//  2. Ask the target's peer to commit the merge (Replica.CommitMerge).
-//  3. Queue the target's peer for a turn (enqueueReady).
+// Two functions tell what this store knows about the target:
+//   - [Store.peer] returns the target's peer on this store, or nil.
+//   - lastRegion returns the last known state of the target, even if its peer is gone. If
+//     lastRegion fails, return its error. Below, "the target has changed" means that the last known
+//     state has a newer epoch than m.TargetEpoch (Epoch.OlderThan).
 //
-// Otherwise call lastRegion. It returns the last known state of the target, even if the target's
-// peer is gone. If lastRegion fails, return its error. "The target has changed" means that this
-// state has a newer epoch than m.TargetEpoch (Epoch.OlderThan). The first case that fits applies:
-//  1. The target has changed, and the list Merged of its last known state contains the source's id.
+// The first case that fits applies:
+//  1. The target has a peer on this store, and that peer's epoch is m.TargetEpoch. Commit the
+//     merge, as described below.
+//  2. The target has changed, and the list Merged of its last known state contains the source's id.
 //     The merge has already happened. Do nothing.
-//  2. The target has changed, and Merged doesn't contain the source's id. The merge can never be
+//  3. The target has changed, and Merged doesn't contain the source's id. The merge can never be
 //     committed. Let p roll the merge back (Replica.RollbackMerge).
-//  3. The target has no peer on this store. Only another store can decide about the merge. Let p
+//  4. The target has no peer on this store. Only another store can decide about the merge. Let p
 //     give its leadership to a peer on another store (Replica.PassLeadership).
-//  4. Otherwise the target's peer on this store lags. Do nothing.
+//  5. Otherwise the target's peer on this store lags. Do nothing.
+//
+// To commit the merge, do three things with the target's peer:
+//  1. Wake the peer ([Store.wake]), because it is perhaps hibernating (stage 5e).
+//  2. Ask the peer to commit the merge (Replica.CommitMerge).
+//  3. Queue the peer for a turn (enqueueReady).
+//
+// You don't have to check which peer leads. You may assume that CommitMerge, RollbackMerge and
+// PassLeadership do nothing on a follower, and that a repeated call does no harm.
 func (s *Store) advanceMerge(p *peer) error {
 	m := p.Merging()
 	target := s.peer(m.Target)

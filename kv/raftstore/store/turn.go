@@ -78,11 +78,13 @@ func (s *Store) Done(now time.Duration) {
 //
 // You may assume that the driver has carried out all effects of the turn.
 //
-// The steps, in order:
-//  1. s.turn.processed has the peers whose Ready was part of this turn. Call Replica.Done for each
-//     of them. If a peer has more work after its Done (HasReady), queue the peer for the next turn.
-//  2. Empty s.turn.processed and s.turn.work for the next turn.
-//  3. Call forgetDestroyed. It lets the store forget the regions whose logs this turn has removed.
+// Afterwards:
+//   - Replica.Done has been called for every peer in s.turn.processed. These are the peers whose
+//     Ready was part of this turn.
+//   - Each of these peers that has more work after its Done (HasReady) is queued for the next turn.
+//   - s.turn.processed and s.turn.work are empty for the next turn.
+//   - forgetDestroyed has been called. It lets the store forget the regions whose logs this turn
+//     has removed.
 func (s *Store) finishTurn() {
 	for _, p := range s.turn.processed {
 		p.Done()

@@ -139,16 +139,20 @@ func (q *Queue) Locked(key []byte, startTS uint64) {
 	}
 }
 
-// Released tells the queue that key is no longer locked, and returns the ID of the request that the
-// caller then wakes. If no request waits for key, ok is false. Otherwise do these steps:
-//  1. Among the requests that wait for key, choose the one with the lowest StartTS, so that no
-//     transaction waits forever. Among requests with the same StartTS, choose the lowest ID.
-//  2. Record that key is reserved for the transaction of the chosen request. Make that transaction
-//     the key's holder, so that the other requests for key now wait for it.
-//  3. Return the ID of the chosen request, and true. Leave that request in the queue.
+// Released tells the queue that key is no longer locked. Released chooses one of the requests that
+// wait for key, and returns the ID of that request. The caller then wakes the request. If no
+// request waits for key, ok is false.
+//
+// Choose the request with the lowest StartTS, so that no transaction waits forever. Among requests
+// with the same StartTS, choose the lowest ID.
 //
 // Example: the requests (ID 1, StartTS 20), (ID 2, StartTS 10) and (ID 3, StartTS 10) wait for key.
 // Released returns 2.
+//
+// Afterwards:
+//   - The chosen request is still in the queue.
+//   - key is reserved for the transaction of the chosen request.
+//   - That transaction is the key's holder, so the other requests for key now wait for it.
 func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
 	l := q.keys[string(key)]
 	if l == nil {
