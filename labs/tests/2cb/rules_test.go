@@ -252,10 +252,14 @@ func checkTruncations(c *storetest.Cluster) {
 			stores[s] = data
 		}
 		for job, applied := range data.running {
-			if !slices.Contains(s.Jobs, job) {
-				data.durable = applied
-				delete(data.running, job)
+			if slices.Contains(s.Jobs, job) {
+				continue
 			}
+			// Several syncs may have finished, and the map gives them in any order.
+			for regionID, index := range applied {
+				data.durable[regionID] = max(data.durable[regionID], index)
+			}
+			delete(data.running, job)
 		}
 		return data
 	}
