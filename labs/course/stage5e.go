@@ -7,7 +7,7 @@ var stage5e = Stage{
 	Functions: []Function{
 		{"kv/raftstore/replica/hibernate.go", "Replica.CanHibernate"},
 		{"kv/raftstore/replica/hibernate.go", "Replica.CanFollow"},
-		{"kv/raftstore/replica/hibernate.go", "Replica.Wakes"},
+		{"kv/raftstore/replica/hibernate.go", "Replica.IsWokenBy"},
 		{"kv/raftstore/replica/hibernate.go", "Replica.Wake"},
 		{"kv/raftstore/store/hibernate.go", "Store.heardFrom"},
 		{"kv/raftstore/store/hibernate.go", "Store.tickRemotes"},
@@ -15,7 +15,7 @@ var stage5e = Stage{
 	Slow: map[string]string{
 		"Replica.CanHibernate": `return false`,
 		"Replica.CanFollow":    `return false`,
-		"Replica.Wakes":        `return true`,
+		"Replica.IsWokenBy":    `return true`,
 		"Replica.Wake":         `// No peer hibernates, so none misses a tick.`,
 		"Store.heardFrom":      `// Each follower watches its own leader.`,
 		"Store.tickRemotes":    `// Each leader sends its own heartbeats.`,

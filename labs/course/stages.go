@@ -386,7 +386,7 @@ var stages = []Stage{
 			{"kv/raftstore/replica/apply.go", "Replica.apply"},
 			{"kv/raftstore/replica/apply.go", "writeApplier.applyWrite"},
 			{"kv/raftstore/replica/propose.go", "Replica.Propose"},
-			{"kv/raftstore/replica/propose.go", "Replica.propose"},
+			{"kv/raftstore/replica/propose.go", "Replica.trackProposal"},
 			{"kv/raftstore/replica/pending.go", "proposalQueue.entryApplied"},
 			{"kv/raftstore/replica/pending.go", "proposalQueue.expireCancelled"},
 			{"kv/raftstore/replica/pending.go", "proposalQueue.snapshotAccepted"},

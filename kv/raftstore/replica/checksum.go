@@ -41,7 +41,7 @@ func (r *Replica) CheckConsistency(id uint64, rc *RequestContext) error {
 	if err != nil {
 		return err
 	}
-	return r.propose(id, r.node.Propose(data))
+	return r.trackProposal(id, r.node.Propose(data))
 }
 
 // applyComputeChecksum adds a request for the checksum at index to Work.Checksums. If the region's

@@ -155,7 +155,7 @@ func (r *Replica) CanFollow(m *Message) bool {
 	return isLastAppend && fromLeader && m.Raft.Index == r.node.LastIndex() && r.isSettled()
 }
 
-// Wakes reports whether the message m ends the hibernation of this peer. Every message does, with
+// IsWokenBy reports whether the message m ends the hibernation of this peer. Every message does, with
 // two exceptions.
 //
 // The result is false if checkMessage returns an error for m. The peer refuses such a message.
@@ -168,7 +168,7 @@ func (r *Replica) CanFollow(m *Message) bool {
 //
 // Followers always send such responses to the leader's last messages before the hibernation. If
 // these responses woke the leader, no region could hibernate for long.
-func (r *Replica) Wakes(m *Message) bool {
+func (r *Replica) IsWokenBy(m *Message) bool {
 	response := m.Raft.Type == raft.MsgHeartbeatResp || m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject
 	expected := response && r.node.IsLeader() && m.Raft.Term == r.node.Term()
 	return !expected && r.checkMessage(m) == nil

@@ -95,7 +95,7 @@ func (r *Replica) proposeChange(id uint64, peer region.Peer, changes ...raft.Con
 		return err
 	}
 	change := memberChange{epoch: r.region.Epoch, peer: peer}
-	return r.propose(id, r.node.ProposeConfChange(raft.ConfChange{Changes: changes, Context: change.encode()}))
+	return r.trackProposal(id, r.node.ProposeConfChange(raft.ConfChange{Changes: changes, Context: change.encode()}))
 }
 
 // recordUsedIDs adds the ids of the present members to r.usedIDs, so that wasRemoved recognizes a

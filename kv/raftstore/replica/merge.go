@@ -101,7 +101,7 @@ type mergeProgress struct {
 //  3. Encode a command.PrepareMerge with the present epochs of both regions. If that fails, return
 //     the error.
 //  4. Propose the encoded command to raft (RawNode.Propose).
-//  5. Pass id and the result of step 4 to [Replica.propose]. If propose returns an error, return
+//  5. Pass id and the result of step 4 to [Replica.trackProposal]. If propose returns an error, return
 //     it. Otherwise propose has made the request wait. Later, the code that applies the
 //     PrepareMerge keeps the request waiting until the merge has ended on this store.
 //  6. Set r.split, which merges use too, to the position (index and term) of the new entry. Readers
@@ -121,7 +121,7 @@ func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if err != nil {
 		return err
 	}
-	if err := r.propose(id, r.node.Propose(data)); err != nil {
+	if err := r.trackProposal(id, r.node.Propose(data)); err != nil {
 		return err
 	}
 	r.split = raftlog.Position{Index: r.node.LastIndex(), Term: r.node.Term()}

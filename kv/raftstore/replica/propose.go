@@ -26,8 +26,8 @@ import (
 //     epoch because the region can change before the entry is applied. If the command can't be
 //     encoded, return false and an error that wraps engine.ErrTooLarge.
 //  4. Give the encoded command to raft (RawNode.Propose).
-//  5. Always call [Replica.propose], with id and the error that raft has returned (nil on success).
-//     Return false and the result of [Replica.propose]. If that result is nil, the request waits
+//  5. Always call [Replica.trackProposal], with id and the error that raft has returned (nil on success).
+//     Return false and the result of [Replica.trackProposal]. If that result is nil, the request waits
 //     until its entry is applied. The answer will then be in the Work of a later turn.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {
 	if err := r.checkWrite(rc, term, batch); err != nil {
@@ -40,7 +40,7 @@ func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *eng
 	if err != nil {
 		return false, fmt.Errorf("%w: %w", engine.ErrTooLarge, err)
 	}
-	return false, r.propose(id, r.node.Propose(data))
+	return false, r.trackProposal(id, r.node.Propose(data))
 }
 
 // checkWrite returns the first reason to refuse a write:
@@ -71,7 +71,7 @@ func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batc
 	return nil
 }
 
-// propose records that the request with this id waits for its entry. The caller has just proposed
+// trackProposal records that the request with this id waits for its entry. The caller has just proposed
 // that entry to raft, and the argument err is what RawNode.Propose has returned. propose itself
 // proposes nothing. If propose returns an error, the request doesn't wait, and the client gets that
 // error.
@@ -83,7 +83,7 @@ func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batc
 //   - err is nil. You may assume that this peer is the leader, and that the new entry is the last
 //     one in its log. Add the request to r.proposals, with the index and the term of that entry.
 //     Return nil.
-func (r *Replica) propose(id uint64, err error) error {
+func (r *Replica) trackProposal(id uint64, err error) error {
 	switch {
 	case errors.Is(err, raft.ErrProposalDropped):
 		return &region.BusyError{Reason: err.Error()}

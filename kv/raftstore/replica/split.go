@@ -53,7 +53,7 @@ type NewRegion struct {
 //  2. Encode a command.Split with the new regions and the present epoch of this peer's region. If
 //     it is too large to encode, return ErrBadSplit too.
 //  3. Propose the encoded command to raft (RawNode.Propose).
-//  4. Pass id and the result of step 3 to [Replica.propose]. If propose returns an error, return
+//  4. Pass id and the result of step 3 to [Replica.trackProposal]. If propose returns an error, return
 //     it. Otherwise propose has made the request wait: it gets its answer when this peer applies
 //     the split.
 //  5. Set r.split to the position (index and term) of the new entry, and return nil.
@@ -69,7 +69,7 @@ func (r *Replica) Split(id uint64, regions []command.NewRegion) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrBadSplit, err)
 	}
-	if err := r.propose(id, r.node.Propose(data)); err != nil {
+	if err := r.trackProposal(id, r.node.Propose(data)); err != nil {
 		return err
 	}
 	r.split = raftlog.Position{Index: r.node.LastIndex(), Term: r.node.Term()}

@@ -182,7 +182,7 @@ func (s *Store) receive(msg *replica.Message) {
 	// Either the store or the peer may refuse the message. Both refusals are handled alike.
 	p, err := s.targetPeer(msg)
 	if err == nil {
-		if !p.awake && p.Wakes(msg) {
+		if !p.awake && p.IsWokenBy(msg) {
 			s.wake(p)
 		}
 		s.enqueue(p)
