@@ -43,7 +43,7 @@ func (r *raft) forwardProposal(t EntryType, data []byte) error {
 }
 
 // ackAppend acknowledges the append m: it tells the leader m.From how far this node's log matches.
-// The argument named "index" is the index of the last matching entry. Consecutive acknowledgements
+// The argument matchIndex is the index of the last matching entry. Consecutive acknowledgements
 // share one message.
 //
 // An acknowledgement must leave only after the write to disk, so it goes to outbox.deferred. Let
@@ -52,44 +52,44 @@ func (r *raft) forwardProposal(t EntryType, data []byte) error {
 //   - prev.To == m.From.
 //   - prev.Term == r.term.
 //
-// If all hold, add no message, and change only prev: set prev.Index = max(prev.Index, index) and
-// prev.Context = max(prev.Context, m.Context). For example, (Index 7, Context 2) and then
+// If all hold, add no message, and change only prev: set prev.Index = max(prev.Index, matchIndex)
+// and prev.Context = max(prev.Context, m.Context). For example, (Index 7, Context 2) and then
 // (Index 5, Context 3) become (Index 7, Context 3).
 //
 // Otherwise change no message in the outbox. Add a new MsgAppResp for m.From to outbox.deferred,
-// with Index = index and Context = m.Context.
-func (r *raft) ackAppend(m *Message, index uint64) {
+// with Index = matchIndex and Context = m.Context.
+func (r *raft) ackAppend(m *Message, matchIndex uint64) {
 	if out := r.outbox.deferred; len(out) > 0 {
 		last := &out[len(out)-1]
 		if last.Type == MsgAppResp && !last.Reject && last.To == m.From && last.Term == r.term {
-			last.Index = max(last.Index, index)
+			last.Index = max(last.Index, matchIndex)
 			last.Context = max(last.Context, m.Context)
 			return
 		}
 	}
-	r.sendDeferred(Message{Type: MsgAppResp, To: m.From, Index: index, Context: m.Context})
+	r.sendDeferred(Message{Type: MsgAppResp, To: m.From, Index: matchIndex, Context: m.Context})
 }
 
 // maybeBroadcastCommit decides whether the followers must learn the commit index at once. The
 // leader calls it after each rise of the commit index, and is also allowed to call it without a
-// rise. The argument named "before" is the old commit index, and r.log.committed is the new one.
+// rise. The argument oldCommit is the old commit index, and r.log.committed is the new one.
 //
 // You may assume that this node is the leader.
 //
 // The first case that fits applies:
-//  1. The commit index has not risen: r.log.committed == before. Send nothing.
+//  1. The commit index has not risen: r.log.committed == oldCommit. Send nothing.
 //  2. Config.EagerCommit is set. Broadcast the commit index (broadcastCommit).
 //  3. A configuration change has just been committed:
-//     before < r.leader.pendingConfIndex <= r.log.committed. Broadcast the commit index.
+//     oldCommit < r.leader.pendingConfIndex <= r.log.committed. Broadcast the commit index.
 //  4. Otherwise send nothing. The next append or heartbeat carries the commit index.
 //
 // Example for case 3: pendingConfIndex is 8. The leader broadcasts when the commit index rises from
 // 7 to 9, but not when it rises from 8 to 9.
-func (r *raft) maybeBroadcastCommit(before uint64) {
-	if r.log.committed == before {
+func (r *raft) maybeBroadcastCommit(oldCommit uint64) {
+	if r.log.committed == oldCommit {
 		return
 	}
-	confCommitted := before < r.leader.pendingConfIndex && r.leader.pendingConfIndex <= r.log.committed
+	confCommitted := oldCommit < r.leader.pendingConfIndex && r.leader.pendingConfIndex <= r.log.committed
 	if r.cfg.EagerCommit || confCommitted {
 		r.broadcastCommit()
 	}

@@ -34,9 +34,9 @@ func (w *inflights) full() bool {
 	return w.count >= w.maxCount || w.count > 0 && w.bytes >= w.maxBytes
 }
 
-// add puts an append into the window. The leader has just sent that append. The argument named
-// "last" is the index of the append's last entry. The argument named "bytes" is the size of the
-// append. w.count grows by one, and w.bytes grows by that size.
+// add puts an append into the window. The leader has just sent that append. The argument lastIndex
+// is the index of the append's last entry. The argument size is the size of the append, in bytes.
+// w.count grows by one, and w.bytes grows by that size.
 //
 // You may assume that the window is not full, and that the new append ends at a higher index than
 // every append in flight.
@@ -44,13 +44,13 @@ func (w *inflights) full() bool {
 // The slice w.ring stores the appends in flight. Let w.ring grow only when it needs more room: its
 // size must be in proportion to w.count. Don't allocate room for w.maxCount appends at the start,
 // because most Raft groups are idle.
-func (w *inflights) add(last, bytes uint64) {
+func (w *inflights) add(lastIndex, size uint64) {
 	if w.count == len(w.ring) {
 		w.grow()
 	}
-	w.ring[(w.start+w.count)%len(w.ring)] = inflight{last: last, bytes: bytes}
+	w.ring[(w.start+w.count)%len(w.ring)] = inflight{last: lastIndex, bytes: size}
 	w.count++
-	w.bytes += bytes
+	w.bytes += size
 }
 
 // grow doubles the ring, to at least 4 elements and at most w.maxCount. In any case it makes room
@@ -65,9 +65,9 @@ func (w *inflights) grow() {
 	w.ring, w.start = ring, 0
 }
 
-// freeTo removes acknowledged appends from the window. The argument named "index" is the highest
-// log index that the acknowledgement covers. Remove each append that ends at or below that index.
-// w.count and w.bytes no longer include the removed appends.
+// freeTo removes acknowledged appends from the window. The argument index is the highest log index
+// that the acknowledgement covers. Remove each append that ends at or below that index. w.count and
+// w.bytes no longer include the removed appends.
 //
 // Example: the appends end at 3, 6 and 9. freeTo(7) leaves only the append that ends at 9.
 // freeTo(2), from an old acknowledgement, removes no append.

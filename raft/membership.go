@@ -285,8 +285,8 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 	return nil
 }
 
-// switchToConfig gives this node a new configuration, the argument named "next". First call
-// noteRemoval with next, while r.members is still the old configuration. Then set r.members = next.
+// switchToConfig gives this node the configuration newConfig. First call noteRemoval with
+// newConfig, while r.members is still the old configuration. Then set r.members = newConfig.
 //
 // The rest depends on the node's role. The responses that have already arrived can be enough for a
 // quorum of the new configuration. The node must check that now, because perhaps no further message
@@ -310,12 +310,12 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 //   - Otherwise the node becomes a follower without a leader, in the same term.
 //
 // A follower has nothing more to do.
-func (r *raft) switchToConfig(next membership) {
-	r.noteRemoval(&next)
-	r.members = next
+func (r *raft) switchToConfig(newConfig membership) {
+	r.noteRemoval(&newConfig)
+	r.members = newConfig
 	switch r.role {
 	case StateLeader:
-		r.leader.progress = r.progressOf(next.members())
+		r.leader.progress = r.progressOf(newConfig.members())
 		r.leaderAfterSwitch()
 	case StateCandidate, StatePreCandidate:
 		if !r.promotable() {

@@ -58,16 +58,16 @@ func (r *raft) persisted() {
 	}
 }
 
-// clipWrites runs when the log is truncated. The argument named "last" is the index of the last
-// entry that stays. All later entries are replaced. u.writes has one record for each pending write,
-// with the index at which that write ends.
+// clipWrites runs when the log is truncated. The argument lastKept is the index of the last entry
+// that stays. All later entries are replaced. u.writes has one record for each pending write, with
+// the index at which that write ends.
 //
 // A pending write contains the old entries, and doesn't make their replacements durable. So if the
-// index in a record is greater than "last", lower it to "last". The other records don't change.
+// index in a record is greater than lastKept, lower it to lastKept. The other records don't change.
 //
 // Example: two pending writes end at the indexes 4 and 9. After clipWrites(6) they end at 4 and 6.
-func (u *unstable) clipWrites(last uint64) {
+func (u *unstable) clipWrites(lastKept uint64) {
 	for i := range u.writes {
-		u.writes[i].last = min(u.writes[i].last, last)
+		u.writes[i].last = min(u.writes[i].last, lastKept)
 	}
 }

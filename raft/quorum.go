@@ -23,12 +23,12 @@ func majorityValue(values, voters []uint64, value func(id uint64) uint64) uint64
 	return values[len(values)-majority(len(values))]
 }
 
-// quorumValue returns the highest value that a quorum has reached. The argument named "value" is a
-// function that gives a number for each node. The result is the largest v such that the nodes with
-// value(id) >= v form a quorum.
+// quorumValue returns the highest value that a quorum has reached. The function valueOf gives the
+// value of each node. The result is the largest v such that the nodes with valueOf(id) >= v form a
+// quorum.
 //
-// For example, value can return each node's match index. The result is then the highest index that
-// a quorum has stored.
+// For example, valueOf can return each node's match index. The result is then the highest index
+// that a quorum has stored.
 //
 // A quorum has a majority of c.voters. In a joint configuration the quorum also has a majority of
 // c.outgoing, the list of the old voters. A majority of n nodes is n/2+1 nodes. If one of the two
@@ -37,9 +37,9 @@ func majorityValue(values, voters []uint64, value func(id uint64) uint64) uint64
 // Example: the voters have the values 9, 7 and 4. Two of the three have reached 7, so the result is
 // 7. Now add outgoing voters with the values 9, 5 and 2. Their majority has reached only 5, so the
 // result is 5.
-func (c *membership) quorumValue(value func(id uint64) uint64) uint64 {
+func (c *membership) quorumValue(valueOf func(id uint64) uint64) uint64 {
 	var scratch [8]uint64 // avoids an allocation for clusters of the usual size
-	return min(majorityValue(scratch[:0], c.voters, value), majorityValue(scratch[:0], c.outgoing, value))
+	return min(majorityValue(scratch[:0], c.voters, valueOf), majorityValue(scratch[:0], c.outgoing, valueOf))
 }
 
 // hasQuorum reports whether the nodes for which the function yes returns true are a quorum.

@@ -7,11 +7,11 @@ import "fmt"
 // timeout, the leader aborts the transfer.
 
 // transferLeader handles a request to move the leadership to another node, the target. The argument
-// named "to" is the id of the target.
+// target is the id of that node.
 //
 // On a node that is not the leader, there are two cases:
 //   - The node knows no leader, or Config.DisableForwarding is set. Return ErrNoLeader.
-//   - Otherwise send the leader a MsgTransferLeader with Context = to, and return nil.
+//   - Otherwise send the leader a MsgTransferLeader with Context = target, and return nil.
 //
 // On the leader, the first case that fits applies:
 //  1. The target is not a voter. Change nothing, and return ErrBadTransfer.
@@ -28,22 +28,22 @@ import "fmt"
 //   - The target has the leader's whole log. Tell the target to campaign now (maybeSendTimeoutNow).
 //   - Otherwise set sendIfEmpty in the target's progress. The leader will then send an append even
 //     without new entries, because earlier appends can be lost.
-func (r *raft) transferLeader(to uint64) error {
+func (r *raft) transferLeader(target uint64) error {
 	switch {
 	case r.role != StateLeader && (r.lead == None || r.cfg.DisableForwarding):
-		return fmt.Errorf("transfer to %d: %w", to, ErrNoLeader)
+		return fmt.Errorf("transfer to %d: %w", target, ErrNoLeader)
 	case r.role != StateLeader:
-		r.send(Message{Type: MsgTransferLeader, To: r.lead, Context: to})
+		r.send(Message{Type: MsgTransferLeader, To: r.lead, Context: target})
 		return nil
-	case !r.members.isVoter(to):
-		return fmt.Errorf("transfer to %d: %w", to, ErrBadTransfer)
-	case to == r.id:
+	case !r.members.isVoter(target):
+		return fmt.Errorf("transfer to %d: %w", target, ErrBadTransfer)
+	case target == r.id:
 		r.abortTransfer()
 		return nil
-	case to == r.leader.transferee:
+	case target == r.leader.transferee:
 		return nil
 	}
-	r.beginTransfer(to)
+	r.beginTransfer(target)
 	return nil
 }
 

@@ -16,7 +16,7 @@ var stage5a = Stage{
 	},
 	Slow: map[string]string{
 		"raft.maybeBroadcastCommit": `
-			if r.log.committed > before {
+			if r.log.committed > oldCommit {
 				r.broadcastCommit()
 			}`,
 		"raft.maybeSendProposal": `_ = r.sendAppends() // Ready repeats a read that fails here, and returns its error`,
@@ -26,9 +26,9 @@ var stage5a = Stage{
 			}
 			r.send(Message{Type: MsgProp, To: r.lead, Entries: []Entry{{Type: t, Data: data}}})
 			return nil`,
-		"raft.ackAppend": `ack := Message{Type: MsgAppResp, To: m.From, Index: index, Context: m.Context}
+		"raft.ackAppend": `ack := Message{Type: MsgAppResp, To: m.From, Index: matchIndex, Context: m.Context}
 			r.sendDeferred(ack)`,
-		"inflights.add":       `w.ring, w.count = []inflight{{last: last, bytes: bytes}}, 1`,
+		"inflights.add":       `w.ring, w.count = []inflight{{last: lastIndex, bytes: size}}, 1`,
 		"inflights.freeFirst": `w.count = 0`,
 		"inflights.freeTo": `
 			if w.count > 0 && w.ring[0].last <= index {

@@ -13,7 +13,7 @@ var stage5d = Stage{
 	},
 	Slow: map[string]string{
 		"Replica.countForTask": `return 0 // the loop applies all entries`,
-		"Store.startApply":     `return list`,
+		"Store.startApply":     `return effects`,
 		"Store.applied":        `// No job starts, so none ends.`,
 		"Replica.finishApply":  `// The peer never has a task.`,
 		"Store.delaySnapshot":  `return false`,

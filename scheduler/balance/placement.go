@@ -139,36 +139,36 @@ func (all *stores) lacksReplica(peers []*store) bool {
 // region r. Set its fields RegionID and Reason. The argument reason is free text for the log. Then
 // fill its field Steps in three parts, in this order.
 //
-// Part 1 adds a replica. The argument named "to" is the target store, which gets a voter. If
-// to != nil, append AddLearner and then Promote for the target store, even if that store already
-// has a learner. A new replica begins as a learner, so that a majority of the voters always has the
-// data.
+// Part 1 adds a replica. The argument target is the store that gets a voter, or nil. If
+// target != nil, append AddLearner and then Promote for the target store, even if that store
+// already has a learner. A new replica begins as a learner, so that a majority of the voters always
+// has the data.
 //
-// Part 2 moves the leadership, because a leader can't remove itself. The argument named "from" is
-// the source store, which loses its replica. If from != nil and r's leader is on the source store,
+// Part 2 moves the leadership, because a leader can't remove itself. The argument source is the
+// store that loses its replica, or nil. If source != nil and r's leader is on the source store,
 // append TransferLeader for the candidate that leads the fewest regions, or return nil if there is
 // no candidate. Each of these stores is a candidate:
-//   - The target store, if to != nil.
+//   - The target store, if target != nil.
 //   - The store of each follower that is ready to lead. A follower is ready if its store responds,
 //     its store is not lost, and its peer id is in neither r.Pending nor r.Down.
 //
-// Part 3 removes a replica. If from != nil, append Remove for the source store.
-func (all *stores) operator(r *cluster.RegionInfo, reason string, from, to *store) *Operator {
+// Part 3 removes a replica. If source != nil, append Remove for the source store.
+func (all *stores) operator(r *cluster.RegionInfo, reason string, source, target *store) *Operator {
 	o := &Operator{RegionID: r.Region.ID, Reason: reason}
-	if to != nil {
-		o.Steps = append(o.Steps, Step{AddLearner, to.id}, Step{Promote, to.id})
+	if target != nil {
+		o.Steps = append(o.Steps, Step{AddLearner, target.id}, Step{Promote, target.id})
 	}
-	if from == nil {
+	if source == nil {
 		return o
 	}
-	if from.id == r.Leader.StoreID {
-		leader := all.nextLeader(r, to)
+	if source.id == r.Leader.StoreID {
+		leader := all.nextLeader(r, target)
 		if leader == nil {
 			return nil
 		}
 		o.Steps = append(o.Steps, Step{TransferLeader, leader.id})
 	}
-	o.Steps = append(o.Steps, Step{Remove, from.id})
+	o.Steps = append(o.Steps, Step{Remove, source.id})
 	return o
 }
 

@@ -223,19 +223,18 @@ func (rs *regions) firstEndingAfter(key []byte) int {
 	})
 }
 
-// scan returns the regions that overlap a range, in the order of their keys. The argument named
-// "keys" is that range. If the view knows no region for a part of the range, scan continues after
-// that gap.
+// scan returns the regions that overlap keyRange, in the order of their keys. If the view knows no
+// region for a part of the range, scan continues after that gap.
 //
 // The result has at most limit regions: the first ones. If limit <= 0, the result is empty.
 //
 // Example: the view has [a, c), [c, f) and [m, z). For the range [d, p) and limit 5, the result is
 // [c, f) and [m, z).
-func (rs *regions) scan(keys region.Range, limit int) []RegionInfo {
+func (rs *regions) scan(keyRange region.Range, limit int) []RegionInfo {
 	var found []RegionInfo
-	first := rs.firstEndingAfter(keys.Start)
+	first := rs.firstEndingAfter(keyRange.Start)
 	for _, info := range rs.ordered[first:] {
-		if len(found) >= limit || !info.Region.Range.Overlaps(keys) {
+		if len(found) >= limit || !info.Region.Range.Overlaps(keyRange) {
 			break
 		}
 		found = append(found, *info)

@@ -31,7 +31,7 @@ type Checksum struct {
 }
 
 // CheckConsistency proposes that all replicas compute a checksum. If it returns nil, the request
-// with this id is answered when the entry is applied here. If CheckLeader or propose fails,
+// with this id is answered when the entry is applied here. If CheckLeader or trackProposal fails,
 // CheckConsistency returns that error, and the request gets no later answer.
 func (r *Replica) CheckConsistency(id uint64, rc *RequestContext) error {
 	if err := r.CheckLeader(rc); err != nil {

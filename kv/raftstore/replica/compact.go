@@ -77,10 +77,10 @@ func (r *Replica) CompactableBytes() uint64 {
 // applyCompactLog itself deletes no entry. It raises r.compact.target, the index up to which
 // compaction is allowed so far.
 //
-// First check the command. The argument named "own" is the index of the entry that contains cmd.
+// First check the command. The argument entryIndex is the index of the entry that contains cmd.
 // Change nothing, and return nil, unless both conditions hold:
-//  1. r.compact.target < cmd.Index < own: the command allows more than before, and covers only
-//     entries before its own entry.
+//  1. r.compact.target < cmd.Index < entryIndex: the command allows more than before, and covers
+//     only entries before its own entry.
 //  2. In this log, the entry at cmd.Index has the term cmd.Term (TermOf). If TermOf fails, return
 //     its error.
 //
@@ -92,9 +92,9 @@ func (r *Replica) CompactableBytes() uint64 {
 //
 // Example: last is 100, and the target rises from 20 to 80. r.compact.bytes falls from 4000 to
 // 1000.
-func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
+func (r *Replica) applyCompactLog(cmd *command.CompactLog, entryIndex uint64) error {
 	c := &r.compact
-	if cmd.Index <= c.target || cmd.Index >= own {
+	if cmd.Index <= c.target || cmd.Index >= entryIndex {
 		return nil
 	}
 	term, err := r.node.TermOf(cmd.Index)

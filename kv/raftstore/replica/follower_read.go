@@ -85,20 +85,20 @@ func (r *Replica) failFollowerReads(w *Work) {
 }
 
 // followersMayShow reports whether a follower could show clients newer data than this leader does.
-// The argument named "index" is the applied index that readers on the leader see. Newer data comes
+// The argument appliedIndex is the applied index that readers on the leader see. Newer data comes
 // from the entries after that index.
 //
 // The result is true if both conditions hold:
 //   - followerReads.asLeader is the current term. That field has the last term in which a follower
 //     asked this leader for a read index. Without such a request, no follower serves reads.
-//   - Raft's commit index is higher than "index". A follower can apply each committed entry before
-//     the leader does.
+//   - Raft's commit index is higher than appliedIndex. A follower can apply each committed entry
+//     before the leader does.
 //
 // While the result is true, the callers of this function give the readers on the leader no lease.
 // With a lease, a client could read a new value on a follower, and then an older value on the
 // leader.
-func (r *Replica) followersMayShow(index uint64) bool {
-	return r.followerReads.asLeader == r.node.Term() && r.node.HardState().Commit > index
+func (r *Replica) followersMayShow(appliedIndex uint64) bool {
+	return r.followerReads.asLeader == r.node.Term() && r.node.HardState().Commit > appliedIndex
 }
 
 // suspendLease revokes the lease (RevokeLease) if followers may show entries that readers of the

@@ -43,7 +43,7 @@ func (r *Replica) tickIdleness() {
 
 // wakeMembers makes a learner that misses its leader's heartbeats wake the region, once per
 // election timeout. The learner sends every other member a MsgAppResp with Reject, as if it had
-// missed the entry after the end of its log. Such a rejection wakes a peer (see Wakes).
+// missed the entry after the end of its log. Such a rejection wakes a peer (see IsWokenBy).
 func (r *Replica) wakeMembers(w *Work) {
 	if r.cfg.HibernateTicks == 0 || !r.silence.timeout || !slices.Contains(r.conf.Learners, r.peer.ID) {
 		return
@@ -155,8 +155,8 @@ func (r *Replica) CanFollow(m *Message) bool {
 	return isLastAppend && fromLeader && m.Raft.Index == r.node.LastIndex() && r.isSettled()
 }
 
-// IsWokenBy reports whether the message m ends the hibernation of this peer. Every message does, with
-// two exceptions.
+// IsWokenBy reports whether the message m ends the hibernation of this peer. Every message does,
+// with two exceptions.
 //
 // The result is false if checkMessage returns an error for m. The peer refuses such a message.
 //
@@ -174,31 +174,36 @@ func (r *Replica) IsWokenBy(m *Message) bool {
 	return !expected && r.checkMessage(m) == nil
 }
 
-// Wake ends the hibernation of this peer, and tells raft how much time has passed. You may assume
-// that Wake runs before the peer processes anything else.
+// Wake ends the hibernation of this peer. The store has gone on ticking while the peer got no
+// ticks, so Wake tells raft how much time has passed.
 //
-// First compute how many ticks this peer has missed. Its own last tick, before the hibernation, was
-// due at the time r.tickedAt. The argument named "at" is the time at which the last tick of this
-// peer's store was due. You may assume that at >= r.tickedAt.
+// You may assume that Wake runs before the peer processes anything else, and that
+// latestTickAt >= r.tickedAt.
 //
-//	missed = (at - r.tickedAt) / Config.TickInterval
+// Wake uses three values:
+//   - r.tickedAt is the time of the last tick that the peer got before it hibernated.
+//   - latestTickAt is the time of the store's latest tick.
+//   - silentTicks is the number of ticks since the last message from the leader's store.
 //
-// Then tell raft how many ticks have passed, with SkipTicks(n):
+// The number of ticks that the peer has missed is:
+//
+//	missed = (latestTickAt - r.tickedAt) / Config.TickInterval
+//
+// Tell raft that n ticks have passed, with SkipTicks(n):
 //   - On a leader, n = missed. With a smaller n the leader would trust an old lease.
-//   - On any other peer, n = min(silent, missed). The argument named "silent" is the number of
-//     ticks since the last message from the leader's store. A follower's timeouts start at that
-//     message.
+//   - On any other peer, n = min(silentTicks, missed). A follower's timeouts start at the last
+//     message from the leader's store.
 //
-// Example: missed is 100, and silent is 3. A leader skips 100 ticks, and a follower skips 3.
+// Example: missed is 100, and silentTicks is 3. A leader skips 100 ticks, and a follower skips 3.
 //
-// Last, set r.tickedAt = at, r.idle.ticks = 0 and r.idle.incarnation = 0. Without an incarnation, a
-// leader's appends no longer tell the followers to hibernate.
-func (r *Replica) Wake(at time.Duration, silent int) {
-	missed := int((at - r.tickedAt) / r.cfg.TickInterval)
+// Afterwards r.tickedAt is latestTickAt, and both r.idle.ticks and r.idle.incarnation are 0.
+// Without an incarnation, a leader's appends no longer tell the followers to hibernate.
+func (r *Replica) Wake(latestTickAt time.Duration, silentTicks int) {
+	missed := int((latestTickAt - r.tickedAt) / r.cfg.TickInterval)
 	if !r.node.IsLeader() {
-		missed = min(missed, silent)
+		missed = min(missed, silentTicks)
 	}
 	r.node.SkipTicks(missed)
-	r.tickedAt = at
+	r.tickedAt = latestTickAt
 	r.idle = idleness{last: r.idle.last}
 }

@@ -135,17 +135,18 @@ func checkHeader(header *snapshot.Header) error {
 }
 
 // acceptSnapshot begins the installation of the snapshot that raft has accepted, and discards all
-// other received snapshots. The argument named "taken" is the accepted snapshot, or nil.
+// other received snapshots. The argument accepted is that snapshot, or nil if raft has accepted
+// none.
 //
 // First go through r.install.received, the snapshots that have arrived since the last turn. The
 // first case that fits applies to each element:
-//  1. taken is nil. Discard the element: add its File to w.Discards.
-//  2. The element's File differs from taken.Data, which is the name of a file. Discard the element
-//     in the same way.
+//  1. The argument accepted is nil. Discard the element: add its File to w.Discards.
+//  2. The element's File differs from accepted.Data, which is the name of a file. Discard the
+//     element in the same way.
 //  3. Otherwise the element is the accepted snapshot. Call it s.
 //
-// Then empty r.install.received. If taken is nil, return nil. Otherwise begin the installation of
-// s, with these steps in order:
+// Then empty r.install.received. If the argument accepted is nil, return nil. Otherwise begin the
+// installation of s, with these steps in order:
 //  1. Encode s.Header (snapshot.EncodeHeader). If that fails, return the error.
 //  2. Make sure that the region has a log (ensureLogExists).
 //  3. Add the install record, with s.File and the encoded header, to w.Log (Batch.Install). Once
@@ -158,12 +159,12 @@ func checkHeader(header *snapshot.Header) error {
 //     yet, so it must apply no entries until the installation has ended.
 //  7. Start the installation in this turn: set r.install.startPending to true, and call
 //     startInstall.
-func (r *Replica) acceptSnapshot(taken *raft.Snapshot, w *Work) error {
+func (r *Replica) acceptSnapshot(accepted *raft.Snapshot, w *Work) error {
 	received := r.install.received
 	r.install.received = nil
 	for i := range received {
 		in := &received[i]
-		if taken == nil || in.File != string(taken.Data) {
+		if accepted == nil || in.File != string(accepted.Data) {
 			w.Discards = append(w.Discards, in.File)
 			continue
 		}
@@ -259,38 +260,38 @@ func (r *Replica) clearInstalled(w *Work) {
 	r.install.installed = ""
 }
 
-// resumeInstall continues an installation after a restart. The argument named "recorded" is the
-// install record that the log has stored. If recorded is nil, there is nothing to do.
+// resumeInstall continues an installation after a restart. The argument record is the install
+// record that the log has stored. If record is nil, there is nothing to do.
 //
 // You may assume that r.applied comes from the data store, and that the raft node doesn't exist
 // yet.
 //
-// Decode recorded.Header (snapshot.DecodeHeader), and call the result h. If that fails, return the
+// Decode record.Header (snapshot.DecodeHeader), and call the result h. If that fails, return the
 // error.
 //
 // The record can still exist although the installation has finished. An installation writes the
 // applied position last, so compare r.applied.Index with h.Position.Index, the index of the
 // snapshot. There are two cases:
 //   - r.applied.Index >= h.Position.Index: the installation has finished. It must not run again,
-//     because it would overwrite the data of later entries. Set r.install.installed to
-//     recorded.File. A later turn then clears the record and deletes the file.
+//     because it would overwrite the data of later entries. Set r.install.installed to record.File.
+//     A later turn then clears the record and deletes the file.
 //   - Otherwise the installation must start again from the beginning. Make an Install with the
-//     region's id, recorded.File and h. Pass that Install to [Replica.adopt], which sets
+//     region's id, record.File and h. Pass that Install to [Replica.adopt], which sets
 //     r.install.current. Because that field is not nil, the raft node will start paused. Set
 //     r.install.startPending to true.
-func (r *Replica) resumeInstall(recorded *raftlog.Install) error {
-	if recorded == nil {
+func (r *Replica) resumeInstall(record *raftlog.Install) error {
+	if record == nil {
 		return nil
 	}
-	header, err := snapshot.DecodeHeader(recorded.Header)
+	header, err := snapshot.DecodeHeader(record.Header)
 	if err != nil {
 		return fmt.Errorf("region %d: recorded snapshot: %w", r.id, err)
 	}
 	if r.applied.Index >= header.Position.Index {
-		r.install.installed = recorded.File
+		r.install.installed = record.File
 		return nil
 	}
-	r.adopt(&Install{RegionID: r.id, File: recorded.File, Header: header})
+	r.adopt(&Install{RegionID: r.id, File: record.File, Header: header})
 	r.install.startPending = true
 	return nil
 }

@@ -71,21 +71,20 @@ func (r *Replica) Leaderless() bool {
 }
 
 // RemovedFrom reports whether a description of this peer's region proves that this peer was
-// removed. The argument named "current" is that description, and can be older or newer than
-// r.region. An older description proves nothing: it can be from the time before this peer was
-// added.
+// removed. The description can be older or newer than r.region. An older description proves
+// nothing: it can be from the time before this peer was added.
 //
 // The result is true if all these conditions hold:
-//   - current.Peers doesn't contain this peer.
-//   - current.Epoch.ConfVer > r.region.Epoch.ConfVer.
-//   - current.Epoch.ConfVer > r.silence.confVer.
+//   - description.Peers doesn't contain this peer.
+//   - description.Epoch.ConfVer > r.region.Epoch.ConfVer.
+//   - description.Epoch.ConfVer > r.silence.confVer.
 //
 // The last condition is for a peer without data, which has no ConfVer in r.region.
 // r.silence.confVer is the highest ConfVer in the messages that this peer has received while it had
 // no data.
-func (r *Replica) RemovedFrom(current region.Region) bool {
-	return current.Epoch.ConfVer > max(r.region.Epoch.ConfVer, r.silence.confVer) &&
-		!slices.Contains(current.Peers, r.peer)
+func (r *Replica) RemovedFrom(description region.Region) bool {
+	return description.Epoch.ConfVer > max(r.region.Epoch.ConfVer, r.silence.confVer) &&
+		!slices.Contains(description.Peers, r.peer)
 }
 
 // ReplacedBy reports whether this peer's region was merged into another one while this store was

@@ -87,9 +87,9 @@ type mergeProgress struct {
 	ended         bool             // the target has taken over this region
 }
 
-// Merge proposes to merge this region, the source, into a neighbouring region, the argument named
-// "target". The argument id identifies the client's request. If Merge returns an error, nothing was
-// proposed, and the client gets that error.
+// Merge proposes to merge this region, the source, into a neighbouring region, the target. The
+// argument id identifies the client's request. If Merge returns an error, nothing was proposed, and
+// the client gets that error.
 //
 // You may assume that this peer is the leader.
 //
@@ -101,9 +101,9 @@ type mergeProgress struct {
 //  3. Encode a command.PrepareMerge with the present epochs of both regions. If that fails, return
 //     the error.
 //  4. Propose the encoded command to raft (RawNode.Propose).
-//  5. Pass id and the result of step 4 to [Replica.trackProposal]. If propose returns an error, return
-//     it. Otherwise propose has made the request wait. Later, the code that applies the
-//     PrepareMerge keeps the request waiting until the merge has ended on this store.
+//  5. Pass id and the result of step 4 to [Replica.trackProposal]. If trackProposal returns an
+//     error, return it. Otherwise the request now waits, and gets its answer when the merge has
+//     ended on this store.
 //  6. Set r.split, which merges use too, to the position (index and term) of the new entry. Readers
 //     then get no lease until the entry is applied. Return nil.
 func (r *Replica) Merge(id uint64, target *region.Region) error {
@@ -160,8 +160,8 @@ func (r *Replica) allHaveLog() bool {
 }
 
 // applyPrepareMerge applies the PrepareMerge c in the source, a.region. The command freezes the
-// source: its data no longer changes, and it serves no client. The argument named "at" is the
-// position of the entry that contains c. The returned error is the answer for the proposer.
+// source: its data no longer changes, and it serves no client. The argument position has the index
+// and the term of the entry that contains c. The returned error is the answer for the proposer.
 //
 // In two cases nothing changes, and the error is an EpochNotMatchError with a.region:
 //   - c.Epoch differs from a.region.Epoch.
@@ -170,22 +170,22 @@ func (r *Replica) allHaveLog() bool {
 // Otherwise freeze the source, and return nil:
 //   - Raise a.region.Epoch with frozenEpoch.
 //   - Set a.merging. Its fields Target and TargetEpoch come from c, and Prepared is the argument
-//     "at".
-//   - Write the peer's Record with the new a.region and a.merging, so that the region is still
-//     frozen after a restart.
+//     position.
+//   - Write the peer's Record with the new a.region and a.merging (PutRecord, batchFor), so that
+//     the region is still frozen after a restart.
 //   - Fail the pending reads with the error of CheckMerging. CheckMerging returns that error only
 //     after you have set a.merging.
 //   - If a.replica.proposals has the request that proposed this entry, move that request to
 //     a.replica.merge.requests. There the request waits until the merge ends.
 //   - Tell the followers at once that the entry is committed (BroadcastCommit). The target's leader
 //     can be on a follower's store, and learns of the merge from that follower.
-func (a *applier) applyPrepareMerge(c *command.PrepareMerge, at raftlog.Position) error {
+func (a *applier) applyPrepareMerge(c *command.PrepareMerge, position raftlog.Position) error {
 	if c.Epoch != a.region.Epoch || len(a.conf.VotersOutgoing) > 0 {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
 	}
 	a.region.Epoch = frozenEpoch(a.region.Epoch)
-	a.merging = &Merging{Target: c.Target, TargetEpoch: c.TargetEpoch, Prepared: at}
-	a.replica.merge.requests.add(a.replica.proposals.take(at))
+	a.merging = &Merging{Target: c.Target, TargetEpoch: c.TargetEpoch, Prepared: position}
+	a.replica.merge.requests.add(a.replica.proposals.take(position))
 	a.replica.reads.failAll(a.CheckMerging(), a.w)
 	PutRecord(a.batchFor(0), &Record{Peer: a.peer, Region: a.region, ConfState: a.conf, Merging: a.merging})
 	a.replica.node.BroadcastCommit()
@@ -350,7 +350,8 @@ func (r *Replica) Ended() bool { return r.merge.ended }
 //
 // Otherwise cancel the merge:
 //   - Set a.merging to nil, and add one to the Version of a.region.
-//   - Write the peer's record with both changes, so that they survive a restart.
+//   - Write the peer's Record with both changes (PutRecord, batchFor), so that they survive a
+//     restart.
 //   - Answer the requests in a.replica.merge.requests with an EpochNotMatchError that names the new
 //     a.region.
 func (a *applier) applyRollbackMerge(c *command.RollbackMerge) {

@@ -12,23 +12,25 @@ import (
 	"tinykv/raft"
 )
 
-// Propose asks raft to replicate batch, the write of the client's request with this id. It returns
-// (done, err). done is true if the write has succeeded already, so the request doesn't wait. An
-// error means that the write is refused and never takes effect.
+// Propose asks raft to replicate a client's write. The argument batch has the operations of the
+// write, and id identifies the client's request.
 //
 // You may assume that the caller doesn't change batch afterwards.
 //
-// Take these steps in order:
-//  1. Call checkWrite. Only this call needs the arguments rc and term. If checkWrite returns an
-//     error, return false and that error.
-//  2. If batch is empty, return true and nil: the write has succeeded without an entry.
-//  3. Encode a command.Write with batch and the region's present epoch. The command carries the
-//     epoch because the region can change before the entry is applied. If the command can't be
-//     encoded, return false and an error that wraps engine.ErrTooLarge.
-//  4. Give the encoded command to raft (RawNode.Propose).
-//  5. Always call [Replica.trackProposal], with id and the error that raft has returned (nil on success).
-//     Return false and the result of [Replica.trackProposal]. If that result is nil, the request waits
-//     until its entry is applied. The answer will then be in the Work of a later turn.
+// The first case that fits applies:
+//  1. checkWrite(rc, term, batch) returns an error. Return false and that error. The write is
+//     refused, and never takes effect.
+//  2. batch is empty. Return true and nil. The write has succeeded, and needs no entry. This is the
+//     only case in which the result done is true.
+//  3. Otherwise the write needs an entry in the log.
+//
+// The data of that entry is an encoded command.Write, with batch and the region's present epoch.
+// The command carries the epoch because the region can change before the entry is applied. If the
+// command can't be encoded, return false and an error that wraps engine.ErrTooLarge.
+//
+// Give the data to raft with RawNode.Propose, which returns nil or an error. In both cases, pass id
+// and that result to [Replica.trackProposal]. Return false and the result of trackProposal. If it
+// is nil, the request waits, and gets its answer in a later turn.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {
 	if err := r.checkWrite(rc, term, batch); err != nil {
 		return false, err
@@ -71,10 +73,9 @@ func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batc
 	return nil
 }
 
-// trackProposal records that the request with this id waits for its entry. The caller has just proposed
-// that entry to raft, and the argument err is what RawNode.Propose has returned. propose itself
-// proposes nothing. If propose returns an error, the request doesn't wait, and the client gets that
-// error.
+// trackProposal makes a client's request wait for the entry that the caller has just proposed to
+// raft. The argument id identifies the request. The argument err is what RawNode.Propose has
+// returned for the entry.
 //
 // One of three cases applies:
 //   - err wraps raft.ErrProposalDropped. Return a region.BusyError, because the client can try
@@ -83,6 +84,8 @@ func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batc
 //   - err is nil. You may assume that this peer is the leader, and that the new entry is the last
 //     one in its log. Add the request to r.proposals, with the index and the term of that entry.
 //     Return nil.
+//
+// If trackProposal returns an error, the request doesn't wait, and the client gets that error.
 func (r *Replica) trackProposal(id uint64, err error) error {
 	switch {
 	case errors.Is(err, raft.ErrProposalDropped):

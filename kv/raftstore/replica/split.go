@@ -48,24 +48,23 @@ type NewRegion struct {
 // You may assume that this peer is the leader.
 //
 // Take these steps in order:
-//  1. Check the new regions, the argument named "regions", with checkSplit. If the split is
-//     impossible, return ErrBadSplit.
-//  2. Encode a command.Split with the new regions and the present epoch of this peer's region. If
-//     it is too large to encode, return ErrBadSplit too.
+//  1. Check newRegions with checkSplit. If the split is impossible, return ErrBadSplit.
+//  2. Encode a command.Split with newRegions and the present epoch of this peer's region. If it is
+//     too large to encode, return ErrBadSplit too.
 //  3. Propose the encoded command to raft (RawNode.Propose).
-//  4. Pass id and the result of step 3 to [Replica.trackProposal]. If propose returns an error, return
-//     it. Otherwise propose has made the request wait: it gets its answer when this peer applies
+//  4. Pass id and the result of step 3 to [Replica.trackProposal]. If trackProposal returns an
+//     error, return it. Otherwise the request now waits, and gets its answer when this peer applies
 //     the split.
 //  5. Set r.split to the position (index and term) of the new entry, and return nil.
 //
 // Given code (splitPending) reads r.split, and gives readers no lease until this peer has applied
 // the split. The reason is that other stores can apply the split earlier, and accept writes for the
 // new regions.
-func (r *Replica) Split(id uint64, regions []command.NewRegion) error {
-	if err := checkSplit(&r.region, regions); err != nil {
+func (r *Replica) Split(id uint64, newRegions []command.NewRegion) error {
+	if err := checkSplit(&r.region, newRegions); err != nil {
 		return err
 	}
-	data, err := command.Encode(command.Split{Epoch: r.region.Epoch, Regions: regions})
+	data, err := command.Encode(command.Split{Epoch: r.region.Epoch, Regions: newRegions})
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrBadSplit, err)
 	}
@@ -127,38 +126,40 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 	return nil
 }
 
-// SplitRegion splits a region, the argument named "old", and returns all resulting regions in the
-// order of their keys. Each element of the argument named "regions" describes one new region: its
-// ID, its first key Start, and the ids of its peers.
+// SplitRegion splits oldRegion, and returns all resulting regions in the order of their keys. Each
+// element of newRegions describes one new region: its ID, its first key Start, and the ids of its
+// peers.
 //
 // You may assume that the split passes checkSplit. Change none of the arguments. In particular,
-// don't modify the slice old.Peers, which other copies of the region share.
+// don't modify the slice oldRegion.Peers, which other copies of the region share.
 //
-// First compute the epoch that all resulting regions get: old's ConfVer, and old's
-// Version + len(regions). So clients and the scheduler can tell that these regions are newer than
-// old.
+// All resulting regions have the same epoch. Its higher Version tells clients and the scheduler
+// that these regions are newer than oldRegion:
 //
-// The first region of the result is a copy of old that has this epoch and ends at regions[0].Start.
-// Nothing else differs from old.
+//	ConfVer = oldRegion.Epoch.ConfVer
+//	Version = oldRegion.Epoch.Version + len(newRegions)
 //
-// One new region with the same epoch follows for each element regions[i]:
-//   - It ends where the next region starts. The last region ends where old ends. So each key of old
-//     is in exactly one region.
-//   - It has one peer for each peer of old. Peers[n] has the id regions[i].PeerIDs[n], and is on
-//     the same store as old.Peers[n].
+// The first region of the result is a copy of oldRegion that has this epoch and ends at
+// newRegions[0].Start. Nothing else differs from oldRegion.
+//
+// One new region follows for each element newRegions[i]:
+//   - It ends where the next region starts. The last region ends where oldRegion ends. So each key
+//     of oldRegion is in exactly one region.
+//   - It has one peer for each peer of oldRegion. Peers[n] has the id newRegions[i].PeerIDs[n], and
+//     is on the same store as oldRegion.Peers[n].
 //
 // Example: [a, z) with Version 4 is split at g and p. The result is [a, g), [g, p) and [p, z), all
 // with Version 6.
-func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region {
-	all := make([]region.Region, 0, 1+len(regions))
-	remaining := old
-	remaining.Epoch.Version += uint64(len(regions))
+func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []region.Region {
+	all := make([]region.Region, 0, 1+len(newRegions))
+	remaining := oldRegion
+	remaining.Epoch.Version += uint64(len(newRegions))
 	all = append(all, remaining)
-	for i := range regions {
-		created := region.Region{ID: regions[i].ID, Epoch: remaining.Epoch}
-		created.Range = region.Range{Start: regions[i].Start, End: old.Range.End}
-		for n, p := range old.Peers {
-			created.Peers = append(created.Peers, region.Peer{ID: regions[i].PeerIDs[n], StoreID: p.StoreID})
+	for i := range newRegions {
+		created := region.Region{ID: newRegions[i].ID, Epoch: remaining.Epoch}
+		created.Range = region.Range{Start: newRegions[i].Start, End: oldRegion.Range.End}
+		for n, p := range oldRegion.Peers {
+			created.Peers = append(created.Peers, region.Peer{ID: newRegions[i].PeerIDs[n], StoreID: p.StoreID})
 		}
 		all[i].Range.End = created.Range.Start // all[i] is the region before created
 		all = append(all, created)

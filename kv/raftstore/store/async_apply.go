@@ -46,27 +46,27 @@ func (s *Store) takeWaiting() []*peer {
 	return slices.DeleteFunc(waiting, func(p *peer) bool { return s.peer(p.RegionID()) != p })
 }
 
-// startApply starts a job with the tasks of the waiting peers. The argument named "list" has the
-// effects of this turn. startApply returns that list, with one more effect if a job starts.
+// startApply starts a job with the tasks of the waiting peers. The argument effects is the list of
+// the effects of this turn. startApply returns that list, with one more effect if a job starts.
 //
-// If a job is already running (s.applying.running is not empty), return list unchanged. The peers
-// keep waiting. Otherwise:
+// If a job is already running (s.applying.running is not empty), return the list unchanged. The
+// peers keep waiting. Otherwise:
 //  1. Get the waiting peers from takeWaiting, and call Replica.StartApply for each of them.
 //  2. For each peer that returns a task, add the task to s.applying.job, and add the peer to
 //     s.applying.running.
-//  3. If no peer has returned a task, return list unchanged. Otherwise add an Apply effect for
-//     s.applying.job to list.
+//  3. If no peer has returned a task, return the list unchanged. Otherwise add an Apply effect for
+//     s.applying.job to the list.
 //
-// The driver carries out the effects in their order, so the place of Apply in list matters:
-//   - If list has a WriteData, put Apply after every WriteData. A WriteData can contain entries
+// The driver carries out the effects in their order, so the place of Apply in the list matters:
+//   - If the list has a WriteData, put Apply after every WriteData. A WriteData can contain entries
 //     that the loop has applied. A task can have later entries of the same region, which must be
 //     written later.
 //   - Otherwise put Apply before any WriteLog, so that the job doesn't wait for the sync of the
 //     log.
-func (s *Store) startApply(list []Effect) []Effect {
+func (s *Store) startApply(effects []Effect) []Effect {
 	q := &s.applying
 	if len(q.running) > 0 {
-		return list
+		return effects
 	}
 	for _, p := range s.takeWaiting() {
 		if task := p.StartApply(); task != nil {
@@ -76,11 +76,11 @@ func (s *Store) startApply(list []Effect) []Effect {
 	}
 	switch {
 	case len(q.running) == 0:
-		return list
-	case slices.ContainsFunc(list, is[WriteData]):
-		return append(list, Apply{&q.job})
+		return effects
+	case slices.ContainsFunc(effects, is[WriteData]):
+		return append(effects, Apply{&q.job})
 	}
-	return slices.Insert(list, 0, Effect(Apply{&q.job}))
+	return slices.Insert(effects, 0, Effect(Apply{&q.job}))
 }
 
 // applied handles the end of the running job. All work that has waited for the job must continue

@@ -91,31 +91,28 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 	return view
 }
 
-// createLog makes sure that the region regionID has a log, and returns the term of the region's
-// peer on this store. In this turn, the store has applied the split that creates the region. Other
-// stores can have applied the split earlier, so a message has perhaps created the peer here
-// already. Such a peer must keep its term, its vote and its entries.
+// createLog prepares the log of the new region regionID, and returns the term of that region's peer
+// on this store. In this turn, the store has applied the split that creates the region.
 //
-// Read the state of the region's log from Config.Log. If that fails, return the error. If the
-// region has no log, all fields of the state are zero. Then find the peer's term and vote. The
-// first case that fits applies:
-//  1. The region has a running peer ([Store.peer]). Take both values from Replica.HardState,
-//     because the values on disk can be older.
-//  2. The region has a log. Take both values from the field Hard of the log's state.
-//  3. Otherwise both values are 0. The term 0 lets the peer campaign at once. (A peer that starts
-//     with a term above 0 first waits until any lease of an earlier leader has ended.)
+// Let state be the state of the region's log in Config.Log. If reading it fails, return the error.
+// If the region has no log, all fields of state are zero.
 //
-// Next look at the field Last of the log's state, the position of the last entry. If Last is not
-// zero, leave the log as it is, and return the peer's term. This happens when the split is applied
-// a second time, after a crash. Other peers rely on the entries of that log.
+// The peer can already have a term and a vote, and must keep both. This happens if other stores
+// have applied the split earlier, and their messages have created the peer here. Let hard be the
+// peer's hard state, which has the term and the vote:
+//   - If the peer is running ([Store.peer] finds it), hard is the result of Replica.HardState. The
+//     values on disk can be older.
+//   - Otherwise hard is state.Hard. For a region without a log, its term and its vote are 0.
 //
-// If Last is zero, either there is no log, or the log belongs to a peer that was created by a
-// message and has no data yet. Do these steps:
-//  1. Create a new log in w.Log, with the peer's term and vote. The log starts at
-//     replica.InitialPosition, and its commit index is the index of that position.
-//  2. Set w.Durability so that the write is synced. Otherwise a crash could leave the region's
-//     record without a log.
-//  3. Return the peer's term.
+// state.Last, the position of the log's last entry, decides whether to write anything:
+//   - state.Last is not zero. Write nothing. The store is applying the split a second time, after a
+//     crash, and other peers rely on the entries of the existing log.
+//   - state.Last is zero. Add the creation of the log to w.Log (Batch.Create), even if the region
+//     already has an empty log. The log starts at replica.InitialPosition. Its hard state has
+//     hard.Term, hard.Vote, and the commit index replica.InitialPosition.Index. Also set
+//     w.Durability to engine.Synced, so that a crash can't leave the region's record without a log.
+//
+// In both cases, return hard.Term.
 func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err error) {
 	state, _, err := s.cfg.Log.State(regionID)
 	if err != nil {

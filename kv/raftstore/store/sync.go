@@ -34,12 +34,12 @@ func (s *Store) requestDataSync(p *peer) {
 	}
 }
 
-// startDataSync begins a sync of the data store, if one is needed. The argument named "list" has
-// the effects of this turn so far. s.syncing.waiting has the peers that wait for a sync.
+// startDataSync begins a sync of the data store, if one is needed. The argument effects is the list
+// of the effects of this turn so far. s.syncing.waiting has the peers that wait for a sync.
 //
 // You may assume that the sync runs after the data writes of this turn.
 //
-// In two cases startDataSync returns list unchanged:
+// In two cases startDataSync returns that list unchanged:
 //   - A sync is already running.
 //   - No peer waits, and the store itself needs no sync (changesNeedSync is false).
 //
@@ -49,12 +49,13 @@ func (s *Store) requestDataSync(p *peer) {
 //   - Move each peer from s.syncing.waiting to s.syncing.covered, together with its present applied
 //     index (NeedsDataSync returns that index). Entries that the peer applies later are not part of
 //     this sync.
-//   - Append a SyncData effect with the new token to list, and return the longer list.
-func (s *Store) startDataSync(list []Effect) []Effect {
+//   - Append a SyncData effect with the new token to the list of effects, and return the longer
+//     list.
+func (s *Store) startDataSync(effects []Effect) []Effect {
 	q := &s.syncing
 	needed := len(q.waiting) > 0 || s.changesNeedSync()
 	if q.running || !needed {
-		return list
+		return effects
 	}
 	q.running = true
 	q.token++
@@ -64,7 +65,7 @@ func (s *Store) startDataSync(list []Effect) []Effect {
 	}
 	q.waiting = q.waiting[:0]
 	s.stats.DataSyncs++
-	return append(list, SyncData{q.token})
+	return append(effects, SyncData{q.token})
 }
 
 // wantSyncAfter makes sure that another sync follows the one with this token.

@@ -24,7 +24,7 @@ func (s *Store) NextTick() time.Duration { return s.nextTick }
 //  2. Give these ticks to each awake peer, the oldest tick first. Pass the due time of each tick to
 //     Replica.Tick, not the time now.
 //  3. s.nextTick becomes the first due time > now.
-//  4. Queue the awake peers for a turn.
+//  4. Queue the awake peers for a turn (enqueueAll).
 //
 // Example: nextTick is 100, TickInterval is 10, and now is 125. Each awake peer gets ticks with the
 // times 100, 110 and 120, and nextTick becomes 130.

@@ -81,7 +81,8 @@ func (s *Store) Done(now time.Duration) {
 // Afterwards:
 //   - Replica.Done has been called for every peer in s.turn.processed. These are the peers whose
 //     Ready was part of this turn.
-//   - Each of these peers that has more work after its Done (HasReady) is queued for the next turn.
+//   - Each of these peers that has more work after its Done (HasReady) is queued for the next turn
+//     ([Store.enqueue]).
 //   - s.turn.processed and s.turn.work are empty for the next turn.
 //   - forgetDestroyed has been called. It lets the store forget the regions whose logs this turn
 //     has removed.

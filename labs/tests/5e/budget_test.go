@@ -30,7 +30,7 @@ func TestBudgetOfIdleLeader(t *testing.T) {
 		Reference: 15,
 		Limit:     hibernateTicks,
 		Advice: "It can hibernate after HibernateTicks, and responses needn't wake it: see CanHibernate, " +
-			"hibernateLeader and Wakes.",
+			"hibernateLeader and IsWokenBy.",
 	}.Count(t, int(leader.Core.Stats().PeerTicks-before))
 }
 
@@ -98,7 +98,7 @@ func TestBudgetOfHarmlessMessages(t *testing.T) {
 		Max:       0,
 		Reference: 0,
 		Limit:     0,
-		Advice:    "A late response and a refused message needn't wake a peer: see Wakes.",
+		Advice:    "A late response and a refused message needn't wake a peer: see IsWokenBy.",
 	}.Count(t, awake(c.Stores...))
 }
 
