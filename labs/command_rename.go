@@ -22,7 +22,8 @@ raft.raftLog.push. If the method implements an interface, then that interface an
 implementations change too.
 
 Nothing is written if the code would not compile. If other things have the same name, a page may not
-say which one it means. The command lists those places, and leaves them to you.`,
+say which one it means. And a name such as push may be a word of English. The command lists those
+places, and leaves them to you.`,
 		Example: "  go run ./labs rename raftLog.push add",
 		RunE:    runRename,
 	})

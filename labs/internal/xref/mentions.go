@@ -114,7 +114,12 @@ func (r *renamer) decide(m mention) verdict {
 		return r.agree([]use{{function: declaration}})
 	}
 
+	// The mention looks like a word of English. But comments also name functions without any mark,
+	// so a person must read it if its text is about the function's package.
 	if !r.isCode(m) {
+		if r.agree(r.usesIn(r.subjects(m))) == yes {
+			return undecided
+		}
 		return no
 	}
 	if r.agree(r.uses) == yes {

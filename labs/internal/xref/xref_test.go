@@ -151,6 +151,12 @@ func TestAmbiguousMentionIsListedAndLeftAlone(t *testing.T) {
 	assert.Contains(t, texts["labs/handouts/1a.md"], "Mind `last`.")
 }
 
+func TestUnmarkedWordNearTheFunctionIsListed(t *testing.T) {
+	renaming, _ := rename(t, "Sum", "Total")
+	assert.Equal(t, []string{`labs/tests/1a/sum_test.go:3: const message = "Sum must not call countEntries"`},
+		renaming.Undecided)
+}
+
 func TestEntryPointIsRenamedInTheTableAndInNestedModules(t *testing.T) {
 	_, texts := rename(t, "Sum", "Total")
 	assert.Contains(t, texts["app/app.go"], "log.Total")
