@@ -88,7 +88,7 @@ func (r *raft) maybeSendTimeoutNow(p *progress) {
 //
 // You may assume that this node is the leader.
 //
-// First add one to r.leader.transferElapsed. Then abort the transfer if
+// First add one to r.leader.transferElapsed. Then abort the transfer (abortTransfer) if
 // transferElapsed >= Config.ElectionTicks.
 func (r *raft) tickTransfer() {
 	r.leader.transferElapsed++

@@ -96,12 +96,12 @@ func (it *Iterator) Close() error {
 
 // Scan returns the pairs of the range that options describes, at most options.Limit pairs. Whenever
 // Scan returns an error, it returns no pairs. The steps are, in this order:
-//  1. Open an [Iterator]. If that fails, return the error.
-//  2. Pass each pair of the iterator to [result.add], until the range ends or you have
-//     options.Limit pairs. A locked key counts as a pair, with a KeyIsLockedError in Pair.Err. It
-//     doesn't end the scan, so that the client learns of many locks at once. If [result.add] fails,
-//     Scan fails with that error. This happens if the result becomes too large, or if Pair.Err is
-//     an error other than KeyIsLockedError.
+//  1. Open an [Iterator] with the arguments of Scan (NewIterator). If that fails, return the error.
+//  2. Collect the iterator's pairs in a value of the given type result ([result.add]), until the
+//     range ends or you have options.Limit pairs. A locked key counts as a pair, with a
+//     KeyIsLockedError in Pair.Err. It doesn't end the scan, so that the client learns of many
+//     locks at once. If [result.add] fails, Scan fails with that error. This happens if the result
+//     becomes too large, or if Pair.Err is an error other than KeyIsLockedError.
 //  3. Call Iterator.Close, also after an error in step 2. If only Close fails, return its error. A
 //     failure in Iterator.Next looks like the end of the range: only Close reports it.
 //

@@ -187,7 +187,8 @@ func (rs *regions) byKey(key []byte) (RegionInfo, bool) {
 }
 
 // previous returns the left neighbour of the region that contains key. The left neighbour is the
-// region whose End is the Start of key's region.
+// region whose End is the Start of key's region. A region with an empty Start is the first region,
+// and has no left neighbour.
 //
 // previous returns false in two cases:
 //   - The view has no region that contains key.

@@ -68,8 +68,9 @@ func (r *Replica) newApplier(w *Work) applier {
 // After the last entry, take two steps:
 //  1. End the last batch of data with finishBatch, even if no entry has changed any data.
 //     finishBatch adds an operation that stores r.applied. Every batch must end with this
-//     operation, so that a crash neither loses nor repeats an entry (R4). When a batch becomes
-//     full, batchFor ends that batch for you.
+//     operation, so that a crash neither loses nor repeats an entry (R4). You don't have to end the
+//     earlier batches: the given helper batchFor, which applyWrite uses, ends each batch that
+//     becomes full.
 //  2. Set r.inProgress.applied to the index of the last entry. Raft learns the applied index from
 //     that field.
 func (r *Replica) apply(entries []raft.Entry, w *Work) error {

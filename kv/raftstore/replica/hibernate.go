@@ -183,7 +183,7 @@ func (r *Replica) IsWokenBy(m *Message) bool {
 // Wake uses three values:
 //   - r.tickedAt is the time of the last tick that the peer got before it hibernated.
 //   - latestTickAt is the time of the store's latest tick.
-//   - silentTicks is the number of ticks since the last message from the leader's store.
+//   - silentTicks is the number of ticks since the last heartbeat of the leader's store.
 //
 // The number of ticks that the peer has missed is:
 //
@@ -191,8 +191,8 @@ func (r *Replica) IsWokenBy(m *Message) bool {
 //
 // Tell raft that n ticks have passed, with SkipTicks(n):
 //   - On a leader, n = missed. With a smaller n the leader would trust an old lease.
-//   - On any other peer, n = min(silentTicks, missed). A follower's timeouts start at the last
-//     message from the leader's store.
+//   - On any other peer, n = min(silentTicks, missed). A follower's timeouts start at that
+//     heartbeat.
 //
 // Example: missed is 100, and silentTicks is 3. A leader skips 100 ticks, and a follower skips 3.
 //

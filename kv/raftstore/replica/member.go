@@ -110,11 +110,11 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 }
 
 // applyConfChange applies the entry e, which changes the region's members. Afterwards raft and
-// a.region have the same members, on every replica. The return value named result is the answer for
-// the proposer. The return value named err stops the store if it is not nil.
+// a.region have the same members, on every replica. There are two return values: result is the
+// answer for the proposer, and err stops the store if it is not nil.
 //
-// First decode e.Data with decodeConfChange. If that fails, return its error as err. In all other
-// cases err is nil. decodeConfChange returns two values:
+// First decode e.Data with decodeConfChange. If that fails, return: err is the error of
+// decodeConfChange. In all other cases err is nil. decodeConfChange returns two values:
 //   - Raft's ConfChange. Its list Changes has one or two elements, or is empty. It is empty if raft
 //     itself has proposed the entry, to end a joint configuration.
 //   - A memberChange. It has the peer to add, change or remove, and the epoch that the region had
@@ -122,10 +122,10 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //
 // Then do these steps in order:
 //  1. If Changes is not empty, compare the ConfVer in the memberChange with a.region's ConfVer. If
-//     they differ, the members have changed since the proposal. Then change nothing, and return an
-//     EpochNotMatchError with a.region as result.
+//     they differ, the members have changed since the proposal. Then change nothing, and return:
+//     result is an EpochNotMatchError that contains a.region.
 //  2. Pass the ConfChange to a.replica.node.ApplyConfChange. If raft refuses it, change nothing,
-//     and return raft's error as result. Otherwise set a.conf to raft's new configuration.
+//     and return: result is raft's error. Otherwise set a.conf to raft's new configuration.
 //  3. If Changes is empty, leave a.region as it is, and skip steps 4 and 5.
 //  4. Add one to a.region's ConfVer.
 //  5. Set a.region.Peers to a copy of the old slice, without the peer named in the memberChange.
@@ -136,7 +136,7 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //     the batch that also gets the applied position (batchFor), so that a crash can't separate the
 //     Record from the position.
 //  7. If a.peer is no longer a member, mark it as removed ([Replica.detectRemoval]).
-//  8. Return nil as result.
+//  8. Return nil for both result and err.
 func (a *applier) applyConfChange(e *raft.Entry) (result, err error) {
 	cc, change, err := decodeConfChange(e.Data)
 	if err != nil {

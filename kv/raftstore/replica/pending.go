@@ -68,7 +68,7 @@ func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 //  2. p.index > upTo.Index and p.term < upTo.Term. Answer p with a region.StaleCommandError, and
 //     remove p from the queue. Terms never fall along the log, so p's entry can't follow the
 //     snapshot's last entry: p is lost.
-//  3. Otherwise keep p in the queue.
+//  3. Otherwise keep p in the queue. Entries that the peer applies later will decide p's answer.
 //
 // Example: upTo has index 10 and term 4. The proposal (index 9, term 3) is undetermined, (12, 3) is
 // lost, and (12, 4) keeps waiting.

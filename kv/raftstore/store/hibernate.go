@@ -134,9 +134,9 @@ func (s *Store) wakeFollowers(storeID uint64) {
 //  2. If msg.Incarnation differs from rec.incarnation, the sender has restarted, and its peers are
 //     no longer leaders. In that case, wake ([Store.wake]) each hibernating peer of s whose field
 //     leaderStore is the sender's ID. Wake no other peer.
-//  3. In every case, set rec.silent to 0. That field counts the ticks without a message from the
-//     sender. Do this last, because wake reads rec.silent: the timeouts of a woken peer must count
-//     from the sender's last message before the sender restarted.
+//  3. In every case, set rec.silent to 0. That field counts the ticks without a heartbeat or a last
+//     append from the sender. Do this last, because wake reads rec.silent: the timeouts of a woken
+//     peer must count from the sender's last message before the sender restarted.
 //
 // You don't have to update rec.incarnation. Given code does that after each last append that makes
 // a follower hibernate.
