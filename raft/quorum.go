@@ -32,7 +32,7 @@ func majorityValue(values, voters []uint64, value func(id uint64) uint64) uint64
 //
 // A quorum has a majority of c.voters. In a joint configuration the quorum also has a majority of
 // c.outgoing, the list of the old voters. A majority of n nodes is n/2+1 nodes. If one of the two
-// lists is empty, only the other list counts.
+// lists is empty, only the other list counts. If both are empty, the result doesn't matter.
 //
 // Example: the voters have the values 9, 7 and 4. Two of the three have reached 7, so the result is
 // 7. Now add outgoing voters with the values 9, 5 and 2. Their majority has reached only 5, so the

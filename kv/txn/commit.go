@@ -41,8 +41,8 @@ func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*eng
 // "This transaction" is the one that began at startTS. If reader fails, return its error.
 //
 // First check the key's lock. In these cases, leave batch unchanged. The first that fits applies:
-//  1. The key has no lock of this transaction, and this transaction is committed on the key: return
-//     nil. This client or another client has sent the commit before.
+//  1. The key has no lock of this transaction, and this transaction is committed on the key
+//     (Reader.Outcome): return nil. This client or another client has sent the commit before.
 //  2. The key has no lock of this transaction: return TxnLockNotFoundError.
 //  3. commitTS < lock.MinCommitTS: return CommitTSExpiredError. A commit below MinCommitTS would
 //     change what a reader has seen.

@@ -55,7 +55,8 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 // rollbackKey adds the rollback of userKey to batch. "This transaction" is the one that began at
 // startTS. If reader fails, return its error.
 //
-// In two cases this transaction has already ended on the key, and batch stays unchanged:
+// In two cases this transaction has already ended on the key (Reader.Outcome), and batch stays
+// unchanged:
 //   - It is committed on the key: return CommittedError.
 //   - It is rolled back on the key: return nil.
 //

@@ -55,19 +55,25 @@ func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterato
 	return &Iterator{scanner: scanner, reader: mvcc.NewReader(snap), read: read, keyOnly: options.KeyOnly}, nil
 }
 
-// Next returns the next pair of the scan. It treats each key as the function [Get] does.
-// Whenever Next returns a pair, even a pair with an error, ok is true.
+// Next returns the next pair of the scan. It treats each key as the function [Get] does. Whenever
+// Next returns a pair, even a pair with an error, ok is true.
 //
 // Take an entry from the iterator's scanner. If there is none, return ok = false. The range has
 // ended, or the scanner has failed. The caller gets the scanner's error from Close.
 //
 // Pair.Key is the user's key, so decode the entry's key. The first case that fits applies:
 //  1. The key doesn't decode: the pair has that error in Pair.Err.
-//  2. The entry has a lock that blocks the read (blockedBy): call valueOfLock. If the call returns
-//     an error, such as a KeyIsLockedError, the pair has the key, and that error in Pair.Err. If it
-//     finds a value, the pair has the key and that value. If it finds no value, skip the entry.
+//  2. The entry has a lock that blocks the read (blockedBy): the given helper valueOfLock decides,
+//     as described below.
 //  3. The entry has a value (Entry.Found): the pair has the key and that value.
 //  4. Otherwise skip the entry.
+//
+// Usually valueOfLock returns a KeyIsLockedError. But the client can know that the lock's
+// transaction is committed (Read.Committed). Then valueOfLock returns what the transaction has
+// written. So there are three results:
+//   - An error: the pair has the key, and that error in Pair.Err.
+//   - A value: the pair has the key and that value.
+//   - No value, because the transaction has deleted the key: skip the entry.
 //
 // After a skipped entry, take the next one. Before you return a pair, set Pair.Value to nil if the
 // scan's options have KeyOnly set.

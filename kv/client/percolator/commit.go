@@ -159,9 +159,9 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // rollback. It leaves in c.rest the keys that are perhaps locked. The given method Finish later
 // commits or rolls back these keys, unless the outcome is unknown.
 //
-// A "fast commit" needs no second phase. There are two kinds: c.async says whether to try an async
-// commit, and c.onePhase says whether to try a commit in one phase. Both fields can be true. If
-// both are false, you can skip each step below that needs one of them to be true.
+// Two kinds of commit need no second phase. c.async says whether to try an async commit, and
+// becomes false if a store refuses that. c.onePhase says whether to try a commit in one phase, and
+// never changes. Both fields can be true at the same time.
 //
 // # Before the first phase
 //
@@ -174,8 +174,8 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // Prewrite in attempts, which count from 0. The first attempt sends all of c.mutations. Each
 // attempt has three steps.
 //
-// Step 1: send. Build the request anew with [commit.request], because it depends on c.minCommitTS,
-// c.async and c.onePhase. Send it with Cluster.Prewrite, which returns an answer and an error.
+// Step 1: send. Build the request anew with [commit.request], because c.minCommitTS and c.async can
+// have changed. Send it with Cluster.Prewrite, which returns an answer and an error.
 //
 // Step 2: record the answer, even if the error is not nil. If the answer's field Unanswered is
 // true, set c.unanswered to true, and never reset it. It means that a request got no response, so a
@@ -204,7 +204,7 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // Call its error err. A late copy of a request can still commit the transaction if all three
 // conditions hold:
 //   - c.unanswered is true.
-//   - At least one of c.async and c.onePhase is true now.
+//   - c.async is still true, or c.onePhase is true.
 //   - isRefusal(err) is false. That helper recognizes the errors that would also make every late
 //     copy fail.
 //

@@ -196,8 +196,8 @@ func (r *Replica) IsWokenBy(m *Message) bool {
 //
 // Example: missed is 100, and silentTicks is 3. A leader skips 100 ticks, and a follower skips 3.
 //
-// Afterwards r.tickedAt is latestTickAt, and both r.idle.ticks and r.idle.incarnation are 0.
-// Without an incarnation, a leader's appends no longer tell the followers to hibernate.
+// Afterwards r.tickedAt is latestTickAt, and both r.idle.ticks and r.idle.incarnation are 0. While
+// r.idle.incarnation is not 0, each append of a leader tells the followers to hibernate.
 func (r *Replica) Wake(latestTickAt time.Duration, silentTicks int) {
 	missed := int((latestTickAt - r.tickedAt) / r.cfg.TickInterval)
 	if !r.node.IsLeader() {

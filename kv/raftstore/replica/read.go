@@ -54,16 +54,16 @@ func (r *Replica) Read(id uint64, rc *RequestContext) error {
 // requestReadIndex asks raft for one read index for all reads in r.reads.queued. The function runs
 // in each turn, and does nothing if no read is queued.
 //
-// If the call of RawNode.ReadIndex succeeds, move the queued reads to r.reads.requested, as one new
-// batch:
-//   - Never add the reads to an earlier batch. Raft has perhaps chosen the read index of that batch
-//     before these reads arrived.
-//   - Give the new batch a number that no earlier batch had, and pass that number to
-//     RawNode.ReadIndex. r.reads.number is the last number that was used. Raft's answer carries the
-//     number, so a late answer can't confirm the wrong batch.
+// Each request needs a number that no earlier request had. Raft's answer carries the number, so a
+// late answer can't confirm the wrong reads. r.reads.number is the last number that was used:
+// increase it, and pass the new value to RawNode.ReadIndex.
 //
-// If RawNode.ReadIndex returns an error, this peer is no longer the leader. The reads then stay in
-// r.reads.queued. Given code (handleRoleChange) refuses them in the next turn.
+// There are two cases:
+//   - RawNode.ReadIndex succeeds. Move the queued reads to r.reads.requested, as one new batch with
+//     the new number. Never add the reads to an earlier batch: raft has perhaps chosen the read
+//     index of that batch before these reads arrived.
+//   - RawNode.ReadIndex returns an error, because this peer is no longer the leader. The reads stay
+//     in r.reads.queued. Given code (handleRoleChange) refuses them in the next turn.
 func (r *Replica) requestReadIndex() {
 	q := &r.reads
 	if len(q.queued) == 0 {

@@ -19,7 +19,7 @@ import (
 //   - Store the present view ([Replica.view]) in r.next.
 //   - If r.next differs from r.published (sameView reports false), add r.next to w.Views.
 //   - If r.next.LeaseUntil < r.published.LeaseUntil, the lease has become shorter or is gone. Then
-//     also revoke the published lease (RevokeLease).
+//     also revoke the published lease with RevokeLease, which adds a view to w.Revoked.
 //
 // Adding r.next to w.Views is not enough to end a lease. A turn first publishes w.Revoked, then
 // sends the messages, and only then publishes w.Views. A message can make another peer the leader,

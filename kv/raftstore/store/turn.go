@@ -257,7 +257,7 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 // list below gives the effects of each field, but it is not in that order:
 //   - w.Revoked and w.Views: one Publish for each of the two fields.
 //   - w.Immediate and w.Deferred: pass each of the two fields to [Store.send], which appends the
-//     effect for these messages.
+//     effect for these messages to your list.
 //   - w.Log: one WriteLog with w.Durability. Count the write with countLogWrite. An empty w.Log
 //     gets no WriteLog, even if w.Durability asks for a sync.
 //   - w.Data: one WriteData for each batch. Count each write in stats.DataWrites.

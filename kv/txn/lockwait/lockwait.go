@@ -152,7 +152,8 @@ func (q *Queue) Locked(key []byte, startTS uint64) {
 // Afterwards:
 //   - The chosen request is still in the queue.
 //   - key is reserved for the transaction of the chosen request.
-//   - That transaction is the key's holder, so the other requests for key now wait for it.
+//   - That transaction is the key's holder, so the requests of other transactions for key now wait
+//     for it.
 func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
 	l := q.keys[string(key)]
 	if l == nil {
