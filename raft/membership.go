@@ -132,7 +132,8 @@ func (c *membership) members() []uint64 {
 //   - Two or more ids differ between c.voters and the new voters. An old and a new majority could
 //     then have no node in common. Each added voter and each removed voter counts, so {1, 2, 3} and
 //     {1, 2, 4} differ in two ids.
-//   - cc.Transition is not ConfChangeAuto.
+//   - cc.Transition asks for a joint configuration: it is ConfChangeJointImplicit or
+//     ConfChangeJointExplicit.
 //
 // In a joint result:
 //   - voters has the new voters, and outgoing has the old voters, c.voters.
@@ -243,9 +244,9 @@ func symmetricDifference(a, b []uint64) int {
 //
 // You may assume that the leader has not yet appended the empty entry with which its term begins.
 //
-// The result is the highest index at which the log could have a configuration change. Don't search
-// the log. Instead treat every entry, committed or not, as a possible change from an earlier
-// leader. The new leader must wait for such a change, because two changes in progress would allow
+// A new leader doesn't search its log for configuration changes. It treats every entry of the log,
+// committed or not, as a possible change from an earlier leader. The result is the highest index of
+// a possible change. The new leader must wait for it, because two changes in progress would allow
 // two leaders.
 func (r *raft) assumedConfIndex() uint64 { return r.log.last() }
 

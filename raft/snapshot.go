@@ -68,7 +68,8 @@ func (m *Message) checkSnapshot() error {
 //
 // You may assume that m comes from the leader of r.term, and that the snapshot is valid.
 //
-// Let meta be m.Snapshot.Metadata. The first case that fits applies:
+// Let meta be m.Snapshot.Metadata. The first case that fits applies. Each case ends with the answer
+// that the last paragraph describes.
 //  1. meta.Index <= r.log.committed. The snapshot has nothing new, so change no state.
 //  2. The log has an entry with meta.Index and meta.Term ([raftLog.matches]). Raise the commit
 //     index to meta.Index. Keep all entries, because the follower has perhaps acknowledged the

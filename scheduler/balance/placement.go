@@ -18,9 +18,9 @@ const tolerance = 0.02
 // needs most, or nil. Operators must not undo each other: if nothing else changes in the cluster, a
 // time must come when no region needs an operator.
 //
-// The receiver is named "all". It has what the balancer knows about the stores. The argument named
-// "settled" is false for a minute after an administrator has changed r by hand, and check must not
-// undo that change.
+// The receiver is named "all". It has what the balancer knows about the stores. The argument
+// settled is false for a minute after an administrator has changed r by hand. During that time
+// check only repairs r, and doesn't balance it.
 //
 // First return nil if r's leader has sent no heartbeat yet (r.Term is 0), or if the leader's store
 // doesn't respond. Only a leader can execute an operator.
@@ -46,8 +46,9 @@ const tolerance = 0.02
 //   - The store has no replica of r.
 //   - The store is receiving few replicas now: its field adding is < all.addLimit.
 //
-// Add a replica on the best target, even if settled is false. The best target has the lowest result
-// of [shared], computed with all replicas of r. Between equal results, the lower load decides.
+// If there is no target, return nil. Otherwise add a replica on the best target, even if settled is
+// false. The best target has the lowest result of [shared], computed with all replicas of r.
+// Between equal results, the lower load decides.
 //
 // Need 4: a replica of r can move to a better store. A move takes one replica from its old store to
 // one target. Try each replica with each target, not only with the best target. Compute [shared]
@@ -58,8 +59,8 @@ const tolerance = 0.02
 //     after the move (staysFuller). The old store must respond because a silent store can come
 //     back.
 //
-// If no move is allowed, go on to need 5. Otherwise find the best of the allowed moves. To compare
-// two moves, use the first rule in which they differ:
+// If no move is allowed, r doesn't have this need, so go on to need 5. Otherwise find the best of
+// the allowed moves. To compare two moves, use the first rule in which they differ:
 //  1. A move away from a lost store is better.
 //  2. The move with the greater difference ([shared] of the old store - [shared] of the target) is
 //     better.
@@ -145,12 +146,14 @@ func (all *stores) lacksReplica(peers []*store) bool {
 // has the data.
 //
 // Part 2 moves the leadership, because a leader can't remove itself. The argument source is the
-// store that loses its replica, or nil. If source != nil and r's leader is on the source store,
-// append TransferLeader for the candidate that leads the fewest regions, or return nil if there is
-// no candidate. Each of these stores is a candidate:
+// store that loses its replica, or nil. This part is needed only if source != nil and r's leader is
+// on the source store. These stores can take over the leadership:
 //   - The target store, if target != nil.
 //   - The store of each follower that is ready to lead. A follower is ready if its store responds,
 //     its store is not lost, and its peer id is in neither r.Pending nor r.Down.
+//
+// Among these stores, choose the one that leads the fewest regions, and append TransferLeader for
+// it. If no store can take over, return nil.
 //
 // Part 3 removes a replica. If source != nil, append Remove for the source store.
 func (all *stores) operator(r *cluster.RegionInfo, reason string, source, target *store) *Operator {

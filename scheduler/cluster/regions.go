@@ -44,8 +44,8 @@ func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads
 //
 // Last, replace the old record and the overlapped regions by info, in three places:
 //   - In rs.byID.
-//   - In rs.ordered. If info has the same range as the old record, the elements of rs.ordered
-//     should not move. Most heartbeats are of this kind, so they should be cheap.
+//   - In rs.ordered. If info has the same range as the old record, overwrite that element in place.
+//     Most heartbeats are of this kind, and a deletion and an insertion would be slow.
 //   - In rs.loads: subtract what is replaced, and add info. Every peer, even a learner, counts for
 //     the Load of its store.
 func (rs *regions) update(info RegionInfo) (HeartbeatResult, error) {

@@ -84,9 +84,9 @@ func (r *Replica) CompactableBytes() uint64 {
 //  2. In this log, the entry at cmd.Index has the term cmd.Term (TermOf). If TermOf fails, return
 //     its error.
 //
-// If both hold, set r.compact.target to cmd.Index. Also reduce r.compact.bytes, the estimated size
-// of the entries after the target, in the same proportion as the number of these entries. Let last
-// be the last index of the log:
+// If both hold, set r.compact.target to cmd.Index. r.compact.bytes estimates the size of the
+// entries after the target. There are fewer such entries now, so reduce the estimate. With last as
+// the last index of the log:
 //
 //	new bytes = old bytes * (last - new target) / (last - old target)
 //

@@ -135,22 +135,21 @@ func checkHeader(header *snapshot.Header) error {
 }
 
 // acceptSnapshot begins the installation of the snapshot that raft has accepted, and discards all
-// other received snapshots. The argument accepted is that snapshot, or nil if raft has accepted
-// none.
+// other received snapshots. The pointer accepted is nil if raft has accepted no snapshot.
 //
-// First go through r.install.received, the snapshots that have arrived since the last turn. The
-// first case that fits applies to each element:
-//  1. The argument accepted is nil. Discard the element: add its File to w.Discards.
-//  2. The element's File differs from accepted.Data, which is the name of a file. Discard the
-//     element in the same way.
-//  3. Otherwise the element is the accepted snapshot. Call it s.
+// r.install.received has the snapshots that have arrived since the last turn. If accepted != nil,
+// you may assume that one element has File == string(accepted.Data): on the receiving side, Data is
+// the name of the snapshot's file. Call that element s.
 //
-// Then empty r.install.received. If the argument accepted is nil, return nil. Otherwise begin the
-// installation of s, with these steps in order:
+// Discard every element other than s: add its File to w.Discards. If accepted == nil, there is no
+// s, so discard all elements. Afterwards r.install.received is empty.
+//
+// If there is an s, begin its installation, with these steps in order:
 //  1. Encode s.Header (snapshot.EncodeHeader). If that fails, return the error.
 //  2. Make sure that the region has a log (ensureLogExists).
 //  3. Add the install record, with s.File and the encoded header, to w.Log (Batch.Install). Once
-//     w.Log is written, a restart finds the snapshot instead of the old log.
+//     w.Log is written, a restart finds the snapshot instead of the old log. Replica.persist asks
+//     for the sync of that write.
 //  4. Call r.proposals.snapshotAccepted with s.Header.Position. That call answers the waiting
 //     proposals whose entries this peer will now never apply.
 //  5. Pass s to [Replica.adopt], which sets r.install.current and gives the replica the snapshot's
@@ -200,9 +199,8 @@ func (r *Replica) adopt(in *Install) {
 // startInstall asks the store to install the snapshot r.install.current. It runs in each turn. If
 // r.install.startPending is false, nothing happens. Otherwise:
 //   - Set r.install.startPending to false, so that each installation starts only once.
-//   - Increase the counter r.install.started by one. Readers use the counter to detect an
-//     installation. An engine snapshot from the time of an installation can have a mix of old and
-//     new data.
+//   - Increase the counter r.install.started by one. The code that serves reads uses the counter to
+//     notice an installation, during which the data store has a mix of old and new data.
 //   - Append a copy of r.install.current to w.Installs. In the copy, the field Records is a new
 //     batch.
 //

@@ -130,8 +130,8 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //  4. Add one to a.region's ConfVer.
 //  5. Set a.region.Peers to a copy of the old slice, without the peer named in the memberChange.
 //     Then append that peer, unless Changes[0] removes it. Don't modify the old slice, because
-//     copies of the region share it. Ignore Changes[1]: you may assume that it only turns a voter
-//     into a learner (joint.go).
+//     copies of the region share it. You may assume that Changes[1], if it exists, only turns a
+//     voter into a learner. That doesn't change a.region.Peers.
 //  6. Write the Record of this store's peer, a.peer, with a.conf and a.region as they are now. Use
 //     the batch that also gets the applied position (batchFor), so that a crash can't separate the
 //     Record from the position.

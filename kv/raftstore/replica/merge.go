@@ -266,16 +266,14 @@ func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 // PrepareMerge. The argument index is the index of the PrepareMerge. The target's peer on this
 // store calls readyToMerge again and again until the result is true.
 //
-// You may assume that the entries up to index-1 are in this peer's log and are committed: the
-// target's CommitMerge proves both. Don't rely on the entry at index itself. On this peer that
+// If the peer is not Initialized, or is installing a snapshot, change nothing, and return false.
+//
+// Otherwise you may assume that the entries up to index-1 are in this peer's log and are committed:
+// the target's CommitMerge proves both. Don't rely on the entry at index itself. On this peer that
 // entry can be missing, or can be something other than the PrepareMerge.
 //
-// The first case that fits applies:
-//  1. The peer is not Initialized. Change nothing, and return false.
-//  2. The peer is installing a snapshot. Change nothing, and return false.
-//  3. Otherwise tell raft that the entries up to index-1 are committed (CommitTo), because the
-//     source perhaps has no leader that could tell it. Then report whether the applied index is at
-//     least index-1.
+// Tell raft that the entries up to index-1 are committed (CommitTo), because the source perhaps has
+// no leader that could tell it. Then report whether the applied index is at least index-1.
 func (r *Replica) readyToMerge(index uint64) bool {
 	if r.installing() || !r.Initialized() {
 		return false

@@ -197,8 +197,8 @@ func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []regi
 //     13 becomes the learner 23.
 //  2. Collect two writes: its record with that ConfState (PutRecord), and InitialPosition as its
 //     applied position (PutApplied).
-//  3. Add a NewRegion to a.w.Created, so that the store runs the peer. Set Campaign if a.peer is
-//     the leader of the old region.
+//  3. Add an element with that record to a.w.Created, so that the store runs the peer. Set the
+//     element's field Campaign if a.peer is the leader of the old region.
 //
 // Part 4: finish the split, with these steps:
 //  1. Ask batchFor for a batch with enough room for all collected writes and deletions, and put

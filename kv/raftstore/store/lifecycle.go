@@ -19,7 +19,8 @@ import (
 
 // targetPeer returns the peer on this store that handles msg, and creates that peer if necessary. A
 // removed peer is never created again, because that peer could vote a second time in a term. If
-// targetPeer returns a [refusal] as its error, the sender will repeat the message.
+// targetPeer returns a [refusal] as its error, the store drops the message. That is safe, because
+// raft repeats what it still needs.
 //
 // First call checkAddress, and return its error if there is one. The rest depends on whether the
 // region msg.RegionID has a peer on this store.
@@ -28,8 +29,8 @@ import (
 // one. msg proves the replacement if all these conditions hold:
 //   - msg can create a peer (isInitialMessage).
 //   - msg.To.ID is higher than the id of the existing peer.
-//   - The existing peer is marked as removed, or msg.Epoch.ConfVer is higher than the ConfVer of
-//     the existing peer's region, or both.
+//   - The existing peer is out of date. That means that it is marked as removed, or that
+//     msg.Epoch.ConfVer is higher than the ConfVer that this peer knows.
 //
 // With this proof, remove the existing peer (removeStale), and return a refusal with the reason
 // StalePeer. Without the proof, return the existing peer, even if msg.To.ID is not its id. The peer

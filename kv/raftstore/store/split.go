@@ -105,12 +105,13 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 //   - Otherwise hard is state.Hard. For a region without a log, its term and its vote are 0.
 //
 // state.Last, the position of the log's last entry, decides whether to write anything:
-//   - state.Last is not zero. Write nothing. The store is applying the split a second time, after a
-//     crash, and other peers rely on the entries of the existing log.
-//   - state.Last is zero. Add the creation of the log to w.Log (Batch.Create), even if the region
-//     already has an empty log. The log starts at replica.InitialPosition. Its hard state has
-//     hard.Term, hard.Vote, and the commit index replica.InitialPosition.Index. Also set
-//     w.Durability to engine.Synced, so that a crash can't leave the region's record without a log.
+//   - state.Last is not zero. Write nothing, because the split has created the log already. The
+//     store is applying the split a second time, after a crash, and other peers rely on that log.
+//   - state.Last is zero. So far the store has at most a term and a vote for the region. Add the
+//     creation of the log to w.Log (Batch.Create). The log starts at replica.InitialPosition. Its
+//     hard state has hard.Term, hard.Vote, and the commit index replica.InitialPosition.Index. Also
+//     set w.Durability to engine.Synced, so that a crash can't leave the region's record without a
+//     log.
 //
 // In both cases, return hard.Term.
 func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err error) {
@@ -145,8 +146,8 @@ func (s *Store) runCreated() {
 	}
 }
 
-// runPeer starts this store's peer of the new region c. A split has created that region in the last
-// turn.
+// runPeer starts this store's peer of the new region c. In the previous turn, the store has applied
+// the split that creates this region.
 //
 // You may assume that the region's record and log are written.
 //

@@ -39,9 +39,10 @@ func (s *Store) requestDataSync(p *peer) {
 //
 // You may assume that the sync runs after the data writes of this turn.
 //
-// In two cases startDataSync returns that list unchanged:
+// In two cases no sync begins, and startDataSync returns effects unchanged:
 //   - A sync is already running.
-//   - No peer waits, and the store itself needs no sync (changesNeedSync is false).
+//   - No peer waits, and changesNeedSync is false. That helper is for project 3, where the store
+//     also needs a sync after it has destroyed a peer.
 //
 // Otherwise one sync begins, for all waiting peers:
 //   - Increase s.syncing.token by one. The token is the number that identifies this sync.
