@@ -8,8 +8,8 @@ import "fmt"
 // maybeSendProposal decides whether the leader sends a new proposal at once. It runs after the
 // leader has appended the proposal to its log.
 //   - If Config.EagerAppend is set, build the appends at once (sendAppends).
-//   - Otherwise send nothing. The next Ready builds one append for each follower, and all proposals
-//     since the last Ready share that append.
+//   - Otherwise send nothing. The next Ready builds one append for each follower whose window has
+//     room, and all proposals since the last Ready share that append.
 func (r *raft) maybeSendProposal() {
 	if r.cfg.EagerAppend {
 		_ = r.sendAppends() // the entry is appended; Ready repeats a read that fails here, and returns its error

@@ -75,7 +75,7 @@ func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.
 //     index and the term of this node's last entry.
 //   - The requests must leave only after the write to disk (sendDeferred), because a crash must not
 //     undo the candidate's own vote.
-//   - The node counts as having granted its own request.
+//   - r.candidate has one grant already: the node's own.
 //
 // If this node is the only voter, its own grant is a quorum, and the node wins within this call. A
 // candidate then becomes the leader. A pre-candidate first becomes a candidate in the next term,
@@ -142,20 +142,22 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 //   - The candidate's last entry has a higher term: m.LogTerm > r.log.lastTerm.
 //   - The terms are equal, and the candidate's log is at least as long: m.Index >= r.log.last().
 //
-// For a MsgPreVote, change no state. You may assume that m.Term >= r.term. Grant the request if all
-// these conditions hold, and otherwise reject it:
+// For a MsgPreVote, change no state. m.Term is the term that the sender would like to begin, so the
+// sender is still in m.Term-1. You may assume that m.Term >= r.term. Grant the request if all these
+// conditions hold, and otherwise reject it:
 //   - The candidate's log is up to date.
 //   - m.Term > r.term.
 //   - heardFromLeader reports false: this node knows of no leader that is alive.
 //
 // Answer with a MsgPreVoteResp (sendDeferred). Its Term depends on the decision:
 //   - For a grant, Term is m.Term.
-//   - For a rejection, Term is max(r.term, m.Term-1). The candidate is still in the term m.Term-1,
-//     and would ignore a response with a lower term. Example: m.Term is 6. If r.term is 8, the
-//     rejection has Term 8. If r.term is 3, the rejection has Term 5.
+//   - For a rejection, Term is max(r.term, m.Term-1). The sender would ignore a response with a
+//     term below its own. Example: m.Term is 6. If r.term is 6, the rejection has Term 6. If r.term
+//     is 3, the rejection has Term 5.
 //
-// For a MsgVote, you may assume that m.Term == r.term. A node has one vote per term, r.vote, so
-// that a term has at most one leader (§5.2). The first case that fits applies:
+// For a MsgVote, you may assume that m.Term == r.term: given code refuses requests of earlier
+// terms. A node has one vote per term, r.vote, so that a term has at most one leader (§5.2). The
+// first case that fits applies:
 //  1. The candidate's log is not up to date: reject.
 //  2. This node has voted for m.From: grant again. The first response was perhaps lost.
 //  3. This node has voted for another node, or for itself: reject.
@@ -164,8 +166,9 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 //     candidate can't win anyway.
 //
 // Only if you grant the MsgVote, set r.vote to m.From, and set r.electionElapsed to 0 to restart
-// the election timer. After a grant or a rejection, answer with a MsgVoteResp. Use sendDeferred,
-// which waits for the write to disk: a crash must not undo a vote.
+// the election timer. You don't have to draw a new timeout. After a grant or a rejection, answer
+// with a MsgVoteResp. Use sendDeferred, which waits for the write to disk: a crash must not undo a
+// vote.
 func (r *raft) handleVote(m *Message) {
 	grant := r.log.upToDate(m.Index, m.LogTerm)
 	if m.Type == MsgPreVote {
@@ -206,9 +209,10 @@ func (r *raft) hasPriority(m *Message) bool {
 }
 
 // handleVoteResp counts m, the response to a request for a vote or a pre-vote. Responses can arrive
-// late or twice. m belongs to the present campaign in each of these three cases:
+// late or twice. m counts for the present campaign in each of these three cases:
 //   - This node is a candidate, m is a MsgVoteResp, and m.Term == r.term.
-//   - This node is a pre-candidate, and m is a MsgPreVoteResp with Reject = true.
+//   - This node is a pre-candidate, and m is a MsgPreVoteResp with Reject = true. Don't check
+//     m.Term here: the term of a rejection doesn't tell which campaign it answers.
 //   - This node is a pre-candidate, m is a MsgPreVoteResp with Reject = false, and
 //     m.Term == r.term+1.
 //

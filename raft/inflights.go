@@ -42,8 +42,8 @@ func (w *inflights) full() bool {
 // every append in flight.
 //
 // The slice w.ring stores the appends in flight. Let w.ring grow only when it needs more room: its
-// size must be in proportion to w.count. Don't allocate room for w.maxCount appends at the start,
-// because most Raft groups are idle.
+// size must be in proportion to the highest w.count so far. Don't allocate room for w.maxCount
+// appends at the start, because most Raft groups are idle.
 func (w *inflights) add(lastIndex, size uint64) {
 	if w.count == len(w.ring) {
 		w.grow()

@@ -7,8 +7,8 @@ package raft
 // send fills in two fields of m, and then adds m to outbox.immediate. Messages in that list are
 // allowed to leave before this node's state is durable.
 //   - Set m.From to r.id.
-//   - If messages of m.Type have no term (isTermless), leave m.Term unchanged. Otherwise set m.Term
-//     to r.term if m.Term is 0.
+//   - If m.Term is 0 and messages of m.Type need a term (isTermless is false), set m.Term to
+//     r.term. Otherwise leave m.Term unchanged.
 func (r *raft) send(m Message) {
 	m.From = r.id
 	if !m.Type.isTermless() && m.Term == 0 {
@@ -46,7 +46,7 @@ func (rd *Ready) Deferred() []Message { return rd.Messages[rd.immediate:] }
 //	match = the index of the last durable entry (see the invariant U1 in unstable.go)
 //	next  = match + 1
 //
-// Entries that now have a quorum are committed (maybeCommit).
+// Entries that now have a quorum are committed (maybeCommit, which counts only voters).
 func (r *raft) persisted() {
 	if r.role != StateLeader {
 		return

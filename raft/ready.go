@@ -127,11 +127,13 @@ func (r *raft) outputDue() bool {
 //     state in rn.lastHard.
 //   - ReadStates: the read states in the outbox. Remove them from the outbox.
 //   - Messages: the list outbox.immediate, followed by the list outbox.deferred. Empty both lists.
-//   - Ready.immediate: how many messages at the start of Messages can leave before the write to
-//     disk. Normally this is the number of messages that came from outbox.immediate. Use 0 instead
-//     if Config.SequentialAppend is set. Also use 0 if the node's term is not on disk yet
-//     (durableTerm != term): if messages left now, the node could lead the same term a second time
-//     after a crash.
+//
+// The result also has a private field, immediate. That number says how many messages at the start
+// of Messages can leave before the write to disk. The first case that fits gives the number:
+//  1. Config.SequentialAppend is set: 0.
+//  2. The node's term is not on disk yet (durableTerm != term): 0. If messages left now, the node
+//     could lead the same term a second time after a crash.
+//  3. Otherwise: the number of messages that came from outbox.immediate.
 //
 // Last, add one record to log.writes. The record says what the caller will write for this Ready,
 // and the comments of its type explain each field. The node's state can change during the write, so
@@ -277,10 +279,9 @@ func (u *unstable) takeSnapshot() *Snapshot {
 //  2. Record that the caller is allowed to call Ready again.
 //  3. If Config.AsyncStorage is set, return.
 //  4. Record that the write of the last Ready is durable (persistedTo).
-//  5. If log.snapshot is nil now, record that the entries up to log.applying are applied
-//     (appliedTo). If log.snapshot is not nil, a new snapshot has arrived between Ready and
-//     Advance. In that case log.applying is already the index of that snapshot, but the caller has
-//     not applied the snapshot yet.
+//  5. If log.snapshot is not nil, return. Step 4 has cleared the snapshot of the last Ready, so
+//     this is a newer snapshot, which the caller has not applied yet.
+//  6. Record that the entries up to log.applying are applied (appliedTo).
 func (rn *RawNode) Advance() {
 	if !rn.outstanding {
 		panic(ErrAdvanceWithoutReady)

@@ -73,7 +73,7 @@ func (r *raft) sendAppends() error {
 // that follower. sendAppend reads from the log, sends the message, and records in p what was sent.
 //
 // You may assume that this node is the leader, and that the caller has decided to send an append
-// now.
+// now. So p.state is not ProgressSnapshot.
 //
 // First read two things from the log:
 //   - The term of entry p.next-1.
@@ -277,16 +277,16 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 // You may assume that this node is the leader of m.Term.
 //
 // An acknowledgement (m.Reject is false) proves that the two logs are equal up to m.Index. Take
-// these steps in order:
+// these steps in order. Each step uses the values that the earlier steps have set.
 //  1. Set p.match = max(p.match, m.Index). If p.match has risen, try to commit more entries
 //     (maybeCommit).
-//  2. Set p.next = max(p.next, p.match+1), with the new p.match.
+//  2. Set p.next = max(p.next, p.match+1).
 //  3. Remove the appends that end at an index <= m.Index from p.inflights (inflights.freeTo). They
 //     are no longer in flight.
-//  4. If p.state is ProgressProbe and m.Index >= p.next-1, with the new p.next, the probe has
-//     succeeded: change to ProgressReplicate ([progress.become]).
-//  5. If p.state is ProgressSnapshot and the new p.match is >= p.pendingSnapshot, change to
-//     ProgressReplicate. p.pendingSnapshot is the index of the snapshot for this follower.
+//  4. If p.state is ProgressProbe and m.Index >= p.next-1, the probe has succeeded: change to
+//     ProgressReplicate ([progress.become]).
+//  5. If p.state is ProgressSnapshot and p.match >= p.pendingSnapshot, change to ProgressReplicate.
+//     p.pendingSnapshot is the index of the snapshot for this follower.
 //
 // A rejection (m.Reject is true) says that the follower lacks the leader's entry m.Index. If one of
 // these conditions holds, the rejection is out of date, so change nothing:

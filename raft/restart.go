@@ -5,17 +5,17 @@ import "fmt"
 // Restart: the log state that a node derives from Storage.
 
 // newRaftLog returns the log that storage holds, for a start or a restart. The argument hard is the
-// stored hard state. The argument applied is the index of the last entry that the application has
-// applied.
+// stored hard state. The last argument is the index of the last entry that the application has
+// applied. Call it A.
 //
 // If any read of storage fails, return an error that wraps the error of storage and says which read
 // failed.
 //
-// Let F be storage's FirstIndex, and let L be storage's LastIndex. If hard.Commit > L, or if the
-// argument applied is > L, return ErrBadConfig. No crash can cause such a state.
+// Let F be storage's FirstIndex, and let L be storage's LastIndex. If hard.Commit > L or A > L,
+// return ErrBadConfig. No crash can cause such a state.
 //
-// Let n be the maximum of the argument applied and F-1. The application has the entries up to F-1
-// from the snapshot, and must not apply them again. Set these fields of the result:
+// Let n = max(A, F-1). The application has the entries up to F-1 from the snapshot, and must not
+// apply them again. Set these fields of the result:
 //   - applied and applying: n.
 //   - committed: max(hard.Commit, n). hard.Commit can be lower than n, because the caller doesn't
 //     always sync a new commit index.
@@ -24,8 +24,8 @@ import "fmt"
 //   - The other fields: set them so that the invariants in the comments of the types raftLog and
 //     unstable hold. All entries are durable, so the log's unstable part has no entries.
 //
-// Example: F is 6, the argument applied is 0, and hard.Commit is 3. Then n is 5, and the fields
-// applied, applying and committed are all 5.
+// Example: F is 6, A is 0, and hard.Commit is 3. Then n is 5, and the fields applied, applying and
+// committed are all 5.
 func newRaftLog(storage Storage, hard HardState, applied uint64) (raftLog, error) {
 	first, err := storage.FirstIndex()
 	if err != nil {

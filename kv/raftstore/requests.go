@@ -97,15 +97,16 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 // region of the read. If byLease returns false, the caller passes the read to the store's loop,
 // which serves the read or returns an error.
 //
-// Do these steps in order. The comment of the type replica.View names the methods for the checks.
+// Do these steps in order:
 //  1. Get the region's view from s.views, which has the newest view of each region. If the region
 //     has no view, return false.
-//  2. Check that this view allows the read, and return false if it doesn't. For this check,
-//     contextOf converts rc to the type that the view needs, and [RaftStore.now] returns the
+//  2. Return false unless the view fits the request and has a lease now (View.Serves). For this
+//     check, contextOf converts rc to the type that the view needs, and [RaftStore.now] returns the
 //     present time.
 //  3. Take an engine snapshot. If the engine fails, return false.
-//  4. Get the region's view again, and compare the two views to check that the data is still valid.
-//     If this check fails, close the engine snapshot, and return false.
+//  4. Get the region's view again. A split or an installation can have changed the region's data
+//     since step 1, and View.Unchanged detects that from the two views. If it reports false, close
+//     the engine snapshot, and return false.
 //  5. Return a [regionSnapshot] and true. The regionSnapshot has the engine snapshot, and the
 //     region and the term of the first view.
 func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {

@@ -57,7 +57,7 @@ func (o ScanOptions) bounds() (lower, upper []byte) {
 //     ErrResultTooLarge.
 //   - After the last pair that options.Limit allows, don't move the snapshot's iterator to another
 //     pair.
-//   - Return any error of the snapshot.
+//   - Return any error of the snapshot, and engine.ErrCorrupt if a stored value doesn't decode.
 func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) ([]Pair, error) {
 	lower, upper := options.bounds()
 	if err := checkRange(lower, upper); err != nil {
@@ -99,7 +99,8 @@ func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) (
 // walk closes its iterator before it returns, also after an error. The errors are:
 //   - Any error of visit or of the snapshot.
 //   - The error of the iterator. A failed iterator looks like an iterator at the end of the range.
-//     So check its error when the iterator has no more pairs.
+//     So check its error when the iterator has no more pairs. Both its Err and its Close return
+//     that error.
 //   - engine.ErrCorrupt if a stored value doesn't decode.
 func walk(snap engine.Snapshot, cf engine.CF, lower, upper []byte, reverse bool, now uint64,
 	visit func(key, value []byte) (more bool, err error)) (err error) {

@@ -50,7 +50,7 @@ type Swapped struct {
 // The errors are:
 //   - ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge or ErrBadTTL if swap.Key, swap.Value or
 //     swap.TTL is invalid. Return these errors even if the condition is false.
-//   - Any error of the snapshot.
+//   - Any error of the snapshot, and engine.ErrCorrupt if the stored value doesn't decode.
 func CompareAndSwap(snap engine.Snapshot, cf engine.CF, swap Swap, now uint64) (Swapped, *engine.Batch, error) {
 	batch, err := Put(cf, swap.Key, swap.Value, swap.TTL, now)
 	if err != nil {

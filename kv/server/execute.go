@@ -25,8 +25,7 @@ type evaluator func(snap engine.Snapshot, cf engine.CF) (*engine.Batch, error)
 // the request, which s.storage needs.
 //  1. Find the column family that has the name cfName (engine.ParseCF).
 //  2. Take one snapshot of s.storage.
-//  3. Wrap the snapshot with the given function [limited]. The wrapper ends a long scan when ctx
-//     ends.
+//  3. Wrap the snapshot with the helper [limited]. The wrapper stops a long scan when ctx is done.
 //  4. Call f with the wrapped snapshot and the column family.
 //  5. Close the snapshot, also if f has failed. Ignore the error of Close.
 //

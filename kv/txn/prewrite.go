@@ -124,10 +124,11 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 //     key has a value if its newest put or delete is a put.
 //  7. Otherwise: nil.
 //
-// Then make a struct of the type target for the key. Set target.Mutation, and set target.key to the
-// encoded key. Call the given method [PrewriteRequest.review] with the target, the key's present
-// lock and the provisional verdict, even if that is nil. review sets more fields of the target, and
-// returns the key's final verdict. Keep the target and the final verdict of each key.
+// A struct of the type target collects what step 4 needs to lock one key. Make one for each
+// mutation. Set target.Mutation, and set target.key to the encoded key. Call the given method
+// [PrewriteRequest.review] with the target, the key's present lock and the provisional verdict,
+// even if that is nil. review sets more fields of the target, and returns the key's final verdict.
+// Keep the target and the final verdict of each key.
 //
 // # Step 3: decide whether to go on
 //

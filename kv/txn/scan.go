@@ -63,17 +63,13 @@ func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterato
 //
 // Pair.Key is the user's key, so decode the entry's key. The first case that fits applies:
 //  1. The key doesn't decode: the pair has that error in Pair.Err.
-//  2. The entry has a lock that blocks the read (blockedBy): the given helper valueOfLock decides,
-//     as described below.
+//  2. The entry has a lock that blocks the read (blockedBy): call valueOfLock. Usually it returns a
+//     KeyIsLockedError. After this or any other error, the pair has the key, and the error in
+//     Pair.Err. valueOfLock succeeds only if the client already knows that the lock's transaction
+//     is committed. The pair then has the key and the value that the transaction has written. If
+//     the transaction has deleted the key, skip the entry.
 //  3. The entry has a value (Entry.Found): the pair has the key and that value.
 //  4. Otherwise skip the entry.
-//
-// Usually valueOfLock returns a KeyIsLockedError. But the client can know that the lock's
-// transaction is committed (Read.Committed). Then valueOfLock returns what the transaction has
-// written. So there are three results:
-//   - An error: the pair has the key, and that error in Pair.Err.
-//   - A value: the pair has the key and that value.
-//   - No value, because the transaction has deleted the key: skip the entry.
 //
 // After a skipped entry, take the next one. Before you return a pair, set Pair.Value to nil if the
 // scan's options have KeyOnly set.
@@ -108,8 +104,8 @@ func (it *Iterator) Close() error {
 //     KeyIsLockedError in Pair.Err. It doesn't end the scan, so that the client learns of many
 //     locks at once. If [result.add] fails, Scan fails with that error. This happens if the result
 //     becomes too large, or if Pair.Err is an error other than KeyIsLockedError.
-//  3. Call Iterator.Close, also after an error in step 2. If only Close fails, return its error. A
-//     failure in Iterator.Next looks like the end of the range: only Close reports it.
+//  3. Call Iterator.Close, also after an error in step 2. If only Close fails, return its error. If
+//     the iterator's scanner fails, the range seems to end, and only Close reports the failure.
 //
 // Example: the keys "a" and "d" have values, "b" is deleted, and "c" is locked. With Limit 2, Scan
 // returns "a" with its value, "c" with a KeyIsLockedError, and a nil error.

@@ -89,7 +89,8 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 // req.Primary, decides. If reader fails, return its error.
 //
 // The argument lock is the transaction's lock on req.Primary, or nil if the transaction has none
-// there. It never belongs to another transaction. Exactly one of three sections applies: lock is
+// there. It never belongs to another transaction. The caller, extendedStatus, handles what is
+// special about async commits and pessimistic locks. Exactly one of three sections applies: lock is
 // nil, has expired, or has not expired.
 //
 // # If lock is nil
@@ -119,7 +120,8 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 //  1. req.CallerStartTS is 0: NoAction. The client that asks is a writer.
 //  2. lock.MinCommitTS is 0: NoAction. The transaction's own client doesn't support a raised
 //     MinCommitTS.
-//  3. lock.MinCommitTS > req.CallerStartTS: MinCommitTSPushed. Don't change lock.
+//  3. lock.MinCommitTS > req.CallerStartTS: MinCommitTSPushed. The value is high enough already, so
+//     don't change lock.
 //  4. Otherwise: MinCommitTSPushed. Raise lock.MinCommitTS to any value that is > req.CallerStartTS
 //     and <= max(req.CallerStartTS+1, req.CurrentTS). The upper limit is there because the
 //     transaction will need a commit timestamp >= lock.MinCommitTS. Add the changed lock to batch,

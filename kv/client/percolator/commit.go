@@ -160,7 +160,7 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // commits or rolls back these keys, unless the outcome is unknown.
 //
 // Two kinds of commit need no second phase. c.async says whether to try an async commit, and
-// becomes false if a store refuses that. c.onePhase says whether to try a commit in one phase, and
+// becomes false if a store doesn't agree. c.onePhase says whether to try a commit in one phase, and
 // never changes. Both fields can be true at the same time.
 //
 // # Before the first phase
@@ -205,8 +205,8 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // conditions hold:
 //   - c.unanswered is true.
 //   - c.async is still true, or c.onePhase is true.
-//   - isRefusal(err) is false. That helper recognizes the errors that would also make every late
-//     copy fail.
+//   - A late copy could succeed: isRefusal(err) is false. (isRefusal is true for an error that
+//     every copy would get.)
 //
 // If they all hold, set c.outcome to unknown. Return an error that wraps both ErrUndetermined and
 // err.

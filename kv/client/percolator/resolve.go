@@ -32,19 +32,19 @@ import (
 // If the blocked request is a read, *read describes it, and read.TS is its timestamp. If the
 // request is a write, *read is the zero value.
 //
-// Take the groups in their order, and make one status check for each group. The check needs
-// read.TS. The status of the group's transaction decides which case applies:
-//   - The transaction is committed: commit the locks of the group.
-//   - The transaction is rolled back: roll back the locks of the group. The status check itself can
-//     cause this case, because it rolls back a transaction whose lock has expired.
-//   - Status.Action is MinCommitTSPushed, so the transaction can only commit above read.TS: add its
-//     start timestamp to read.Resolved. The next read then ignores its locks.
-//   - Otherwise the transaction is alive: remember that the group still blocks the request.
+// Take the groups in their order, and call endDead once for each group, with read.TS as callerTS.
+// endDead checks the status of the group's transaction. The first case that fits applies:
+//  1. The transaction has ended. endDead has committed or rolled back the group's locks, so nothing
+//     is left to do.
+//  2. The transaction is alive, and Status.Action is MinCommitTSPushed. The transaction can only
+//     commit above read.TS. Add its start timestamp to read.Resolved, so that the next read ignores
+//     its locks.
+//  3. Otherwise the transaction is alive, and the group still blocks the request.
 //
-// After the last group, if at least one group still blocks the request, call
-// cluster.Wait(ctx, attempt) once. The argument named "attempt" counts the caller's attempts. If
-// Wait fails, return an error that wraps two errors: the error of Wait, and a KeyIsLockedError from
-// a group that still blocks the request.
+// After the last group, if at least one group still blocks the request, call cluster.Wait(ctx,
+// attempt) once. The argument attempt counts the caller's attempts. If Wait fails, return an error
+// that wraps two errors: the error of Wait, and a KeyIsLockedError from a group that still blocks
+// the request.
 func resolve(ctx context.Context, cluster Cluster, attempt int, read *txn.Read, locks []*txn.KeyIsLockedError) error {
 	if len(locks) == 0 {
 		return nil

@@ -62,12 +62,12 @@ func (it *iterator) SeekLT(key []byte) bool { return it.seekLT(EncodeKey(it.cf, 
 //	onPair                 to the first pair whose key is > it.key
 //	offHigh, stopped       no move
 //
-// it.forward is the cursor that moves forwards. If it.at is onPair, the position of it.forward
-// depends on it.reversed:
-//   - false: it.forward is on the current pair.
-//   - true: the last move was backwards. it.forward can be nil, or at any position.
+// it.forward is the cursor that moves forwards. If it.at is onPair, there are two cases:
+//   - it.reversed is false. it.forward is on the current pair.
+//   - it.reversed is true, because the last move was backwards. it.forward can be nil, or at any
+//     position.
 //
-// After you move a cursor, call it.land.
+// After a move, it.reversed must be false, and the method land updates the other fields.
 func (it *iterator) Next() bool {
 	switch it.at {
 	case unpositioned, offLow:
@@ -89,12 +89,12 @@ func (it *iterator) Next() bool {
 //	onPair                 to the last pair whose key is < it.key
 //	offLow, stopped        no move
 //
-// it.reverse is the cursor that moves backwards. If it.at is onPair, the position of it.reverse
-// depends on it.reversed:
-//   - true: it.reverse is on the current pair.
-//   - false: the last move was forwards. it.reverse can be nil, or at any position.
+// it.reverse is the cursor that moves backwards. If it.at is onPair, there are two cases:
+//   - it.reversed is true. it.reverse is on the current pair.
+//   - it.reversed is false, because the last move was forwards. it.reverse can be nil, or at any
+//     position.
 //
-// After you move a cursor, call it.land.
+// After a move, it.reversed must be true, and the method land updates the other fields.
 func (it *iterator) Prev() bool {
 	switch it.at {
 	case unpositioned, offHigh:
@@ -132,11 +132,11 @@ func (it *iterator) seekGE(key []byte) bool {
 //
 // The given method seekGE does the same job forwards, so read seekGE first. seekLT differs from
 // seekGE in these ways:
-//   - If key > it.upper, seekLT uses it.upper as the key.
+//   - seekLT seeks the key k = min(key, it.upper).
 //   - seekLT uses the cursor it.reverse, which is nil until its first use.
 //   - seekLT sets it.reversed to true.
-//   - A reverse cursor that seeks a key k ends on the last key <= k. If the cursor ends exactly on
-//     k, seekLT must move the cursor one more pair backwards.
+//   - After a seek to k, a reverse cursor is on the last key <= k. If that key equals k, seekLT
+//     must move the cursor one more pair backwards.
 //
 // Example: with the keys b and d, seekLT(d) moves to b, and seekLT(b) finds no pair.
 func (it *iterator) seekLT(key []byte) bool {

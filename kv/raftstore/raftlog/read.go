@@ -38,22 +38,21 @@ func (l *engineLog) Bytes(region uint64) uint64 {
 // First call regionWith, which finds the region's log and checks that the log has all entries from
 // lo to hi-1. If regionWith fails, return its error.
 //
-// The newest entries are also in a cache in memory. regionLog.cacheFrom returns the index of the
-// first cached entry. Never write to the array of the cache, because a result must never change
-// later (G4 in doc.go). If lo >= cacheFrom, return a part of the cache's slice (limitSize), not a
-// copy.
+// The newest entries are also in a cache in memory. Let cacheFrom be the index of the first cached
+// entry (regionLog.cacheFrom). There are two cases:
+//   - lo >= cacheFrom. Return a part of the cache's slice (limitSize), not a copy.
+//   - lo < cacheFrom. Read the entries below cacheFrom from the engine (entryKey, decodeEntry), and
+//     continue with entries from the cache. hi and maxBytes limit the whole result.
 //
-// If lo < cacheFrom, the result begins in the engine. Read its entries with index < cacheFrom from
-// there (entryKey, decodeEntry). Close every snapshot and iterator that you open, also after an
+// Never write to the array of the cache, because a result must never change later (G4 in doc.go).
+//
+// When you read from the engine, close every snapshot and iterator that you open, also after an
 // error. An entry must not share memory with an iterator, because the iterator reuses its memory.
 // If an entry can't be read, return an error, and never a shorter result:
 //   - If the engine lacks the entry, return corruptEntry(..., "is missing").
 //   - If the entry is damaged, return the error of decodeEntry.
 //   - If the engine fails, return the engine's error. For an error of the iterator, add the entry's
 //     index and the region to the text.
-//
-// A result that begins in the engine can also have entries with index >= cacheFrom. Take these
-// entries from the cache, not from the engine. The limits hi and maxBytes apply to them, too.
 func (l *engineLog) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 	r, err := l.regionWith(region, lo, hi)
 	if err != nil {

@@ -30,16 +30,20 @@ type followerReads struct {
 // read is pending until the method answerReads answers it later. That method needs no change for
 // followers. (On a follower, answerReads puts the term 0 into each answer, and that is correct.)
 //
+// r.reads.count is the number of pending reads. r.followerReads.asFollower is the term in which the
+// peer has accepted them.
+//
 // The first case that fits applies:
 //  1. This peer is the leader. Do the same as the method Read.
 //  2. The request fails [Replica.check]. Return the error of the check.
 //  3. This peer knows no leader. Return a NotLeaderError.
-//  4. Reads of an earlier term are still pending. (r.followerReads.asFollower is the term in which
-//     the pending reads were accepted.) Return a NotLeaderError. The next turn must fail these old
-//     reads. Accepting a new read would change asFollower, and the old reads would then look valid.
+//  4. Reads of an earlier term are still pending: r.reads.count > 0, and asFollower is not the
+//     current term. Return a NotLeaderError. Given code fails the old reads in the next turn.
 //  5. r.reads.count has reached Limits.MaxReads. Return a region.BusyError.
 //  6. Otherwise accept the read. Add id to r.reads.queued, and count the read in r.reads.count, as
-//     Read does. Set r.followerReads.asFollower to the current term. Return nil.
+//     Read does. Set asFollower to the current term. Return nil.
+//
+// Without case 4, case 6 would overwrite asFollower, and the old reads would look valid.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)

@@ -183,7 +183,7 @@ func (r *Replica) IsWokenBy(m *Message) bool {
 // Wake uses three values:
 //   - r.tickedAt is the time of the last tick that the peer got before it hibernated.
 //   - latestTickAt is the time of the store's latest tick.
-//   - silentTicks is the number of ticks since the last heartbeat of the leader's store.
+//   - silentTicks is the number of ticks since the leader's store last gave a sign of life.
 //
 // The number of ticks that the peer has missed is:
 //
@@ -191,13 +191,14 @@ func (r *Replica) IsWokenBy(m *Message) bool {
 //
 // Tell raft that n ticks have passed, with SkipTicks(n):
 //   - On a leader, n = missed. With a smaller n the leader would trust an old lease.
-//   - On any other peer, n = min(silentTicks, missed). A follower's timeouts start at that
-//     heartbeat.
+//   - On any other peer, n = min(silentTicks, missed). A follower's timeouts start when its
+//     leader's store becomes silent.
 //
 // Example: missed is 100, and silentTicks is 3. A leader skips 100 ticks, and a follower skips 3.
 //
-// Afterwards r.tickedAt is latestTickAt, and both r.idle.ticks and r.idle.incarnation are 0. While
-// r.idle.incarnation is not 0, each append of a leader tells the followers to hibernate.
+// Afterwards r.tickedAt is latestTickAt, and both r.idle.ticks and r.idle.incarnation are 0. The
+// incarnation must be cleared, because otherwise each later append of a leader would tell the
+// followers to hibernate.
 func (r *Replica) Wake(latestTickAt time.Duration, silentTicks int) {
 	missed := int((latestTickAt - r.tickedAt) / r.cfg.TickInterval)
 	if !r.node.IsLeader() {

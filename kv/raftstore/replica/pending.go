@@ -130,8 +130,8 @@ func (q *proposalQueue) cancel(id uint64) bool {
 // the term in which this peer is the leader, or 0 if the peer is not the leader.
 //
 // Each turn of each peer calls expireCancelled. So the call must be cheap when no proposal is
-// cancelled. Use the counter q.cancelled for this. The counter is never less than the number of
-// cancelled proposals in the queue, and that must still be true after the call.
+// cancelled. If the counter q.cancelled is 0, you may assume that no proposal is cancelled. After
+// the call, q.cancelled is the number of cancelled proposals that stay in the queue.
 //
 // For each proposal p in the queue, one of these cases applies:
 //   - p is not cancelled: keep p in the queue.

@@ -20,8 +20,8 @@ import (
 //  3. The hard state, if rd.HardState is not empty. Before you add it, call ensureLogExists,
 //     because the region perhaps has no log yet.
 //
-// A message such as a vote must leave only after the state that it reports is on disk. So do all of
-// these:
+// Then set the durability, and add the messages. A deferred message, such as a vote, leaves only
+// after the state that it reports is on disk.
 //   - If rd.MustSync is true, set w.Durability to engine.Synced. Otherwise don't change
 //     w.Durability, because another peer's Ready can need the sync.
 //   - Append the messages of rd.Immediate() to w.Immediate (buildMessages).

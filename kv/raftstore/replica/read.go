@@ -109,7 +109,8 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 //   - Subtract these reads from r.reads.count.
 //   - Remove the batch from r.reads.confirmed.
 //
-// You are allowed to stop at the first batch with index > r.applied.Index.
+// You are allowed to stop at the first batch with index > r.applied.Index. A later batch seldom has
+// a lower index, and a later call answers it.
 //
 // You may assume two things:
 //   - The data store has all applied entries when the answers leave, because Data comes before

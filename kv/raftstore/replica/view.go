@@ -12,8 +12,8 @@ import (
 )
 
 // publish prepares a new view of this peer for the readers outside the store's loop. publish runs
-// at the end of a turn. r.published is the view that the readers have now. Don't change
-// r.published: Replica.Done does that later.
+// in each turn, after the peer has added its other work to w. r.published is the view that the
+// readers have now. Don't change r.published: Replica.Done does that later.
 //
 // publish does three things:
 //   - Store the present view ([Replica.view]) in r.next.

@@ -58,11 +58,11 @@ func (s *Store) takeWaiting() []*peer {
 //     s.applying.job to the list.
 //
 // The driver carries out the effects in their order, so the place of Apply in the list matters:
-//   - If the list has a WriteData, put Apply after every WriteData. A WriteData can contain entries
-//     that the loop has applied. A task can have later entries of the same region, which must be
-//     written later.
-//   - Otherwise put Apply before any WriteLog, so that the job doesn't wait for the sync of the
-//     log.
+//   - If the list has a WriteData, put Apply after every WriteData, even if Apply then follows a
+//     WriteLog. A WriteData can contain entries that the loop has applied. A task can have later
+//     entries of the same region, which must be written later.
+//   - If the list has no WriteData, put Apply before any WriteLog, so that the job doesn't wait for
+//     the sync of the log.
 func (s *Store) startApply(effects []Effect) []Effect {
 	q := &s.applying
 	if len(q.running) > 0 {
@@ -89,7 +89,8 @@ func (s *Store) startApply(effects []Effect) []Effect {
 //     peers are in s.applying.running.
 //   - Record that no job is running: s.applying.running is empty, and s.applying.job has no tasks.
 //   - Pass each delayed snapshot in s.applying.snapshots to receiveSnapshot exactly once, in the
-//     order of that list. Afterwards the list is empty.
+//     order of that list. Do this last, because a running job would delay the snapshot again.
+//     Afterwards the list is empty.
 func (s *Store) applied() {
 	q := &s.applying
 	for i, p := range q.running {

@@ -135,8 +135,8 @@ func (s *Store) wakeFollowers(storeID uint64) {
 //     no longer leaders. In that case, wake ([Store.wake]) each hibernating peer of s whose field
 //     leaderStore is the sender's ID. Wake no other peer.
 //  3. In every case, set rec.silent to 0. That field counts the ticks without a heartbeat or a last
-//     append from the sender. Do this last, because wake reads rec.silent: the timeouts of a woken
-//     peer must count from the sender's last message before the sender restarted.
+//     append from the sender. Do this after step 2, because wake needs the old value, which says
+//     how long the old leaders have been silent.
 //
 // You don't have to update rec.incarnation. Given code does that after each last append that makes
 // a follower hibernate.
@@ -150,7 +150,15 @@ func (s *Store) heardFrom(msg *replica.Message) {
 
 // tickRemotes sends heartbeats to other stores, and detects stores that have become silent.
 // Hibernating regions need both, because they have no heartbeats and no election timeouts of their
-// own. There are three steps.
+// own.
+//
+// s.remotes has a record for each remote store. Two fields of a record count that store's peers in
+// the hibernating regions that it shares with this store:
+//   - followers counts its followers whose leader is on this store. They need this store's
+//     heartbeats.
+//   - leaders counts its leaders. This store needs the remote store's heartbeats for them.
+//
+// There are three steps.
 //
 // Step 1: check for a new tick, because tickRemotes runs in every turn. s.nextTick changes at each
 // tick, and s.remotesAt is the value that tickRemotes saw last. If the two are equal, return.
@@ -160,17 +168,15 @@ func (s *Store) heardFrom(msg *replica.Message) {
 //
 // Step 2: send heartbeats. Add one to s.heartbeatElapsed, even if no region hibernates. If it is
 // still below StoreHeartbeatTicks, go on to step 3. Otherwise set it to 0, and go through
-// s.remotes, which has a record for each remote store. The record's field "followers" counts the
-// hibernating regions with the leader here, and a follower on the remote store. For each record
-// with followers > 0, add one replica.Message without a region to w.Immediate:
+// s.remotes. For each record with followers > 0, add one replica.Message without a region to
+// w.Immediate:
 //   - From has only the StoreID of this store, and To has only the StoreID of the remote store.
 //   - Incarnation is s.incarnation.
 //   - Raft has the type raft.MsgHeartbeat.
 //
-// Step 3: detect silent stores. In a record of s.remotes, the field "leaders" counts the
-// hibernating regions with a follower here, and the leader on the remote store. For each record
-// with leaders > 0, add one to its field "silent". If the new value is >= ElectionTicks, the remote
-// store is perhaps dead: wake each hibernating peer whose leader is on that store.
+// Step 3: detect silent stores. For each record with leaders > 0, add one to its field "silent". If
+// the new value is >= ElectionTicks, the remote store is perhaps dead: wake each hibernating peer
+// whose leader is on that store.
 func (s *Store) tickRemotes(w *replica.Work) {
 	if s.remotesAt == s.nextTick {
 		return

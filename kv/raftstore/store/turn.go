@@ -252,9 +252,9 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 // action for the driver, such as a write or a send. The driver carries out the effects in their
 // order, and the store can crash between any two effects.
 //
-// First build the effects for the fields of w. Take the fields in the order in which the struct
-// replica.Work declares them: their comments give the reasons. An empty field gets no effect. The
-// list below gives the effects of each field, but it is not in that order:
+// First build the effects for the fields of w. An empty field gets no effect. The effects must have
+// the order in which the struct replica.Work declares its fields, so look that order up there. In
+// no particular order, the fields give these effects:
 //   - w.Revoked and w.Views: one Publish for each of the two fields.
 //   - w.Immediate and w.Deferred: pass each of the two fields to [Store.send], which appends the
 //     effect for these messages to your list.

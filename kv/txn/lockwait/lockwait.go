@@ -66,15 +66,16 @@ func New() *Queue {
 //
 // A key is "reserved" for a transaction if [Queue.Released] or [Queue.Remove] has chosen that
 // transaction to lock the key next. The "holder" of a key is the transaction that has the key's
-// lock or its reservation. All requests for the key wait for the holder.
+// lock or its reservation. The requests of all other transactions for the key wait for the holder.
+//
+// The caller has found that w.LockedBy is the holder of w.Key. If w.LockedBy has only a
+// reservation, you may assume that w.StartTS > w.LockedBy.
 //
 // Add has three steps.
 //
-// Step 1: make w.LockedBy the holder of w.Key. The earlier requests for w.Key now wait for
-// w.LockedBy, too. If w.Key is reserved, one of two cases applies:
-//   - It is reserved for w.LockedBy: keep the reservation. You may then assume that w's transaction
-//     is the younger one: w.StartTS > w.LockedBy.
-//   - It is reserved for another transaction: end the reservation.
+// Step 1: record w.LockedBy as the holder of w.Key, also for the earlier requests for w.Key. If
+// w.Key is reserved for w.LockedBy, the reservation stays. If w.Key is reserved for another
+// transaction, the reservation ends.
 //
 // Step 2: search whether the transaction w.LockedBy waits for the transaction w.StartTS, directly
 // or through other transactions. Go from each request to the present holder of its key, which can
@@ -130,7 +131,8 @@ func (q *Queue) path(from, to uint64, visited map[uint64]bool) []Wait {
 }
 
 // Locked tells the queue that a transaction has locked key. startTS is the start timestamp of that
-// transaction. If no request waits for key, nothing changes. Otherwise:
+// transaction. If the queue has no request for key, not even a woken one, nothing changes.
+// Otherwise:
 //   - That transaction becomes the key's holder, even if key was reserved for another transaction.
 //   - key is no longer reserved.
 func (q *Queue) Locked(key []byte, startTS uint64) {
@@ -176,18 +178,17 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 // its key, Remove also chooses the next request to wake. Nothing else would wake it.
 //
 // If no request has this id, change nothing, and return ok = false. Otherwise remove the request.
-// Then check whether all three conditions hold:
-//   - Its key is still reserved: Released or an earlier call of Remove has reserved the key, and
-//     neither Locked nor Add has ended that reservation.
-//   - The removed request is the one that was chosen for that reservation.
-//   - Another request waits for the key.
-//
-// If a condition is false, return ok = false. If all hold, choose the key's request with the lowest
-// StartTS, and among equals the lowest ID. Reserve the key for that request's transaction, which
-// becomes the key's holder. Leave the request in the queue, and return its ID and true.
+// Then the first case that fits applies to the request's key:
+//  1. The queue has no other request for the key. The key is not reserved afterwards. Return
+//     ok = false.
+//  2. The key is reserved, and the removed request is the one that was chosen for this reservation.
+//     Choose the key's request with the lowest StartTS, and among equals the lowest ID. Reserve the
+//     key for that request's transaction, which becomes the key's holder. Leave the request in the
+//     queue, and return its ID and true.
+//  3. Otherwise the key's holder and its reservation don't change. Return ok = false.
 //
 // Example: the requests 1 and 2 wait for a key, and Released has chosen request 1. Remove(1)
-// returns 2 and true. But if Locked is called for the key before Remove(1), ok is false.
+// returns 2 and true. But if Locked ends the reservation before Remove(1), ok is false.
 func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 	w, ok := q.requests[id]
 	if !ok {

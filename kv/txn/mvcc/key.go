@@ -64,7 +64,7 @@ func (k Key) appendAt(b []byte, ts uint64) []byte {
 }
 
 // splitVersion takes the stored key of a version, and returns its two parts: the encoded key k and
-// the timestamp ts. It is the reverse of Key.At, which builds such a stored key.
+// the timestamp ts. It is the reverse of Key.appendAt.
 //   - ts comes from the last 8 bytes of the argument. These bytes have the timestamp with all bits
 //     inverted.
 //   - k is the part of the argument before the timestamp. k shares its bytes with the argument, and
