@@ -4,8 +4,9 @@ package raft
 // about its own disk, so they may leave before its write ends. In return the leader must know
 // exactly which of its entries are durable.
 
-// send fills in two fields of m, and then adds m to outbox.immediate. Messages in that list are
-// allowed to leave before this node's state is durable.
+// send is for a message m that promises nothing about this node's disk. (Votes and acknowledgements
+// use sendDeferred.) send fills in two fields of m, and then adds m to outbox.immediate. Ready
+// later decides whether that list can leave before the write to disk.
 //   - Set m.From to r.id.
 //   - If m.Term is 0 and messages of m.Type need a term (isTermless is false), set m.Term to
 //     r.term. Otherwise leave m.Term unchanged.

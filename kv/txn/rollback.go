@@ -60,7 +60,7 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 //   - It is committed on the key: return CommittedError.
 //   - It is rolled back on the key: return nil.
 //
-// Otherwise add both of these changes to batch:
+// Otherwise take both of these steps, in batch:
 //   - If the key has a lock of this transaction, delete that lock. If that lock has the Kind
 //     KindPut and a nil ShortValue, also delete its long value, which is stored outside the lock. A
 //     lock of another transaction stays.

@@ -18,63 +18,76 @@ const tolerance = 0.02
 // needs most, or nil. Operators must not undo each other: if nothing else changes in the cluster, a
 // time must come when no region needs an operator.
 //
-// The receiver is named "all". It has what the balancer knows about the stores. The argument
-// settled is false for a minute after an administrator has changed r by hand. During that time
-// check only repairs r, and doesn't balance it.
+// The receiver, named "all", has what the balancer knows about the stores. The argument settled is
+// false for a minute after an administrator has changed r by hand.
 //
-// First return nil if r's leader has sent no heartbeat yet (r.Term is 0), or if the leader's store
-// doesn't respond. Only a leader can execute an operator.
+// # Terms
 //
-// Otherwise test five needs, in order. The first need that r has decides the result. If the
-// operator for that need is not possible now, return nil, and don't go on to the next need.
-// [stores.operator] builds each operator that adds, promotes, removes or moves a replica.
+// The "load" of a store says how full the store is.
 //
-// Need 1: r has a learner, left from an unfinished operator. If the learner's store is lost, remove
-// the learner. Otherwise promote the learner. Do so even if settled is false.
+// The "closeness" of a store says how much its location (zone and rack) has in common with the
+// locations of r's replicas. The function [shared] computes it. A lower closeness is safer.
 //
-// Need 2: r has more than all.replicas replicas. If settled is false, return nil. Otherwise remove
-// the replica on the worst store. To compare two stores, use the first rule in which they differ:
-//  1. A lost store is worse than a store that is not lost.
-//  2. The store with the higher result of [shared] is worse. That number says how much the store's
-//     location (zone and rack) has in common with the locations of r's replicas. Compute it without
-//     the store's own replica.
-//  3. The store with the higher load is worse. The load says how full a store is.
-//
-// Need 3: r lacks a replica (lacksReplica). A target is a store that can get a new replica. All
-// these conditions must hold for it:
+// A "target" is a store that can get a new replica of r. All these conditions hold for a target:
 //   - The store is in all.accepting.
 //   - The store has no replica of r.
 //   - The store is receiving few replicas now: its field adding is < all.addLimit.
 //
-// If there is no target, return nil. Otherwise add a replica on the best target, even if settled is
-// false. The best target has the lowest result of [shared], computed with all replicas of r.
-// Between equal results, the lower load decides.
+// # The order of the needs
 //
-// Need 4: a replica of r can move to a better store. A move takes one replica from its old store to
-// one target. Try each replica with each target, not only with the best target. Compute [shared]
-// for both stores without the replica that moves. A move is allowed only in these three cases:
+// First return nil if r's leader has sent no heartbeat yet (r.Term is 0), or if the leader's store
+// doesn't respond. Only a leader can execute an operator.
+//
+// Otherwise test the five needs below, in order. The first need that r has decides the result, even
+// if that result is nil. [stores.operator] builds each operator that adds, promotes, removes or
+// moves a replica.
+//
+// # Need 1: r has a learner
+//
+// The learner is left from an unfinished operator. If the learner's store is lost, remove the
+// learner. Otherwise promote the learner. Do so even if settled is false.
+//
+// # Need 2: r has more than all.replicas replicas
+//
+// If settled is false, return nil, even if a replica is on a lost store. Otherwise remove the
+// replica on the worst store. To compare two stores, use the first rule in which they differ:
+//  1. A lost store is worse than a store that is not lost.
+//  2. The store with the higher closeness is worse. The store's own replica doesn't count.
+//  3. The store with the higher load is worse.
+//
+// # Need 3: r lacks a replica
+//
+// The method lacksReplica says whether r has this need. If there is no target, return nil.
+// Otherwise add a replica on the target with the lowest closeness, even if settled is false. If
+// that is equal, the lower load decides.
+//
+// # Need 4: a replica of r can move to a better store
+//
+// A move takes one replica from its old store to one target. Every pair of a replica and a target
+// is a possible move. The moving replica counts neither in the old store's closeness nor in the
+// target's closeness. A move is allowed only in these three cases:
 //   - The old store is lost.
-//   - The target has a lower result of [shared] than the old store.
-//   - The two results are equal, the old store responds, and it is fuller than the target even
-//     after the move (staysFuller). The old store must respond because a silent store can come
-//     back.
+//   - The target has a lower closeness than the old store.
+//   - Both stores have the same closeness, the old store responds, and the old store is fuller than
+//     the target even after the move (staysFuller).
 //
-// If no move is allowed, r doesn't have this need, so go on to need 5. Otherwise find the best of
-// the allowed moves. To compare two moves, use the first rule in which they differ:
+// r has this need only if at least one move is allowed. Then find the best of the allowed moves. To
+// compare two moves, use the first rule in which they differ:
 //  1. A move away from a lost store is better.
-//  2. The move with the greater difference ([shared] of the old store - [shared] of the target) is
-//     better.
+//  2. The move with the greater difference (closeness of the old store - closeness of the target)
+//     is better.
 //  3. The move with the greater difference (load of the old store - load of the target) is better.
 //
-// If settled is false and the old store of the best move is not lost, return nil. Otherwise make
-// the best move.
+// Make the best move if settled is true, or if the move's old store is lost. Otherwise return nil.
 //
-// Need 5: the leader's store leads too many regions. If settled is false, return nil. Otherwise
-// take the stores of the followers that are ready to lead, as [stores.operator] defines it. Choose
-// the store that leads the fewest regions. After a transfer of the leadership, the present leader's
-// store would lead x regions, and the chosen store would lead y regions. If x > (1+tolerance)*y,
-// return an operator with the single step TransferLeader. The constant tolerance is 0.02. If x is
-// not that large, or no follower is ready, return nil.
+// # Need 5: the leader's store leads too many regions
+//
+// If settled is false, return nil. Otherwise take the stores of the followers that are ready to
+// lead, as [stores.operator] defines it. Choose the store that leads the fewest regions. After a
+// transfer of the leadership, the present leader's store would lead x regions, and the chosen store
+// would lead y regions. If x > (1+tolerance)*y, return an operator with the single step
+// TransferLeader. The constant tolerance is 0.02. If x is not that large, or no follower is ready,
+// return nil.
 //
 // Example: the two stores lead 10 and 4 regions now. Then x is 9 and y is 5, so the leadership is
 // transferred. With 6 and 4 regions, x and y are both 5, and the result is nil.
@@ -279,9 +292,10 @@ func (all *stores) worst(peers []*store) *store {
 	return slices.MaxFunc(peers, func(a, b *store) int { return badness(a).compare(badness(b)) })
 }
 
-// shared measures how much of its location the store s has in common with the stores in peers. The
-// store passed as except doesn't count, and neither do lost stores. Each label weighs 100 times as
-// much as the next one, so a common zone counts more than any number of common racks.
+// shared returns the closeness of the store s: how much of its location s has in common with the
+// stores in peers. The store passed as except doesn't count, and neither do lost stores. Each label
+// weighs 100 times as much as the next one, so a common zone counts more than any number of common
+// racks.
 //
 // Example: the labels are zone and rack. A peer in the same zone as s adds 100. A peer in the same
 // zone and the same rack adds 101. A peer in another zone adds nothing.
