@@ -31,8 +31,8 @@ var (
 		Says: "A node's term never falls. It enters a later term as a follower. A message of an earlier term has " +
 			"no effect"}
 	oneVote = explain.Rule{ID: "INV-2aa.2",
-		Says: "A node gives at most one vote per term, and repeats it if that candidate asks again. The vote is " +
-			"durable before the answer leaves"}
+		Says: "A node gives at most one vote per term, and repeats it if that candidate asks again and is still " +
+			"up to date. The vote is durable before the answer leaves"}
 	upToDate = explain.Rule{ID: "INV-2aa.3",
 		Says: "A vote goes only to a candidate whose log is at least as up to date as the voter's. The first such" +
 			" candidate of a term without a leader gets it"}
@@ -42,7 +42,7 @@ var (
 		Says: "A term has at most one leader"}
 	timeouts = explain.Rule{ID: "INV-2aa.6",
 		Says: "A follower waits ElectionTicks to 2*ElectionTicks-1 ticks, drawn for each wait. A message of its " +
-			"leader, or a vote that it gives, restarts the wait"}
+			"leader, or a vote that it gives, restarts the same wait"}
 	campaigns = explain.Rule{ID: "INV-2aa.7",
 		Says: "A candidate asks every other voter, with the end of its log and the term of the election"}
 	preVote = explain.Rule{ID: "INV-2aa.8",

@@ -40,8 +40,8 @@ var (
 		Says: "A follower raises its commit index to the leader's, but no further than the logs are known to be " +
 			"equal. The index never falls"}
 	quorum = explain.Rule{ID: "INV-2ab.5",
-		Says: "A leader commits an entry when a quorum of voters has made it durable, the leader included, and the " +
-			"entry is of its own term"}
+		Says: "A leader commits an entry when a quorum of voters has made it durable, and the entry is of its own " +
+			"term. The leader counts like any other voter"}
 	appendOnly = explain.Rule{ID: "INV-2ab.6",
 		Says: "A leader only appends to its log. No node replaces a committed entry"}
 	convergence = explain.Rule{ID: "INV-2ab.7",

@@ -34,7 +34,8 @@ var (
 	bounded = explain.Rule{ID: "INV-2bb.4",
 		Says: "a write that can't be accepted now is refused as busy and has no effect"}
 	acknowledged = explain.Rule{ID: "INV-2bb.5",
-		Says: "a write is acknowledged when its own entry, by index and term, is applied here, and not before"}
+		Says: "a write is acknowledged when its own entry, by index and term, is applied here, and not before. " +
+			"Only an empty write needs no entry"}
 	lost = explain.Rule{ID: "INV-2bb.6",
 		Says: "a proposal that an entry of a later term has replaced is answered as stale, and never takes effect"}
 	waits = explain.Rule{ID: "INV-2bb.7",
@@ -52,7 +53,8 @@ var (
 	corrupt = explain.Rule{ID: "INV-2bb.11",
 		Says: "an entry that can't be applied stops the store. No entry is skipped"}
 	covered = explain.Rule{ID: "INV-2bb.12",
-		Says: "after a snapshot, covered proposals are undetermined. Later ones of an earlier term are stale"}
+		Says: "after a snapshot, proposals that it perhaps includes are undetermined. Later ones of an earlier " +
+			"term are stale"}
 	together = explain.Rule{ID: "INV-2bb.13",
 		Says: "a cluster of these stores keeps acknowledged writes and behaves like a single store"}
 )

@@ -27,7 +27,7 @@ var (
 		Says: "a read is answered only after a quorum confirmed the leader in a round that began after the " +
 			"read arrived"}
 	appliedFirst = explain.Rule{ID: "INV-2bc.3",
-		Says: "a read is answered when its index is applied, and waits for nothing after it"}
+		Says: "a read is answered when its index is applied, and waits for nothing else, except for older reads"}
 	oneAnswer = explain.Rule{ID: "INV-2bc.4",
 		Says: "each read gets one answer, even if leadership is lost, the store stops, or the client gives up"}
 	oneRound = explain.Rule{ID: "INV-2bc.5",

@@ -47,7 +47,7 @@ var (
 		Says: "If a snapshot isn't ready, the leader asks again after the next answered heartbeat. Other errors of " +
 			"Storage are returned"}
 	own = explain.Rule{ID: "INV-2ca.10",
-		Says: "A snapshot's metadata shares no memory with its caller or its sender"}
+		Says: "A snapshot that a node creates or receives shares no metadata with its caller or its sender"}
 	together = explain.Rule{ID: "INV-2ca.11",
 		Says: "A cluster that compacts its logs obeys Raft, whatever messages are lost and whichever nodes crash"}
 )
