@@ -151,9 +151,9 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 //
 // Answer with a MsgPreVoteResp (sendDeferred). Its Term depends on the decision:
 //   - For a grant, Term is m.Term.
-//   - For a rejection, Term is max(r.term, m.Term-1). The sender would ignore a response with a
-//     term below its own. Example: m.Term is 6. If r.term is 6, the rejection has Term 6. If r.term
-//     is 3, the rejection has Term 5.
+//   - For a rejection, Term is max(r.term, m.Term-1), because the sender is still in m.Term-1, and
+//     ignores lower terms. Example: m.Term is 6. If r.term is 6, the rejection has Term 6. If
+//     r.term is 3, the rejection has Term 5.
 //
 // For a MsgVote, you may assume that m.Term == r.term: given code refuses requests of earlier
 // terms. A node has one vote per term, r.vote, so that a term has at most one leader (§5.2). The
@@ -166,7 +166,7 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 //     candidate can't win anyway.
 //
 // Only if you grant the MsgVote, set r.vote to m.From, and set r.electionElapsed to 0 to restart
-// the election timer. You don't have to draw a new timeout. After a grant or a rejection, answer
+// the election timer. r.electionTimeout can stay as it is. After a grant or a rejection, answer
 // with a MsgVoteResp. Use sendDeferred, which waits for the write to disk: a crash must not undo a
 // vote.
 func (r *raft) handleVote(m *Message) {

@@ -22,8 +22,8 @@ func (r *raft) send(m Message) {
 // disk (dissertation §10.2.1). They are at the beginning of rd.Messages, and the field rd.immediate
 // says how many they are.
 //
-// These messages are a leader's appends and heartbeats, and the requests that a follower forwards.
-// While this node's term is not durable, rd.immediate is already 0, so the result is empty.
+// Examples are a leader's appends and heartbeats, and the requests that a follower forwards. While
+// this node's term is not durable, rd.immediate is already 0, so the result is empty.
 //
 // The caller is allowed to add elements to the result with Go's built-in append. That must not
 // overwrite any element of rd.Messages.
@@ -44,10 +44,11 @@ func (rd *Ready) Deferred() []Message { return rd.Messages[rd.immediate:] }
 // Otherwise the leader's own progress gets these values, even while later entries are still being
 // written:
 //
-//	match = the index of the last durable entry (see the invariant U1 in unstable.go)
+//	match = the index of the last durable entry
 //	next  = match + 1
 //
-// Entries that now have a quorum are committed (maybeCommit, which counts only voters).
+// The log's unstable part begins directly after that entry (U1 in unstable.go). Entries that now
+// have a quorum are committed (maybeCommit, which counts only voters).
 func (r *raft) persisted() {
 	if r.role != StateLeader {
 		return

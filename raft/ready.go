@@ -128,12 +128,12 @@ func (r *raft) outputDue() bool {
 //   - ReadStates: the read states in the outbox. Remove them from the outbox.
 //   - Messages: the list outbox.immediate, followed by the list outbox.deferred. Empty both lists.
 //
-// The result also has a private field, immediate. That number says how many messages at the start
-// of Messages can leave before the write to disk. The first case that fits gives the number:
-//  1. Config.SequentialAppend is set: 0.
-//  2. The node's term is not on disk yet (durableTerm != term): 0. If messages left now, the node
+// Also set the result's private field rd.immediate, which is a count. The first rd.immediate
+// messages can leave before the write to disk. Normally the count is the number of messages that
+// came from outbox.immediate. In two cases the count is 0:
+//   - Config.SequentialAppend is set.
+//   - The node's term is not on disk yet (durableTerm != term). If messages left now, the node
 //     could lead the same term a second time after a crash.
-//  3. Otherwise: the number of messages that came from outbox.immediate.
 //
 // Last, add one record to log.writes. The record says what the caller will write for this Ready,
 // and the comments of its type explain each field. The node's state can change during the write, so

@@ -299,7 +299,8 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 //     the leader's entry k. Start at k = min(m.Hint, r.log.last()). Decrease k until
 //     term(k) <= m.LogTerm, or until term(k) is unknown because the entry is compacted (deleted
 //     from the log). If Storage fails, return its error.
-//  2. Change to ProgressProbe ([progress.become]).
+//  2. Call [progress.become] with ProgressProbe, even if p is in that state already. So a new
+//     append is due.
 //  3. Decrease p.next to max(p.match+1, min(m.Index, k+1)).
 //
 // Example: the leader's entries 1 to 5 have the terms 1 1 4 4 5, and p.match is 0. A rejection has

@@ -11,10 +11,11 @@ import (
 //
 // You may assume that this node is the leader, and that the follower needs a compacted entry.
 //
+// Below, "pause the follower" means: change p.state to ProgressProbe, and then set p.probeSent to
+// true. The leader then tries again at the follower's next response to a heartbeat.
+//
 // If p.active is false, the follower has not responded lately. Don't even ask Storage for a
-// snapshot, because a snapshot is expensive. Send nothing, pause the follower, and return nil. To
-// pause the follower, change p.state to ProgressProbe, and then set p.probeSent to true. The leader
-// tries again at the follower's next response to a heartbeat.
+// snapshot, because a snapshot is expensive. Send nothing, pause the follower, and return nil.
 //
 // If p.active is true, call Storage.Snapshot. The first case that fits applies:
 //  1. The error is ErrSnapshotTemporarilyUnavailable: the snapshot is not ready yet. Send nothing,

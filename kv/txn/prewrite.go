@@ -117,18 +117,17 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 //     SelfRolledBack. Set ConflictStartTS and ConflictCommitTS to req.StartTS.
 //  4. The key has a lock of another transaction: KeyIsLockedError. The kind and the age of that
 //     lock don't matter.
-//  5. The key has a write record of any kind with CommitTS > req.StartTS: WriteConflictError with
-//     the Reason Optimistic. Set ConflictStartTS and ConflictCommitTS to the StartTS and the
-//     CommitTS of the key's newest record.
+//  5. The key has a write record of any kind, even a rollback, with CommitTS > req.StartTS:
+//     WriteConflictError with the Reason Optimistic. Set ConflictStartTS and ConflictCommitTS to
+//     the StartTS and the CommitTS of the key's newest record.
 //  6. The mutation is OpInsert or OpCheckNotExists, and the key has a value: AlreadyExistError. A
 //     key has a value if its newest put or delete is a put.
 //  7. Otherwise: nil.
 //
-// A struct of the type target collects what step 4 needs to lock one key. Make one for each
-// mutation. Set target.Mutation, and set target.key to the encoded key. Call the given method
-// [PrewriteRequest.review] with the target, the key's present lock and the provisional verdict,
-// even if that is nil. review sets more fields of the target, and returns the key's final verdict.
-// Keep the target and the final verdict of each key.
+// The given method [PrewriteRequest.review] then turns the provisional verdict, even if that is
+// nil, into the key's final verdict. review also needs the key's present lock, and a new struct of
+// the type target. Set target.Mutation, and set target.key to the encoded key. review sets more
+// fields. Keep each key's final verdict for step 3, and its target for step 4.
 //
 // # Step 3: decide whether to go on
 //

@@ -62,14 +62,17 @@ func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterato
 // ended, or the scanner has failed. The caller gets the scanner's error from Close.
 //
 // Pair.Key is the user's key, so decode the entry's key. The first case that fits applies:
-//  1. The key doesn't decode: the pair has that error in Pair.Err.
-//  2. The entry has a lock that blocks the read (blockedBy): call valueOfLock. Usually it returns a
-//     KeyIsLockedError. After this or any other error, the pair has the key, and the error in
-//     Pair.Err. valueOfLock succeeds only if the client already knows that the lock's transaction
-//     is committed. The pair then has the key and the value that the transaction has written. If
-//     the transaction has deleted the key, skip the entry.
-//  3. The entry has a value (Entry.Found): the pair has the key and that value.
+//  1. The key doesn't decode: return a pair with that error in Pair.Err.
+//  2. The entry has a lock that blocks the read (blockedBy): valueOfLock decides, as described
+//     below.
+//  3. The entry has a value (Entry.Found): return the key and that value.
 //  4. Otherwise skip the entry.
+//
+// valueOfLock has three possible results. The last two occur only if the client already knows that
+// the lock's transaction is committed.
+//   - An error, usually KeyIsLockedError: return the key, with that error in Pair.Err.
+//   - A value is found: return the key and that value.
+//   - No value is found, because the transaction has deleted the key: skip the entry.
 //
 // After a skipped entry, take the next one. Before you return a pair, set Pair.Value to nil if the
 // scan's options have KeyOnly set.

@@ -26,7 +26,8 @@ const tolerance = 0.02
 // The "load" of a store says how full the store is.
 //
 // The "closeness" of a store says how much its location (zone and rack) has in common with the
-// locations of r's replicas. The function [shared] computes it. A lower closeness is safer.
+// locations of r's replicas. The function [shared] computes it. A lower closeness is safer. Compute
+// it only with the replicas that will stay: leave out a replica that you plan to remove or to move.
 //
 // A "target" is a store that can get a new replica of r. All these conditions hold for a target:
 //   - The store is in all.accepting.
@@ -52,7 +53,7 @@ const tolerance = 0.02
 // If settled is false, return nil, even if a replica is on a lost store. Otherwise remove the
 // replica on the worst store. To compare two stores, use the first rule in which they differ:
 //  1. A lost store is worse than a store that is not lost.
-//  2. The store with the higher closeness is worse. The store's own replica doesn't count.
+//  2. The store with the higher closeness to the other replicas is worse.
 //  3. The store with the higher load is worse.
 //
 // # Need 3: r lacks a replica
@@ -64,8 +65,8 @@ const tolerance = 0.02
 // # Need 4: a replica of r can move to a better store
 //
 // A move takes one replica from its old store to one target. Every pair of a replica and a target
-// is a possible move. The moving replica counts neither in the old store's closeness nor in the
-// target's closeness. A move is allowed only in these three cases:
+// is a possible move. For both stores, compute the closeness to the replicas that don't move. A
+// move is allowed only in these three cases:
 //   - The old store is lost.
 //   - The target has a lower closeness than the old store.
 //   - Both stores have the same closeness, the old store responds, and the old store is fuller than

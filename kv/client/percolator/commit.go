@@ -153,11 +153,11 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 	return keys
 }
 
-// run prewrites all keys of the transaction (the first phase), and commits the transaction (the
-// second phase). It sets c.outcome to committed, to rolledBack (the transaction can never commit),
-// or to unknown (a request that would commit it has perhaps succeeded). run itself sends no
-// rollback. It leaves in c.rest the keys that are perhaps locked. The given method Finish later
-// commits or rolls back these keys, unless the outcome is unknown.
+// run prewrites all keys of the transaction ([commit.keys]) in the first phase, and commits the
+// transaction in the second phase. It sets c.outcome to committed, to rolledBack (the transaction
+// can never commit), or to unknown (a request that would commit it has perhaps succeeded). run
+// itself sends no rollback. It leaves in c.rest the keys that are perhaps locked. The given method
+// Finish later commits or rolls back these keys, unless the outcome is unknown.
 //
 // Two kinds of commit need no second phase. c.async says whether to try an async commit, and
 // becomes false if a store doesn't agree. c.onePhase says whether to try a commit in one phase, and
@@ -219,9 +219,9 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // The first case that fits applies:
 //  1. c.commitTS is not 0, because a store has committed in one phase. Empty c.rest: the store has
 //     left no locks. Set c.outcome to committed, and return nil.
-//  2. c.async is still true. Set c.commitTS to c.minCommitTS. Set c.rest to all keys, because they
-//     are still locked. Set c.outcome to committed, and return nil.
-//  3. Otherwise set c.rest to all keys, and go on to the second phase.
+//  2. c.async is still true. Set c.commitTS to c.minCommitTS. Replace c.rest by all keys, which are
+//     still locked. Set c.outcome to committed, and return nil.
+//  3. Otherwise replace c.rest by all keys, and go on to the second phase.
 //
 // # The second phase
 //
@@ -229,8 +229,8 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // get it earlier: it must be above every read that came before the locks existed. If
 // commitTimestamp fails, set c.outcome to rolledBack, and return its error.
 //
-// Then call Cluster.CommitPrimary with all keys ([commit.keys]) and the commit timestamp. Its error
-// decides which case applies:
+// Then call Cluster.CommitPrimary with all keys and the commit timestamp. Its error decides which
+// case applies:
 //   - nil: set c.commitTS to the commit timestamp. Set c.rest to the keys that CommitPrimary
 //     returns, which are still locked. Set c.outcome to committed, and return nil.
 //   - CommitTSExpiredError: if the error's MinCommitTS is above c.minCommitTS, raise c.minCommitTS

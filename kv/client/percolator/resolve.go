@@ -29,8 +29,8 @@ import (
 // Divide the locks into groups with byTransaction. The locks of one group have the same transaction
 // and the same Lock.Kind. So a transaction with locks of several kinds has several groups.
 //
-// If the blocked request is a read, *read describes it, and read.TS is its timestamp. If the
-// request is a write, *read is the zero value.
+// The pointer read is never nil. If the blocked request is a read, read.TS is its timestamp. For a
+// write, read points to an empty txn.Read, so read.TS is 0.
 //
 // Take the groups in their order, and call endDead once for each group, with read.TS as callerTS.
 // endDead checks the status of the group's transaction. The first case that fits applies:

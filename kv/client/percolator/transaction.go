@@ -67,7 +67,8 @@ func Begin(ctx context.Context, cluster Cluster) (*Transaction, error) {
 // If t.failed is not nil, for example ErrEnded, BatchGet returns t.failed and reads nothing.
 //
 // t.changes has a Change for each key that the transaction has written or locked. These changes are
-// not committed yet. For each of the keys:
+// not committed yet. If a key is only locked, its Change has the value that was read with the lock.
+// For each of the keys:
 //   - The key has a Change, and Change.Found is true: the value is Change.Value.
 //   - The key has a Change, and Change.Found is false, as after a delete: the key has no value.
 //   - The key has no Change: the value comes from t.Snapshot.BatchGet.

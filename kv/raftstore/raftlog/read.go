@@ -35,11 +35,12 @@ func (l *engineLog) Bytes(region uint64) uint64 {
 // Example: the entries 5, 6 and 7 have the sizes 40, 80 and 10. With maxBytes 100 the result is
 // only entry 5. With maxBytes 120 the result is 5 and 6.
 //
-// First call regionWith, which finds the region's log and checks that the log has all entries from
-// lo to hi-1. If regionWith fails, return its error.
+// You may assume that lo < hi. First call regionWith, which finds the region's log and checks that
+// the log has all entries from lo to hi-1. If regionWith fails, return its error.
 //
 // The newest entries are also in a cache in memory. Let cacheFrom be the index of the first cached
-// entry (regionLog.cacheFrom). There are two cases:
+// entry (regionLog.cacheFrom), or the index after the log's last entry if the cache is empty. There
+// are two cases:
 //   - lo >= cacheFrom. Return a part of the cache's slice (limitSize), not a copy.
 //   - lo < cacheFrom. Read the entries below cacheFrom from the engine (entryKey, decodeEntry), and
 //     continue with entries from the cache. hi and maxBytes limit the whole result.

@@ -66,11 +66,10 @@ func (r *Replica) newApplier(w *Work) applier {
 // proposals.
 //
 // After the last entry, take two steps:
-//  1. End the last batch of data with finishBatch, even if no entry has changed any data.
-//     finishBatch adds an operation that stores r.applied. Every batch must end with this
-//     operation, so that a crash neither loses nor repeats an entry (R4). You don't have to end the
-//     earlier batches: the given helper batchFor, which applyWrite uses, ends each batch that
-//     becomes full.
+//  1. Call finishBatch, even if no entry has changed any data. The changes can fill several
+//     batches. Each batch must end with an operation that stores r.applied, so that a crash neither
+//     loses nor repeats an entry (R4). The given helper batchFor adds that operation to each full
+//     batch, and finishBatch adds it to the last batch.
 //  2. Set r.inProgress.applied to the index of the last entry. Raft learns the applied index from
 //     that field.
 func (r *Replica) apply(entries []raft.Entry, w *Work) error {

@@ -77,14 +77,14 @@ func (r *Replica) CompactableBytes() uint64 {
 // applyCompactLog itself deletes no entry. It raises r.compact.target, the index up to which
 // compaction is allowed so far.
 //
-// First check the command. The argument entryIndex is the index of the entry that contains cmd.
-// Change nothing, and return nil, unless both conditions hold:
+// First check the command. The argument entryIndex is the index of the entry that contains cmd. The
+// command is valid if both conditions hold:
 //  1. r.compact.target < cmd.Index < entryIndex: the command allows more than before, and covers
 //     only entries before its own entry.
-//  2. In this log, the entry at cmd.Index has the term cmd.Term (TermOf). If TermOf fails, return
-//     its error.
+//  2. In this log, the entry at cmd.Index has the term cmd.Term (TermOf).
 //
-// If both hold, set r.compact.target to cmd.Index. r.compact.bytes estimates the size of the
+// If TermOf fails, return its error. If the command is not valid, change nothing, and return nil.
+// If it is valid, set r.compact.target to cmd.Index. r.compact.bytes estimates the size of the
 // entries after the target. There are fewer such entries now, so reduce the estimate. With last as
 // the last index of the log:
 //

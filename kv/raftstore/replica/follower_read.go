@@ -27,8 +27,7 @@ type followerReads struct {
 }
 
 // ReplicaRead accepts a read from a client that allows any replica to serve the read. An accepted
-// read is pending until the method answerReads answers it later. That method needs no change for
-// followers. (On a follower, answerReads puts the term 0 into each answer, and that is correct.)
+// read is pending until the method answerReads answers it later.
 //
 // r.reads.count is the number of pending reads. r.followerReads.asFollower is the term in which the
 // peer has accepted them.
@@ -43,7 +42,8 @@ type followerReads struct {
 //  6. Otherwise accept the read. Add id to r.reads.queued, and count the read in r.reads.count, as
 //     Read does. Set asFollower to the current term. Return nil.
 //
-// Without case 4, case 6 would overwrite asFollower, and the old reads would look valid.
+// Without case 4, case 6 would overwrite asFollower, and the old reads would look valid. You don't
+// have to change answerReads. On a follower its answers have the term 0, which is correct.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)

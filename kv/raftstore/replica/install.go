@@ -147,9 +147,9 @@ func checkHeader(header *snapshot.Header) error {
 // If there is an s, begin its installation, with these steps in order:
 //  1. Encode s.Header (snapshot.EncodeHeader). If that fails, return the error.
 //  2. Make sure that the region has a log (ensureLogExists).
-//  3. Add the install record, with s.File and the encoded header, to w.Log (Batch.Install). Once
-//     w.Log is written, a restart finds the snapshot instead of the old log. Replica.persist asks
-//     for the sync of that write.
+//  3. Add the install record, with s.File and the encoded header, to w.Log (Batch.Install). That
+//     operation also drops the old log, so after the write a restart finds the snapshot instead.
+//     Replica.persist asks for the sync of that write.
 //  4. Call r.proposals.snapshotAccepted with s.Header.Position. That call answers the waiting
 //     proposals whose entries this peer will now never apply.
 //  5. Pass s to [Replica.adopt], which sets r.install.current and gives the replica the snapshot's

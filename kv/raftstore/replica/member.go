@@ -113,8 +113,8 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 // a.region have the same members, on every replica. There are two return values: result is the
 // answer for the proposer, and err stops the store if it is not nil.
 //
-// First decode e.Data with decodeConfChange. If that fails, return: err is the error of
-// decodeConfChange. In all other cases err is nil. decodeConfChange returns two values:
+// First decode e.Data with decodeConfChange. If that fails, return its error as err. In all other
+// cases err is nil. decodeConfChange returns two values:
 //   - Raft's ConfChange. Its list Changes has one or two elements, or is empty. It is empty if raft
 //     itself has proposed the entry, to end a joint configuration.
 //   - A memberChange. It has the peer to add, change or remove, and the epoch that the region had
@@ -122,16 +122,17 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //
 // Then do these steps in order:
 //  1. If Changes is not empty, compare the ConfVer in the memberChange with a.region's ConfVer. If
-//     they differ, the members have changed since the proposal. Then change nothing, and return:
-//     result is an EpochNotMatchError that contains a.region.
+//     they differ, the members have changed since the proposal. Then change nothing, and return an
+//     EpochNotMatchError that contains a.region as result.
 //  2. Pass the ConfChange to a.replica.node.ApplyConfChange. If raft refuses it, change nothing,
-//     and return: result is raft's error. Otherwise set a.conf to raft's new configuration.
+//     and return raft's error as result. Otherwise set a.conf to raft's new configuration.
 //  3. If Changes is empty, leave a.region as it is, and skip steps 4 and 5.
 //  4. Add one to a.region's ConfVer.
-//  5. Set a.region.Peers to a copy of the old slice, without the peer named in the memberChange.
-//     Then append that peer, unless Changes[0] removes it. Don't modify the old slice, because
-//     copies of the region share it. You may assume that Changes[1], if it exists, only turns a
-//     voter into a learner. That doesn't change a.region.Peers.
+//  5. Update a.region.Peers for the peer in the memberChange. If Changes[0] removes that peer, the
+//     list must not contain the peer. Otherwise the list must contain the peer exactly once, at its
+//     end, even if the peer was a learner before. Make a new slice, because copies of the region
+//     share the old one. Ignore Changes[1]: it only turns a voter into a learner, and Peers has
+//     both.
 //  6. Write the Record of this store's peer, a.peer, with a.conf and a.region as they are now. Use
 //     the batch that also gets the applied position (batchFor), so that a crash can't separate the
 //     Record from the position.
@@ -242,8 +243,8 @@ func (r *Replica) Removed() bool { return r.removed != nil }
 const removedReason = "the peer was removed from its region"
 
 // Destroy deletes this peer from the store. It doesn't write to the disk itself, but adds the work
-// to w. When that work is done, no request waits for the peer, and a restart doesn't start the peer
-// again.
+// to w. Afterwards no request waits for the peer. Once that work is durable, a restart doesn't
+// start the peer again.
 //
 // End the peer's activity:
 //   - Answer all pending requests with an error (FailPending, with removedReason as the reason).

@@ -204,21 +204,20 @@ func (s *appliedState) CheckMerging() error {
 // applyCommitMerge applies the CommitMerge c in the target, a.region. The target takes over the
 // keys of the source, the region with the id c.Source. No data is copied or deleted. There are two
 // return values: result is the answer for the proposer, and err stops the store if it is not nil.
-// Below, a return value that is not mentioned is nil.
 //
 // Begin with these steps, in order:
-//  1. If c.Epoch differs from a.region.Epoch, change nothing, and return. result is an
-//     EpochNotMatchError that contains a.region. The source relies on this rule to know when a
+//  1. If c.Epoch differs from a.region.Epoch, change nothing. Return an EpochNotMatchError that
+//     contains a.region as result, and nil as err. The source relies on this rule to know when a
 //     rollback is safe.
-//  2. If the target's peer, a.peer, is no longer a member of the target (isMember), change nothing,
-//     and return. result is nil, although nothing was merged on this store.
+//  2. If the target's peer, a.peer, is no longer a member of the target (isMember), change nothing.
+//     Return nil for both values, although nothing was merged on this store.
 //  3. Get the source's peer on this store from Config.Peer. You may assume that it exists, and that
 //     readyToMerge is true for it.
 //  4. Freeze the source's peer, because it perhaps never gets its PrepareMerge. Call its
-//     [appliedState.freeze] with c.Index, the index of the PrepareMerge. If freeze fails, return:
-//     err is the error of freeze.
+//     [appliedState.freeze] with c.Index, the index of the PrepareMerge. If freeze fails, return
+//     its error as err.
 //  5. Only now read the source's region, because freeze can raise its epoch. Pass the source's
-//     region and a.region to checkMerge. If checkMerge fails, return: err wraps ErrCorrupt.
+//     region and a.region to checkMerge. If checkMerge fails, return an err that wraps ErrCorrupt.
 //
 // Then change three fields of a.region, so that it becomes the merged region:
 //   - Let the range cover the keys of both regions. The source can be on either side of the target.
@@ -238,7 +237,7 @@ func (s *appliedState) CheckMerging() error {
 //   - Delete the source's applied position (appliedKey).
 //
 // Last, end the source's peer (endMerged). Pass the position of its PrepareMerge, which is c.Index
-// and c.Term.
+// and c.Term. Return nil for both values.
 func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}, nil

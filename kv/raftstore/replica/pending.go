@@ -68,10 +68,11 @@ func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 //  2. p.index > upTo.Index and p.term < upTo.Term. Answer p with a region.StaleCommandError, and
 //     remove p from the queue. Terms never fall along the log, so p's entry can't follow the
 //     snapshot's last entry: p is lost.
-//  3. Otherwise keep p in the queue. Entries that the peer applies later will decide p's answer.
+//  3. Otherwise keep p in the queue. This includes every p with p.term > upTo.Term. Entries that
+//     the peer applies later will decide p's answer.
 //
 // Example: upTo has index 10 and term 4. The proposal (index 9, term 3) is undetermined, (12, 3) is
-// lost, and (12, 4) keeps waiting.
+// lost, and both (12, 4) and (9, 5) keep waiting.
 func (q *proposalQueue) snapshotAccepted(upTo raftlog.Position, w *Work) {
 	kept := q.queue[:0]
 	for _, p := range q.queue {
@@ -126,8 +127,9 @@ func (q *proposalQueue) cancel(id uint64) bool {
 	return false
 }
 
-// expireCancelled answers the proposals whose clients have cancelled their requests. leadTerm is
-// the term in which this peer is the leader, or 0 if the peer is not the leader.
+// expireCancelled answers each proposal that its client has cancelled, unless this peer still leads
+// in the term of that proposal. leadTerm is the term in which this peer is the leader, or 0 if the
+// peer is not the leader.
 //
 // Each turn of each peer calls expireCancelled. So the call must be cheap when no proposal is
 // cancelled. If the counter q.cancelled is 0, you may assume that no proposal is cancelled. After

@@ -28,9 +28,9 @@ import (
 // The command carries the epoch because the region can change before the entry is applied. If the
 // command can't be encoded, return false and an error that wraps engine.ErrTooLarge.
 //
-// Give the data to raft with RawNode.Propose, and call its result e. Whether or not e is nil,
-// return false and trackProposal(id, e). If trackProposal returns nil, the request waits, and gets
-// its answer in a later turn.
+// Give the data to raft with RawNode.Propose. Pass id and raft's error, even if it is nil, to
+// [Replica.trackProposal]. Then done is false, and err is the result of trackProposal. If err is
+// nil, the request waits, and gets its answer in a later turn.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {
 	if err := r.checkWrite(rc, term, batch); err != nil {
 		return false, err

@@ -184,19 +184,19 @@ func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []regi
 //  1. a.peer was removed: it is not among a.region.Peers. So the new region has no peer on this
 //     store. Collect the deletion of the data in the new region's range ([Replica.deleteRange]).
 //     Don't write or delete that region's record.
-//  2. Config.Superseded reports true for the new region and its peer on this store. This can happen
-//     on a store that applies the split late: for example, the store has already had that peer, and
-//     has removed it. Collect the same deletion as in case 1, and don't write or delete the record.
+//  2. This store already has newer knowledge about the new region's peer (Config.Superseded). For
+//     example, other stores have applied the split long ago. Their messages have created the peer
+//     here, and later the peer was removed. Do the same as in case 1.
 //  3. Otherwise prepare the new region's peer on this store. This is the usual case.
 //
-// To prepare that peer, take these steps in order:
-//  1. Make its ConfState from a.conf: in each list, replace the id of each old peer by the id of
-//     the new region's peer on the same store. So voters stay voters, learners stay learners, and a
-//     joint configuration stays joint. Example: the old peers 11, 12 and 13 are on the same stores
-//     as the peers 21, 22 and 23. The voters 11 and 12 become the voters 21 and 22, and the learner
-//     13 becomes the learner 23.
-//  2. Collect two writes: its record with that ConfState (PutRecord), and InitialPosition as its
-//     applied position (PutApplied).
+// In case 3, prepare the new peer with these steps:
+//  1. Make the new peer's ConfState from a.conf: in each list, replace the id of each old peer by
+//     the id of the new region's peer on the same store. So voters stay voters, learners stay
+//     learners, and a joint configuration stays joint. Example: the old peers 11, 12 and 13 are on
+//     the same stores as the peers 21, 22 and 23. The voters 11 and 12 become the voters 21 and 22,
+//     and the learner 13 becomes the learner 23.
+//  2. Collect two writes: the new peer's record with that ConfState (PutRecord), and
+//     InitialPosition as its applied position (PutApplied).
 //  3. Add an element with that record to a.w.Created, so that the store runs the peer. Set the
 //     element's field Campaign if a.peer is the leader of the old region.
 //

@@ -61,8 +61,8 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 // ErrOutOfOrder, ErrKeyNotInRange or ErrTooLarge. After an error the region's data is incomplete,
 // and must not be served.
 //
-// The batches contain three parts, in the order below, and no other operations. A part is not a
-// batch: one batch can contain several parts, and the pairs of several chunks of the file.
+// All batches together form one sequence of operations: the deletions, then the pairs, then the
+// records. They have no other operations. Only its size decides where a batch ends.
 //
 // Part 1: the deletions. In the first call of Next, read and check the file's header with
 // Installer.begin. Its error is ErrMismatch if that header differs from in.header. Begin the first

@@ -58,11 +58,11 @@ func (s *Store) takeWaiting() []*peer {
 //     s.applying.job to the list.
 //
 // The driver carries out the effects in their order, so the place of Apply in the list matters:
-//   - If the list has a WriteData, put Apply after every WriteData, even if Apply then follows a
-//     WriteLog. A WriteData can contain entries that the loop has applied. A task can have later
-//     entries of the same region, which must be written later.
-//   - If the list has no WriteData, put Apply before any WriteLog, so that the job doesn't wait for
-//     the sync of the log.
+//   - Usually the list has no WriteData. Put Apply before the first WriteLog, so that the job
+//     doesn't wait for the sync of the log.
+//   - If the list has a WriteData, put Apply after the last WriteData, even if the job must then
+//     wait for a sync. A WriteData can contain entries that the loop has applied. A task can have
+//     later entries of the same region, which must be written later.
 func (s *Store) startApply(effects []Effect) []Effect {
 	q := &s.applying
 	if len(q.running) > 0 {

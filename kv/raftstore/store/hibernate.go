@@ -133,7 +133,8 @@ func (s *Store) wakeFollowers(storeID uint64) {
 //     that s keeps about the sender.
 //  2. If msg.Incarnation differs from rec.incarnation, the sender has restarted, and its peers are
 //     no longer leaders. In that case, wake ([Store.wake]) each hibernating peer of s whose field
-//     leaderStore is the sender's ID. Wake no other peer.
+//     leaderStore is the sender's ID. Wake no other peer. (The values also differ at the sender's
+//     first message, but then there is no such peer.)
 //  3. In every case, set rec.silent to 0. That field counts the ticks without a heartbeat or a last
 //     append from the sender. Do this after step 2, because wake needs the old value, which says
 //     how long the old leaders have been silent.
@@ -152,11 +153,10 @@ func (s *Store) heardFrom(msg *replica.Message) {
 // Hibernating regions need both, because they have no heartbeats and no election timeouts of their
 // own.
 //
-// s.remotes has a record for each remote store. Two fields of a record count that store's peers in
-// the hibernating regions that it shares with this store:
-//   - followers counts its followers whose leader is on this store. They need this store's
-//     heartbeats.
-//   - leaders counts its leaders. This store needs the remote store's heartbeats for them.
+// s.remotes has a record for each remote store R. Two fields of the record count peers of
+// hibernating regions:
+//   - followers: the followers on R whose leader is on s. For them, s sends heartbeats to R.
+//   - leaders: the leaders on R that have a follower on s. For them, s expects heartbeats from R.
 //
 // There are three steps.
 //

@@ -33,8 +33,8 @@ import (
 //     msg.Epoch.ConfVer is higher than the ConfVer that this peer knows.
 //
 // With this proof, remove the existing peer (removeStale), and return a refusal with the reason
-// StalePeer. Without the proof, return the existing peer, even if msg.To.ID is not its id. The peer
-// checks the id later.
+// StalePeer. A later message creates the newer peer, when the old peer's log is gone. Without the
+// proof, return the existing peer, even if msg.To.ID is not its id. The peer checks the id later.
 //
 // If the region has no peer here, look at the region's slot. A slot is what the store remembers
 // about a region (state.go). The first case that fits applies:

@@ -96,7 +96,8 @@ func (s *Store) advanceMergeIfSafe(p *peer) error {
 //   - [Store.peer] returns the target's peer on this store, or nil.
 //   - lastRegion returns the last known state of the target, even if its peer is gone. If
 //     lastRegion fails, return its error. Below, "the target has changed" means that the last known
-//     state has a newer epoch than m.TargetEpoch (Epoch.OlderThan).
+//     state has a newer epoch than m.TargetEpoch (Epoch.OlderThan). A target that this store has
+//     never had counts as not changed.
 //
 // The first case that fits applies:
 //  1. The target has a peer on this store, and that peer's epoch is m.TargetEpoch. Commit the

@@ -253,8 +253,8 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 // order, and the store can crash between any two effects.
 //
 // First build the effects for the fields of w. An empty field gets no effect. The effects must have
-// the order in which the struct replica.Work declares its fields, so look that order up there. In
-// no particular order, the fields give these effects:
+// the order in which the struct replica.Work declares its fields, so look that order up there. The
+// list below doesn't show the order. It only says which effect each field gives:
 //   - w.Revoked and w.Views: one Publish for each of the two fields.
 //   - w.Immediate and w.Deferred: pass each of the two fields to [Store.send], which appends the
 //     effect for these messages to your list.

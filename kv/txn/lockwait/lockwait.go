@@ -68,14 +68,12 @@ func New() *Queue {
 // transaction to lock the key next. The "holder" of a key is the transaction that has the key's
 // lock or its reservation. The requests of all other transactions for the key wait for the holder.
 //
-// The caller has found that w.LockedBy is the holder of w.Key. If w.LockedBy has only a
-// reservation, you may assume that w.StartTS > w.LockedBy.
-//
 // Add has three steps.
 //
-// Step 1: record w.LockedBy as the holder of w.Key, also for the earlier requests for w.Key. If
-// w.Key is reserved for w.LockedBy, the reservation stays. If w.Key is reserved for another
-// transaction, the reservation ends.
+// Step 1: w.LockedBy becomes the holder of w.Key. So the requests for w.Key that are already in the
+// queue now wait for w.LockedBy, too. If w.Key is reserved for another transaction than w.LockedBy,
+// that reservation ends. A reservation for w.LockedBy stays. You may assume that
+// w.StartTS > w.LockedBy in that case, because an older transaction doesn't wait for a reservation.
 //
 // Step 2: search whether the transaction w.LockedBy waits for the transaction w.StartTS, directly
 // or through other transactions. Go from each request to the present holder of its key, which can
@@ -141,9 +139,10 @@ func (q *Queue) Locked(key []byte, startTS uint64) {
 	}
 }
 
-// Released tells the queue that key is no longer locked. Released chooses one of the requests that
-// wait for key, and returns the ID of that request. The caller then wakes the request. If no
-// request waits for key, ok is false.
+// Released tells the queue that key is no longer locked. Released chooses one of the queue's
+// requests for key, and returns the ID of that request. The caller then wakes the request. A
+// request that was woken before can be chosen again. If the queue has no request for key, ok is
+// false.
 //
 // Choose the request with the lowest StartTS, so that no transaction waits forever. Among requests
 // with the same StartTS, choose the lowest ID.
