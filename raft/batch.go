@@ -56,8 +56,8 @@ func (r *raft) forwardProposal(t EntryType, data []byte) error {
 // and prev.Context = max(prev.Context, m.Context). For example, (Index 7, Context 2) and then
 // (Index 5, Context 3) become (Index 7, Context 3).
 //
-// Otherwise change no message in the outbox. Add a new MsgAppResp for m.From to outbox.deferred,
-// with Index = matchIndex and Context = m.Context.
+// Otherwise change no message in the outbox. Send a new MsgAppResp to m.From (sendDeferred), with
+// Index = matchIndex and Context = m.Context.
 func (r *raft) ackAppend(m *Message, matchIndex uint64) {
 	if out := r.outbox.deferred; len(out) > 0 {
 		last := &out[len(out)-1]

@@ -244,16 +244,16 @@ func (r *raft) recordVote(id uint64, granted bool) {
 	}
 }
 
-// countVotes ends the campaign if the responses in r.candidate decide the election. Code outside
-// this file also calls countVotes, when the set of voters has changed. Use hasQuorum to test
-// whether a set of nodes is a quorum.
+// countVotes checks whether the responses in r.candidate decide the pre-vote or the election, and
+// acts on the result. Code outside this file also calls countVotes, when the set of voters has
+// changed. Use hasQuorum to test whether a set of nodes is a quorum.
 //
 // You may assume that this node is a candidate or a pre-candidate.
 //
 // There are four cases:
 //   - This node is a pre-candidate, and a quorum has granted its request. The node begins the real
 //     election: it becomes a candidate of the next term, votes for itself, and asks for votes with
-//     Force = false.
+//     Force = false. If its own vote is a quorum, it becomes the leader at once.
 //   - This node is a candidate, and a quorum has granted its request. The node becomes the leader
 //     of r.term.
 //   - A quorum is impossible, even if all missing responses are grants. The node has lost

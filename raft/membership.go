@@ -244,10 +244,9 @@ func symmetricDifference(a, b []uint64) int {
 //
 // You may assume that the leader has not yet appended the empty entry with which its term begins.
 //
-// A new leader doesn't search its log for configuration changes. It treats every entry of the log,
-// committed or not, as a possible change from an earlier leader. So the result is the index of the
-// last entry that can be such a change. The new leader must wait for that entry, because two
-// changes in progress would allow two leaders.
+// A new leader doesn't search its log for configuration changes. Any entry, committed or not, could
+// be a change from an earlier leader. So the new leader waits for the log's last entry. It must
+// wait because two changes in progress would allow two leaders.
 func (r *raft) assumedConfIndex() uint64 { return r.log.last() }
 
 // checkProposedConf checks a proposed configuration change. The argument data is the encoded change

@@ -106,7 +106,7 @@ func (s *MemoryStorage) Append(entries []Entry) error {
 // ApplySnapshot replaces the log and the current snapshot s.snap by the argument snap, which this
 // node has received.
 //
-// You may assume that snap never changes, so snap needs no copy.
+// You need no copy of snap: raft has already copied its metadata, and its data never changes.
 //
 // There are two cases:
 //   - snap.Metadata.Index <= s.snap.Metadata.Index: snap is not newer than the current snapshot.
@@ -130,7 +130,8 @@ func (s *MemoryStorage) ApplySnapshot(snap Snapshot) error {
 // In two cases change nothing, and return an error. Check them in this order:
 //  1. Term(index) returns ErrCompacted or ErrUnavailable: the log doesn't have the entry. Your
 //     error must wrap the error of Term.
-//  2. index <= s.snap.Metadata.Index: the new snapshot would not be newer than the current one.
+//  2. index <= s.snap.Metadata.Index: the new snapshot would not be newer than the current one. Any
+//     error is correct here.
 //
 // Otherwise set s.snap to a snapshot with these fields:
 //   - Data: the argument data, not a copy. It is the application's state after the entry at index.

@@ -44,11 +44,10 @@ func (rd *Ready) Deferred() []Message { return rd.Messages[rd.immediate:] }
 // Otherwise the leader's own progress gets these values, even while later entries are still being
 // written:
 //
-//	match = the index of the last durable entry
+//	match = r.log.offset - 1, the index of the last durable entry (U1 in unstable.go)
 //	next  = match + 1
 //
-// The log's unstable part begins directly after that entry (U1 in unstable.go). Entries that now
-// have a quorum are committed (maybeCommit, which counts only voters).
+// Entries that now have a quorum are committed (maybeCommit, which counts only voters).
 func (r *raft) persisted() {
 	if r.role != StateLeader {
 		return

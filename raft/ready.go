@@ -100,7 +100,8 @@ func (r *raft) outputDue() bool {
 }
 
 // Ready returns the work that is new since the last Ready. No piece of work is returned twice.
-// Ready first takes the steps that can fail, then fills the result, and last records the write.
+// Ready first takes the steps that can fail, and then fills the result. Last, it notes what the
+// caller must write to disk.
 //
 // If the caller has not called Advance for the previous Ready, panic with ErrReadyTwice.
 //
@@ -110,9 +111,9 @@ func (r *raft) outputDue() bool {
 //  2. Read the entries to apply: the entries after the index log.applying, up to and including the
 //     index that applyLimit returns. Config.MaxApplyBytes limits their total size in one Ready.
 //
-// Then fill the result. The caller owns it, and can add elements to its slices with Go's append.
-// That must not change the node, so a slice that shares an array with the node must have no spare
-// capacity. Share entries with the log, and don't copy them (U3 in unstable.go). Set these fields:
+// Then fill the result. Don't copy entries: return slices of the log's array (U3 in unstable.go).
+// The caller is allowed to append to each slice of the result. So if a slice shares its array with
+// the node, the slice must have no spare capacity. Set these fields, in this order:
 //   - CommittedEntries: the entries to apply. If there are any, set log.applying to the index of
 //     the last one. Also pass them to releaseUncommitted, which lowers a leader's count of
 //     uncommitted bytes.
@@ -132,8 +133,8 @@ func (r *raft) outputDue() bool {
 // messages can leave before the write to disk. Normally the count is the number of messages that
 // came from outbox.immediate. In two cases the count is 0:
 //   - Config.SequentialAppend is set.
-//   - The node's term is not on disk yet (durableTerm != term). If messages left now, the node
-//     could lead the same term a second time after a crash.
+//   - The node's term is not on disk yet (durableTerm != term). If the node sent messages now and
+//     then crashed, it could lead the same term a second time.
 //
 // Last, add one record to log.writes. The record says what the caller will write for this Ready,
 // and the comments of its type explain each field. The node's state can change during the write, so

@@ -142,7 +142,7 @@ func (p *progress) sent(entries []Entry) {
 // You may assume that m comes from the leader of r.term.
 //
 // You can begin with an optional shortcut: if m.Index < r.log.committed, only acknowledge
-// r.log.committed, and return. Committed entries are equal in both logs.
+// r.log.committed (ackAppend), and return. Committed entries are equal in both logs.
 //
 // m.Index and m.LogTerm describe the leader's entry just before m.Entries. Check whether the
 // follower's log matches at m.Index ([raftLog.matches]). It matches if one of these conditions
@@ -382,9 +382,9 @@ func (r *raft) broadcastHeartbeat() {
 	}
 }
 
-// handleHeartbeat raises the commit index to m.Commit (commitTo), and answers with a
-// MsgHeartbeatResp that has Context = m.Context. The response must leave only after the write to
-// disk (sendDeferred).
+// handleHeartbeat raises the commit index to m.Commit if that is higher (commitTo). Then it answers
+// with a MsgHeartbeatResp that has Context = m.Context. The response must leave only after the
+// write to disk (sendDeferred).
 //
 // You may assume that m comes from the leader of r.term, and that m.Commit <= r.log.last().
 func (r *raft) handleHeartbeat(m *Message) {

@@ -69,14 +69,13 @@ func (m *Message) checkSnapshot() error {
 //
 // You may assume that m comes from the leader of r.term, and that the snapshot is valid.
 //
-// Let meta be m.Snapshot.Metadata. The first case that fits applies. Each case ends with the answer
-// that the last paragraph describes.
+// Let meta be m.Snapshot.Metadata. The first case that fits decides what happens to the log:
 //  1. meta.Index <= r.log.committed. The snapshot has nothing new, so change no state.
-//  2. The log has an entry with meta.Index and meta.Term ([raftLog.matches]). Raise the commit
-//     index to meta.Index. Keep all entries, because the follower has perhaps acknowledged the
-//     entries after meta.Index. (If Storage fails in this check, change nothing, send nothing, and
-//     return the error.)
-//  3. Otherwise replace the log by the snapshot.
+//  2. [raftLog.matches] fails for meta.Index and meta.Term. Return its error at once, with no
+//     answer.
+//  3. matches reports that the log has this entry. Raise the commit index to meta.Index. Keep all
+//     entries, because the follower has perhaps acknowledged the entries after meta.Index.
+//  4. Otherwise replace the log by the snapshot.
 //
 // To replace the log, make all these changes:
 //   - Remove all entries. The log's last index must then be meta.Index, and its last term
@@ -91,9 +90,9 @@ func (m *Message) checkSnapshot() error {
 //   - Make meta.ConfState the node's configuration (newMembership, switchToConfig), even if this
 //     node is not a member of that configuration.
 //
-// At the end, whether or not you have replaced the log, answer with a MsgAppResp. Its Index is
-// r.log.committed as it is now: the two logs are equal up to that index. The response must leave
-// only after the write to disk (sendDeferred).
+// In the cases 1, 3 and 4, answer at the end with a MsgAppResp. Its Index is r.log.committed as it
+// is now: the two logs are equal up to that index. The response must leave only after the write to
+// disk (sendDeferred).
 func (r *raft) handleSnapshot(m *Message) error {
 	meta := m.Snapshot.Metadata
 	if meta.Index > r.log.committed {
@@ -136,7 +135,7 @@ func (l *raftLog) restore(s *Snapshot) {
 //  1. If status is SnapshotFinish, the snapshot has arrived: set p.next to p.pendingSnapshot+1. For
 //     any other status, don't change p.next. The entry at p.next is still compacted, so the leader
 //     will send another snapshot.
-//  2. Change p.state to ProgressProbe. A change of state resets p.pendingSnapshot to 0.
+//  2. Call [progress.become] with ProgressProbe. That call also resets p.pendingSnapshot.
 //  3. Set p.probeSent to true, so that the next append waits for a response to a heartbeat.
 func (r *raft) reportSnapshot(id uint64, status SnapshotStatus) {
 	if r.role != StateLeader {

@@ -27,7 +27,8 @@ type evaluator func(snap engine.Snapshot, cf engine.CF) (*engine.Batch, error)
 //  2. Take one snapshot of s.storage.
 //  3. Wrap the snapshot with the helper [limited]. The wrapper stops a long scan when ctx is done.
 //  4. Call f with the wrapped snapshot and the column family.
-//  5. Close the snapshot, also if f has failed. Ignore the error of Close.
+//  5. Close the snapshot, also if f has failed. Ignore the error of Close, because f has finished
+//     reading.
 //
 // read returns engine.ErrUnknownCF for an unknown cfName, and any error of the storage or of f.
 func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f reader) error {

@@ -124,10 +124,12 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 //     key has a value if its newest put or delete is a put.
 //  7. Otherwise: nil.
 //
-// The given method [PrewriteRequest.review] then turns the provisional verdict, even if that is
-// nil, into the key's final verdict. review also needs the key's present lock, and a new struct of
-// the type target. Set target.Mutation, and set target.key to the encoded key. review sets more
-// fields. Keep each key's final verdict for step 3, and its target for step 4.
+// Then get the key's final verdict, even if the provisional verdict is nil:
+//  1. Make a new value of the type target, which step 4 will use to lock the key. Set its field
+//     Mutation to the mutation, and its field key to the encoded key.
+//  2. Call the given method [PrewriteRequest.review] with this target, the key's present lock and
+//     the provisional verdict. review returns the final verdict, and sets more fields of the
+//     target.
 //
 // # Step 3: decide whether to go on
 //

@@ -65,7 +65,8 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 //     KindPut and a nil ShortValue, also delete its long value, which is stored outside the lock. A
 //     lock of another transaction stays.
 //   - Add a record of the rollback with the given helper recordRollback, even if the key has no
-//     lock. The record stops a prewrite that arrives later.
+//     lock. The record stops a prewrite that arrives later. Tell the helper whether another
+//     transaction has a lock on the key.
 func rollbackKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS uint64) error {
 	key := mvcc.NewKey(userKey)
 	lock, err := reader.Lock(key)

@@ -68,11 +68,12 @@ func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterato
 //  3. The entry has a value (Entry.Found): return the key and that value.
 //  4. Otherwise skip the entry.
 //
-// valueOfLock has three possible results. The last two occur only if the client already knows that
-// the lock's transaction is committed.
-//   - An error, usually KeyIsLockedError: return the key, with that error in Pair.Err.
-//   - A value is found: return the key and that value.
-//   - No value is found, because the transaction has deleted the key: skip the entry.
+// In case 2, call valueOfLock. It succeeds only if the client already knows that the lock's
+// transaction is committed.
+//   - If it returns an error, usually KeyIsLockedError, return the key, with that error in
+//     Pair.Err.
+//   - If it finds a value, return the key and that value.
+//   - If it finds no value, skip the entry: the transaction has deleted the key.
 //
 // After a skipped entry, take the next one. Before you return a pair, set Pair.Value to nil if the
 // scan's options have KeyOnly set.
@@ -102,11 +103,11 @@ func (it *Iterator) Close() error {
 // Scan returns the pairs of the range that options describes, at most options.Limit pairs. Whenever
 // Scan returns an error, it returns no pairs. The steps are, in this order:
 //  1. Open an [Iterator] with the arguments of Scan (NewIterator). If that fails, return the error.
-//  2. Collect the iterator's pairs in a value of the given type result ([result.add]), until the
-//     range ends or you have options.Limit pairs. A locked key counts as a pair, with a
-//     KeyIsLockedError in Pair.Err. It doesn't end the scan, so that the client learns of many
-//     locks at once. If [result.add] fails, Scan fails with that error. This happens if the result
-//     becomes too large, or if Pair.Err is an error other than KeyIsLockedError.
+//  2. Collect the iterator's pairs with the helper [result.add], until the range ends or you have
+//     options.Limit pairs. A locked key counts as a pair, with a KeyIsLockedError in Pair.Err. It
+//     doesn't end the scan, so that the client learns of many locks at once. If [result.add] fails,
+//     Scan fails with that error. This happens if the result becomes too large, or if Pair.Err is
+//     an error other than KeyIsLockedError.
 //  3. Call Iterator.Close, also after an error in step 2. If only Close fails, return its error. If
 //     the iterator's scanner fails, the range seems to end, and only Close reports the failure.
 //

@@ -156,8 +156,8 @@ func (all *stores) lacksReplica(peers []*store) bool {
 //
 // Part 1 adds a replica. The argument target is the store that gets a voter, or nil. If
 // target != nil, append AddLearner and then Promote for the target store, even if that store
-// already has a learner. A new replica begins as a learner, so that a majority of the voters always
-// has the data.
+// already has a learner. The operator later skips a step that is done already. A new replica begins
+// as a learner, so that a majority of the voters always has the data.
 //
 // Part 2 moves the leadership, because a leader can't remove itself. The argument source is the
 // store that loses its replica, or nil. This part is needed only if source != nil and r's leader is

@@ -171,8 +171,8 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 //
 // # The first phase
 //
-// Prewrite in attempts, which count from 0. The first attempt sends all of c.mutations. Each
-// attempt has three steps.
+// The prewrite can need several attempts. The first attempt has the number 0, and sends all of
+// c.mutations. Each attempt has three steps.
 //
 // Step 1: send. Build the request anew with [commit.request], because c.minCommitTS and c.async can
 // have changed. Send it with Cluster.Prewrite, which returns an answer and an error.

@@ -20,14 +20,15 @@ type Snapshot struct {
 // BatchGet returns the values that the given keys have at the timestamp s.TS. A key without a value
 // is not in the map. BatchGet returns any error of the cluster.
 //
-// Make one txn.Read, whose TS is s.TS. Then read in attempts, which count from 0, as long as a key
-// is left to read. The first attempt reads all keys. Each attempt has these steps:
+// Make one txn.Read, whose TS is s.TS. Then repeat the steps below until no key is left to read.
+// One repetition is an attempt. The first attempt has the number 0, and reads all keys.
 //  1. Call s.Cluster.BatchGet with the keys and the txn.Read.
 //  2. Look at Pair.Err of each pair. If it is nil, put the value into the map. If it is a
 //     KeyIsLockedError, a lock blocks that key. If it is any other error, return it.
-//  3. Resolve the locks that block keys. This can add transactions to the list Resolved of the
-//     txn.Read. If resolving fails, return its error. For example, it fails if ctx ends while a
-//     lock still blocks a key. The error then wraps a KeyIsLockedError.
+//  3. Call [resolve] with the locks that block keys, the txn.Read, and the number of the attempt.
+//     resolve can add transactions to the list Resolved of the txn.Read. If resolve fails, return
+//     its error. For example, it fails if ctx ends while a lock still blocks a key. The error then
+//     wraps a KeyIsLockedError.
 //  4. Begin the next attempt, with the same txn.Read and only the blocked keys.
 func (s Snapshot) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	values := map[string][]byte{}

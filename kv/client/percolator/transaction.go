@@ -73,7 +73,8 @@ func Begin(ctx context.Context, cluster Cluster) (*Transaction, error) {
 //   - The key has a Change, and Change.Found is false, as after a delete: the key has no value.
 //   - The key has no Change: the value comes from t.Snapshot.BatchGet.
 //
-// BatchGet also returns the errors of Snapshot.BatchGet.
+// BatchGet also returns the errors of Snapshot.BatchGet. You can call Snapshot.BatchGet with no
+// keys: it then sends no request.
 func (t *Transaction) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	if t.failed != nil {
 		return nil, t.failed

@@ -36,7 +36,7 @@ type iterator struct {
 	lower, upper []byte // encoded; always set, so that the iterator stays in its column family
 
 	forward, reverse *cursor // nil until the first move in that direction
-	reversed         bool    // the last move used reverse; the other cursor may be anywhere
+	backwards        bool    // the last move used reverse; the other cursor may be anywhere
 
 	at         position
 	key, value []byte // the current pair; key is encoded
@@ -62,18 +62,19 @@ func (it *iterator) SeekLT(key []byte) bool { return it.seekLT(EncodeKey(it.cf, 
 //	onPair                 to the first pair whose key is > it.key
 //	offHigh, stopped       no move
 //
-// it.forward is the cursor that moves forwards. If it.at is onPair, there are two cases:
-//   - it.reversed is false. it.forward is on the current pair.
-//   - it.reversed is true, because the last move was backwards. it.forward can be nil, or at any
-//     position.
+// The cursor it.forward moves forwards. The flag it.backwards says whether the last move was
+// backwards. In the case onPair:
+//   - If the last move was forwards, the cursor is on the current pair.
+//   - If the last move was backwards, the cursor can be nil, or at any position.
 //
-// After a move, it.reversed must be false, and the method land updates the other fields.
+// After you move the cursor, it.backwards must be false. Then call land, which updates the other
+// fields.
 func (it *iterator) Next() bool {
 	switch it.at {
 	case unpositioned, offLow:
 		return it.First()
 	case onPair:
-		if it.reversed {
+		if it.backwards {
 			return it.seekGE(append(it.key, 0)) // the least key above this one
 		}
 		it.forward.next()
@@ -89,18 +90,19 @@ func (it *iterator) Next() bool {
 //	onPair                 to the last pair whose key is < it.key
 //	offLow, stopped        no move
 //
-// it.reverse is the cursor that moves backwards. If it.at is onPair, there are two cases:
-//   - it.reversed is true. it.reverse is on the current pair.
-//   - it.reversed is false, because the last move was forwards. it.reverse can be nil, or at any
-//     position.
+// The cursor it.reverse moves backwards. The flag it.backwards says whether the last move was
+// backwards. In the case onPair:
+//   - If the last move was backwards, the cursor is on the current pair.
+//   - If the last move was forwards, the cursor can be nil, or at any position.
 //
-// After a move, it.reversed must be true, and the method land updates the other fields.
+// After you move the cursor, it.backwards must be true. Then call land, which updates the other
+// fields.
 func (it *iterator) Prev() bool {
 	switch it.at {
 	case unpositioned, offHigh:
 		return it.Last()
 	case onPair:
-		if !it.reversed {
+		if !it.backwards {
 			return it.seekLT(it.key)
 		}
 		it.reverse.next()
@@ -121,7 +123,7 @@ func (it *iterator) seekGE(key []byte) bool {
 	if it.forward == nil {
 		it.forward = it.s.txn.forwardCursor()
 	}
-	it.reversed = false
+	it.backwards = false
 	it.forward.seek(key)
 	return it.land(it.forward)
 }
@@ -134,7 +136,7 @@ func (it *iterator) seekGE(key []byte) bool {
 // seekGE in these ways:
 //   - seekLT seeks the key k = min(key, it.upper).
 //   - seekLT uses the cursor it.reverse, which is nil until its first use.
-//   - seekLT sets it.reversed to true.
+//   - seekLT sets it.backwards to true.
 //   - After a seek to k, a reverse cursor is on the last key <= k. If that key equals k, seekLT
 //     must move the cursor one more pair backwards.
 //
@@ -149,7 +151,7 @@ func (it *iterator) seekLT(key []byte) bool {
 	if it.reverse == nil {
 		it.reverse = it.s.txn.reverseCursor()
 	}
-	it.reversed = true
+	it.backwards = true
 	it.reverse.seek(key) // to the last key <= key
 	if it.reverse.valid() && bytes.Equal(it.reverse.key(), key) {
 		it.reverse.next()
@@ -160,13 +162,13 @@ func (it *iterator) seekLT(key []byte) bool {
 // land updates the fields of the iterator from the position of the cursor c. The iterator's methods
 // call land after they have moved c. land reports whether the iterator is on a pair afterwards.
 //
-// The receiver is named "it". You may assume that it.reversed is true if c moves backwards, and
+// The receiver is named "it". You may assume that it.backwards is true if c moves backwards, and
 // false if c moves forwards.
 //
 // The cursor is "outside" if c.valid() is false, or if c.key() is not in [it.lower, it.upper). The
 // first case that fits applies:
-//  1. The cursor is outside, and it.reversed is true: it.at becomes offLow (before the range).
-//  2. The cursor is outside, and it.reversed is false: it.at becomes offHigh (after the range).
+//  1. The cursor is outside, and it.backwards is true: it.at becomes offLow (before the range).
+//  2. The cursor is outside, and it.backwards is false: it.at becomes offHigh (after the range).
 //  3. c.value() returns an error: stop the iterator with that error (it.stop).
 //  4. Otherwise it.at becomes onPair. it.key becomes a copy of c.key(), which is an encoded key.
 //     it.value becomes a copy of the cursor's value.
@@ -178,7 +180,7 @@ func (it *iterator) land(c *cursor) bool {
 	}
 	if !inside {
 		it.at = offHigh
-		if it.reversed {
+		if it.backwards {
 			it.at = offLow
 		}
 		return false

@@ -57,7 +57,7 @@ func (r *Replica) newApplier(w *Work) applier {
 //     entry (Raft §8).
 //  3. The entry's data doesn't decode as a command (command.Decode). Return an error that wraps
 //     both ErrCorrupt and the error of the decoder.
-//  4. The command is a write. Pass the write to applyWrite, which returns the result.
+//  4. The command is a write. Pass the write to applyWrite, which checks it and returns the result.
 //  5. The command is of any other kind. Pass the command to applyAdmin, which returns
 //     (result, err). If err is not nil, return err.
 //
@@ -66,10 +66,8 @@ func (r *Replica) newApplier(w *Work) applier {
 // proposals.
 //
 // After the last entry, take two steps:
-//  1. Call finishBatch, even if no entry has changed any data. The changes can fill several
-//     batches. Each batch must end with an operation that stores r.applied, so that a crash neither
-//     loses nor repeats an entry (R4). The given helper batchFor adds that operation to each full
-//     batch, and finishBatch adds it to the last batch.
+//  1. Call finishBatch, even if no entry has changed any data. finishBatch stores r.applied
+//     together with the data, so that a crash neither loses nor repeats an entry (R4).
 //  2. Set r.inProgress.applied to the index of the last entry. Raft learns the applied index from
 //     that field.
 func (r *Replica) apply(entries []raft.Entry, w *Work) error {

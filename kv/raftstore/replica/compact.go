@@ -77,16 +77,18 @@ func (r *Replica) CompactableBytes() uint64 {
 // applyCompactLog itself deletes no entry. It raises r.compact.target, the index up to which
 // compaction is allowed so far.
 //
-// First check the command. The argument entryIndex is the index of the entry that contains cmd. The
-// command is valid if both conditions hold:
-//  1. r.compact.target < cmd.Index < entryIndex: the command allows more than before, and covers
-//     only entries before its own entry.
-//  2. In this log, the entry at cmd.Index has the term cmd.Term (TermOf).
+// The argument entryIndex is the index of the entry that contains cmd. The first case that fits
+// applies:
+//  1. cmd.Index <= r.compact.target. The command allows nothing new. Change nothing, and return
+//     nil.
+//  2. cmd.Index >= entryIndex. A command can cover only earlier entries. Change nothing, and return
+//     nil.
+//  3. TermOf(cmd.Index) fails. Return its error.
+//  4. The result of TermOf differs from cmd.Term. Change nothing, and return nil.
+//  5. Otherwise set r.compact.target to cmd.Index.
 //
-// If TermOf fails, return its error. If the command is not valid, change nothing, and return nil.
-// If it is valid, set r.compact.target to cmd.Index. r.compact.bytes estimates the size of the
-// entries after the target. There are fewer such entries now, so reduce the estimate. With last as
-// the last index of the log:
+// In case 5, also reduce r.compact.bytes, which estimates the size of the entries after the target.
+// With last as the last index of the log:
 //
 //	new bytes = old bytes * (last - new target) / (last - old target)
 //

@@ -43,7 +43,7 @@ type followerReads struct {
 //     Read does. Set asFollower to the current term. Return nil.
 //
 // Without case 4, case 6 would overwrite asFollower, and the old reads would look valid. You don't
-// have to change answerReads. On a follower its answers have the term 0, which is correct.
+// have to change answerReads.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)
@@ -93,8 +93,9 @@ func (r *Replica) failFollowerReads(w *Work) {
 // from the entries after that index.
 //
 // The result is true if both conditions hold:
-//   - followerReads.asLeader is the current term. That field has the last term in which a follower
-//     asked this leader for a read index. Without such a request, no follower serves reads.
+//   - A follower has asked this leader for a read index in the current term, so
+//     followerReads.asLeader equals the current term. Without such a request, no follower serves
+//     reads.
 //   - Raft's commit index is higher than appliedIndex. A follower can apply each committed entry
 //     before the leader does.
 //

@@ -146,10 +146,10 @@ func checkHeader(header *snapshot.Header) error {
 //
 // If there is an s, begin its installation, with these steps in order:
 //  1. Encode s.Header (snapshot.EncodeHeader). If that fails, return the error.
-//  2. Make sure that the region has a log (ensureLogExists).
-//  3. Add the install record, with s.File and the encoded header, to w.Log (Batch.Install). That
-//     operation also drops the old log, so after the write a restart finds the snapshot instead.
-//     Replica.persist asks for the sync of that write.
+//  2. Make sure that the region has a log (ensureLogExists), because the log stores the install
+//     record.
+//  3. Add the install record, with s.File and the encoded header, to w.Log (Batch.Install).
+//     Batch.Install also removes the log's old entries. You don't have to ask for a sync.
 //  4. Call r.proposals.snapshotAccepted with s.Header.Position. That call answers the waiting
 //     proposals whose entries this peer will now never apply.
 //  5. Pass s to [Replica.adopt], which sets r.install.current and gives the replica the snapshot's
@@ -273,10 +273,10 @@ func (r *Replica) clearInstalled(w *Work) {
 //   - r.applied.Index >= h.Position.Index: the installation has finished. It must not run again,
 //     because it would overwrite the data of later entries. Set r.install.installed to record.File.
 //     A later turn then clears the record and deletes the file.
-//   - Otherwise the installation must start again from the beginning. Make an Install with the
-//     region's id, record.File and h. Pass that Install to [Replica.adopt], which sets
-//     r.install.current. Because that field is not nil, the raft node will start paused. Set
-//     r.install.startPending to true.
+//   - Otherwise the installation must start again from the beginning. Make a value of this
+//     package's type [Install], which differs from raftlog.Install. Give it the region's id,
+//     record.File and h. Pass the value to [Replica.adopt], which sets r.install.current. Because
+//     that field is not nil, the raft node will start paused. Set r.install.startPending to true.
 func (r *Replica) resumeInstall(record *raftlog.Install) error {
 	if record == nil {
 		return nil

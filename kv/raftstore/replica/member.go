@@ -122,8 +122,8 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //
 // Then do these steps in order:
 //  1. If Changes is not empty, compare the ConfVer in the memberChange with a.region's ConfVer. If
-//     they differ, the members have changed since the proposal. Then change nothing, and return an
-//     EpochNotMatchError that contains a.region as result.
+//     they differ, the members have changed since the proposal. Then change nothing, and let result
+//     be an EpochNotMatchError that contains a.region. Skip the other steps.
 //  2. Pass the ConfChange to a.replica.node.ApplyConfChange. If raft refuses it, change nothing,
 //     and return raft's error as result. Otherwise set a.conf to raft's new configuration.
 //  3. If Changes is empty, leave a.region as it is, and skip steps 4 and 5.
@@ -131,8 +131,8 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //  5. Update a.region.Peers for the peer in the memberChange. If Changes[0] removes that peer, the
 //     list must not contain the peer. Otherwise the list must contain the peer exactly once, at its
 //     end, even if the peer was a learner before. Make a new slice, because copies of the region
-//     share the old one. Ignore Changes[1]: it only turns a voter into a learner, and Peers has
-//     both.
+//     share the old one. If there is a Changes[1], ignore it. It only turns a voter into a learner,
+//     and Peers lists voters and learners alike.
 //  6. Write the Record of this store's peer, a.peer, with a.conf and a.region as they are now. Use
 //     the batch that also gets the applied position (batchFor), so that a crash can't separate the
 //     Record from the position.

@@ -104,8 +104,8 @@ type mergeProgress struct {
 //  5. Pass id and the result of step 4 to [Replica.trackProposal]. If trackProposal returns an
 //     error, return it. Otherwise the request now waits, and gets its answer when the merge has
 //     ended on this store.
-//  6. Set r.split, which merges use too, to the position (index and term) of the new entry. Readers
-//     then get no lease until the entry is applied. Return nil.
+//  6. Set r.split, which merges use too, to the position (index and term) of the new entry. From
+//     now on, readers get no lease. Return nil.
 func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if err := checkMerge(&r.region, target); err != nil {
 		return err
@@ -206,9 +206,9 @@ func (s *appliedState) CheckMerging() error {
 // return values: result is the answer for the proposer, and err stops the store if it is not nil.
 //
 // Begin with these steps, in order:
-//  1. If c.Epoch differs from a.region.Epoch, change nothing. Return an EpochNotMatchError that
-//     contains a.region as result, and nil as err. The source relies on this rule to know when a
-//     rollback is safe.
+//  1. If c.Epoch differs from a.region.Epoch, change nothing. As result, return an
+//     EpochNotMatchError that contains a.region. As err, return nil. The source relies on this rule
+//     to know when a rollback is safe.
 //  2. If the target's peer, a.peer, is no longer a member of the target (isMember), change nothing.
 //     Return nil for both values, although nothing was merged on this store.
 //  3. Get the source's peer on this store from Config.Peer. You may assume that it exists, and that

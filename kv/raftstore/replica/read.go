@@ -109,8 +109,8 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 //   - Subtract these reads from r.reads.count.
 //   - Remove the batch from r.reads.confirmed.
 //
-// You are allowed to stop at the first batch with index > r.applied.Index. A later batch seldom has
-// a lower index, and a later call answers it.
+// You are allowed to stop at the first batch with index > r.applied.Index. The batches behind it
+// then wait for another call, even if their index is lower.
 //
 // You may assume two things:
 //   - The data store has all applied entries when the answers leave, because Data comes before

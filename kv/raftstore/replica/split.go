@@ -184,9 +184,9 @@ func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []regi
 //  1. a.peer was removed: it is not among a.region.Peers. So the new region has no peer on this
 //     store. Collect the deletion of the data in the new region's range ([Replica.deleteRange]).
 //     Don't write or delete that region's record.
-//  2. This store already has newer knowledge about the new region's peer (Config.Superseded). For
-//     example, other stores have applied the split long ago. Their messages have created the peer
-//     here, and later the peer was removed. Do the same as in case 1.
+//  2. Config.Superseded reports true for the new region and its peer on this store. Do the same as
+//     in case 1. This case occurs only on a store that applies the split long after the other
+//     stores.
 //  3. Otherwise prepare the new region's peer on this store. This is the usual case.
 //
 // In case 3, prepare the new peer with these steps:
@@ -197,8 +197,8 @@ func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []regi
 //     and the learner 13 becomes the learner 23.
 //  2. Collect two writes: the new peer's record with that ConfState (PutRecord), and
 //     InitialPosition as its applied position (PutApplied).
-//  3. Add an element with that record to a.w.Created, so that the store runs the peer. Set the
-//     element's field Campaign if a.peer is the leader of the old region.
+//  3. Add an element with that record to a.w.Created, so that the store creates the peer's log and
+//     runs the peer. Set the element's field Campaign if a.peer is the leader of the old region.
 //
 // Part 4: finish the split, with these steps:
 //  1. Ask batchFor for a batch with enough room for all collected writes and deletions, and put

@@ -61,8 +61,8 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 // ErrOutOfOrder, ErrKeyNotInRange or ErrTooLarge. After an error the region's data is incomplete,
 // and must not be served.
 //
-// All batches together form one sequence of operations: the deletions, then the pairs, then the
-// records. They have no other operations. Only its size decides where a batch ends.
+// The installation has three parts, in this order: the deletions, the pairs, and the records. Add
+// no other operations. Two parts can share a batch, and the pairs can fill many batches.
 //
 // Part 1: the deletions. In the first call of Next, read and check the file's header with
 // Installer.begin. Its error is ErrMismatch if that header differs from in.header. Begin the first

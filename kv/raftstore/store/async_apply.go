@@ -58,8 +58,8 @@ func (s *Store) takeWaiting() []*peer {
 //     s.applying.job to the list.
 //
 // The driver carries out the effects in their order, so the place of Apply in the list matters:
-//   - Usually the list has no WriteData. Put Apply before the first WriteLog, so that the job
-//     doesn't wait for the sync of the log.
+//   - If the list has no WriteData, which is the usual case, no WriteLog may come before Apply. So
+//     the job doesn't wait for the sync of the log.
 //   - If the list has a WriteData, put Apply after the last WriteData, even if the job must then
 //     wait for a sync. A WriteData can contain entries that the loop has applied. A task can have
 //     later entries of the same region, which must be written later.

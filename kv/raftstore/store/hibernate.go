@@ -133,14 +133,14 @@ func (s *Store) wakeFollowers(storeID uint64) {
 //     that s keeps about the sender.
 //  2. If msg.Incarnation differs from rec.incarnation, the sender has restarted, and its peers are
 //     no longer leaders. In that case, wake ([Store.wake]) each hibernating peer of s whose field
-//     leaderStore is the sender's ID. Wake no other peer. (The values also differ at the sender's
-//     first message, but then there is no such peer.)
+//     leaderStore is the sender's ID. Wake no other peer.
 //  3. In every case, set rec.silent to 0. That field counts the ticks without a heartbeat or a last
 //     append from the sender. Do this after step 2, because wake needs the old value, which says
 //     how long the old leaders have been silent.
 //
-// You don't have to update rec.incarnation. Given code does that after each last append that makes
-// a follower hibernate.
+// A sender's first message needs no special case, because no hibernating peer has its leader on
+// that store yet. You don't have to update rec.incarnation. Given code does that after each last
+// append that makes a follower hibernate.
 func (s *Store) heardFrom(msg *replica.Message) {
 	remote := s.remote(msg.From.StoreID)
 	if remote.leaders > 0 && remote.incarnation != msg.Incarnation {

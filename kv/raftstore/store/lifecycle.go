@@ -44,9 +44,8 @@ import (
 //     StalePeer.
 //  3. msg can't create a peer (isInitialMessage). Return a refusal with the reason UnknownRegion.
 //  4. The store has no room for the peer: checkRoom returns an error. Return that error.
-//  5. Otherwise create the peer msg.To (replica.New). If replica.New fails because it can't read
-//     the log, return that error. If it succeeds, add the peer to the store ([Store.add]), and
-//     return the peer.
+//  5. Otherwise create the peer msg.To (replica.New). If replica.New fails, return its error. If it
+//     succeeds, add the peer to the store ([Store.add]), and return the peer.
 func (s *Store) targetPeer(msg *replica.Message) (*peer, error) {
 	if err := s.checkAddress(msg); err != nil {
 		return nil, err

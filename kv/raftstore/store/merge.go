@@ -95,9 +95,11 @@ func (s *Store) advanceMergeIfSafe(p *peer) error {
 // Two functions tell what this store knows about the target:
 //   - [Store.peer] returns the target's peer on this store, or nil.
 //   - lastRegion returns the last known state of the target, even if its peer is gone. If
-//     lastRegion fails, return its error. Below, "the target has changed" means that the last known
-//     state has a newer epoch than m.TargetEpoch (Epoch.OlderThan). A target that this store has
-//     never had counts as not changed.
+//     lastRegion fails, return its error.
+//
+// Below, "the target has changed" means that m.TargetEpoch is older than the epoch of the last
+// known state (Epoch.OlderThan). If this store has never had the target, the target has not
+// changed.
 //
 // The first case that fits applies:
 //  1. The target has a peer on this store, and that peer's epoch is m.TargetEpoch. Commit the

@@ -156,7 +156,7 @@ func (s *Store) runCreated() {
 // peer to the store with [Store.add].
 //
 // Clients wait for the region, so its election must not wait for a timeout:
-//   - If c.Campaign is set, let the peer campaign.
+//   - If c.Campaign is set, let the peer campaign (Replica.Campaign).
 //   - s.earlyVotes has vote requests that arrived before their peers existed (keepEarlyVote). Pass
 //     each request for this region to the peer (Replica.Step), and remove that request from
 //     s.earlyVotes. If Step returns an error, only pass the error to countRefusal, and go on.

@@ -68,12 +68,14 @@ func New() *Queue {
 // transaction to lock the key next. The "holder" of a key is the transaction that has the key's
 // lock or its reservation. The requests of all other transactions for the key wait for the holder.
 //
+// If w.Key is reserved for w.LockedBy, you may assume that w.StartTS > w.LockedBy. You need not
+// check this.
+//
 // Add has three steps.
 //
 // Step 1: w.LockedBy becomes the holder of w.Key. So the requests for w.Key that are already in the
-// queue now wait for w.LockedBy, too. If w.Key is reserved for another transaction than w.LockedBy,
-// that reservation ends. A reservation for w.LockedBy stays. You may assume that
-// w.StartTS > w.LockedBy in that case, because an older transaction doesn't wait for a reservation.
+// queue now wait for w.LockedBy, too. If w.Key is reserved for w.LockedBy, the reservation stays.
+// If w.Key is reserved for any other transaction, the reservation ends.
 //
 // Step 2: search whether the transaction w.LockedBy waits for the transaction w.StartTS, directly
 // or through other transactions. Go from each request to the present holder of its key, which can
@@ -182,9 +184,9 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 //     ok = false.
 //  2. The key is reserved, and the removed request is the one that was chosen for this reservation.
 //     Choose the key's request with the lowest StartTS, and among equals the lowest ID. Reserve the
-//     key for that request's transaction, which becomes the key's holder. Leave the request in the
-//     queue, and return its ID and true.
-//  3. Otherwise the key's holder and its reservation don't change. Return ok = false.
+//     key for the transaction of the new choice, as [Queue.Released] does. Leave the new choice in
+//     the queue, and return its ID and true.
+//  3. Otherwise change nothing else. Return ok = false.
 //
 // Example: the requests 1 and 2 wait for a key, and Released has chosen request 1. Remove(1)
 // returns 2 and true. But if Locked ends the reservation before Remove(1), ok is false.

@@ -41,7 +41,7 @@ var (
 	restart = explain.Rule{ID: "INV-2ac.9",
 		Says: "A restarted node continues from what is durable, and applies no entry twice"}
 	storageErrors = explain.Rule{ID: "INV-2ac.10",
-		Says: "An error of Storage is returned and changes nothing"}
+		Says: "An error of Storage is returned, and no work is lost"}
 	called = explain.Rule{ID: "INV-2ac.11",
 		Says: "A caller that mixes up Ready and Advance gets a panic that names the mistake"}
 	together = explain.Rule{ID: "INV-2ac.12",

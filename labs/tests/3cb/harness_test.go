@@ -31,7 +31,7 @@ var (
 		Says: "a change of the cluster takes at most 20 percent more moves than necessary"}
 	settled = explain.Rule{ID: "INV-3cb.7",
 		Says: "a region that was changed by hand is left alone for a minute, unless it has a learner, lacks a " +
-			"replica, or must move one away from a lost store"}
+			"replica, or needs a replacement for one on a lost store"}
 	limited = explain.Rule{ID: "INV-3cb.8",
 		Says: "a store receives few replicas at a time: Options.AddLimit"}
 )
