@@ -113,7 +113,8 @@ func (r *raft) outputDue() bool {
 //
 // Then fill the result. Don't copy entries: return slices of the log's array (U3 in unstable.go).
 // The caller is allowed to append to each slice of the result. So if a slice shares its array with
-// the node, the slice must have no spare capacity. Set these fields, in this order:
+// the node, the slice must have no spare capacity. The node must never overwrite what it has
+// returned. Set these fields, in this order:
 //   - CommittedEntries: the entries to apply. If there are any, set log.applying to the index of
 //     the last one. Also pass them to releaseUncommitted, which lowers a leader's count of
 //     uncommitted bytes.

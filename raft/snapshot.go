@@ -71,9 +71,9 @@ func (m *Message) checkSnapshot() error {
 //
 // Let meta be m.Snapshot.Metadata. The first case that fits decides what happens to the log:
 //  1. meta.Index <= r.log.committed. The snapshot has nothing new, so change no state.
-//  2. [raftLog.matches] fails for meta.Index and meta.Term. Return its error at once, with no
-//     answer.
-//  3. matches reports that the log has this entry. Raise the commit index to meta.Index. Keep all
+//  2. [raftLog.matches], called with meta.Index and meta.Term, returns an error of Storage. Return
+//     that error at once, with no answer.
+//  3. matches returns true: the log has this entry. Raise the commit index to meta.Index. Keep all
 //     entries, because the follower has perhaps acknowledged the entries after meta.Index.
 //  4. Otherwise replace the log by the snapshot.
 //

@@ -36,8 +36,8 @@ func Get(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (value []by
 // After an error there is no result. The errors are:
 //   - ErrEmptyKey or ErrKeyTooLarge if any key is invalid.
 //   - ErrResultTooLarge.
-//   - Any error of the snapshot other than engine.ErrNotFound, and engine.ErrCorrupt if a stored
-//     value doesn't decode.
+//   - engine.ErrCorrupt if a stored value doesn't decode.
+//   - Any error of the snapshot. But engine.ErrNotFound only means that a key has no pair.
 func BatchGet(snap engine.Snapshot, cf engine.CF, keys [][]byte, now uint64) ([]Pair, error) {
 	var found result
 	for _, key := range keys {

@@ -149,7 +149,8 @@ func checkHeader(header *snapshot.Header) error {
 //  2. Make sure that the region has a log (ensureLogExists), because the log stores the install
 //     record.
 //  3. Add the install record, with s.File and the encoded header, to w.Log (Batch.Install).
-//     Batch.Install also removes the log's old entries. You don't have to ask for a sync.
+//     Batch.Install also removes the log's old entries. The write is synced anyway, because a Ready
+//     with a snapshot has MustSync.
 //  4. Call r.proposals.snapshotAccepted with s.Header.Position. That call answers the waiting
 //     proposals whose entries this peer will now never apply.
 //  5. Pass s to [Replica.adopt], which sets r.install.current and gives the replica the snapshot's
@@ -276,7 +277,8 @@ func (r *Replica) clearInstalled(w *Work) {
 //   - Otherwise the installation must start again from the beginning. Make a value of this
 //     package's type [Install], which differs from raftlog.Install. Give it the region's id,
 //     record.File and h. Pass the value to [Replica.adopt], which sets r.install.current. Because
-//     that field is not nil, the raft node will start paused. Set r.install.startPending to true.
+//     that field is not nil, the raft node will return no entries to apply until the installation
+//     has finished. Set r.install.startPending to true.
 func (r *Replica) resumeInstall(record *raftlog.Install) error {
 	if record == nil {
 		return nil

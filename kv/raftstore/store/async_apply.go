@@ -54,12 +54,12 @@ func (s *Store) takeWaiting() []*peer {
 //  1. Get the waiting peers from takeWaiting, and call Replica.StartApply for each of them.
 //  2. For each peer that returns a task, add the task to s.applying.job, and add the peer to
 //     s.applying.running.
-//  3. If no peer has returned a task, return the list unchanged. Otherwise add an Apply effect for
-//     s.applying.job to the list.
+//  3. If no peer has returned a task, return the list unchanged. Otherwise insert an Apply effect
+//     for s.applying.job into the list, at the place described below.
 //
 // The driver carries out the effects in their order, so the place of Apply in the list matters:
-//   - If the list has no WriteData, which is the usual case, no WriteLog may come before Apply. So
-//     the job doesn't wait for the sync of the log.
+//   - Usually the list has no WriteData. Then put Apply before every WriteLog, for example at the
+//     start of the list. So the job doesn't wait for the sync of the log.
 //   - If the list has a WriteData, put Apply after the last WriteData, even if the job must then
 //     wait for a sync. A WriteData can contain entries that the loop has applied. A task can have
 //     later entries of the same region, which must be written later.

@@ -77,16 +77,16 @@ func New() *Queue {
 // queue now wait for w.LockedBy, too. If w.Key is reserved for w.LockedBy, the reservation stays.
 // If w.Key is reserved for any other transaction, the reservation ends.
 //
-// Step 2: search whether the transaction w.LockedBy waits for the transaction w.StartTS, directly
-// or through other transactions. Go from each request to the present holder of its key, which can
-// differ from the LockedBy with which the request was added. The search must not visit a
-// transaction twice, and must end even if the queue already has a cycle. Such a cycle can form
-// without a call of Add, when the holder of a key changes.
+// Step 2: search for a chain of waits from the transaction w.LockedBy to the transaction w.StartTS.
+// The chain can be one wait, or can lead through other transactions. Go from each request to the
+// present holder of its key, which can differ from the LockedBy with which the request was added.
+// The search must not visit a transaction twice, and must end even if the queue already has a
+// cycle. Such a cycle can form without a call of Add, when the holder of a key changes.
 //
-// Step 3: if the search has found no such chain of waits, add w, and return nil. w stays in the
+// Step 3: if there is no chain from w.LockedBy to w.StartTS, add w, and return nil. w stays in the
 // queue until Remove. Otherwise don't add w, but keep the new holder of w.Key and any other change
-// of step 1. Return a DeadlockError whose Cycle has the waits of one such chain, and then w. In
-// each of these waits, set LockedBy to the present holder of its key.
+// of step 1. Return a DeadlockError whose Cycle has the waits of one chain, and then w. In each of
+// these waits, set LockedBy to the present holder of its key.
 //
 // Example: transaction 10 waits for 20, and 20 waits for 30. A request with StartTS 30 and LockedBy
 // 10 gets a DeadlockError. The cycle has the waits of 10, 20 and 30, in this order.
