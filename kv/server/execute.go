@@ -30,7 +30,8 @@ type evaluator func(snap engine.Snapshot, cf engine.CF) (*engine.Batch, error)
 //  5. Close the snapshot, also if f has failed. Ignore the error of Close, because f has finished
 //     reading.
 //
-// read returns engine.ErrUnknownCF for an unknown cfName, and any error of the storage or of f.
+// read returns engine.ErrUnknownCF for an unknown cfName, and the error of the storage in step 2 or
+// of f in step 4.
 func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f reader) error {
 	cf, err := engine.ParseCF(cfName)
 	if err != nil {

@@ -164,8 +164,8 @@ func (all *stores) lacksReplica(peers []*store) bool {
 // on the source store. These stores can take over the leadership:
 //   - The target store, if target != nil.
 //   - The store of each follower that is ready to lead. A follower is ready if its store responds,
-//     its store is not lost, and its peer id is in neither r.Pending nor r.Down. You may assume
-//     that r has no learner in this part.
+//     its store is not lost, and its peer id is in neither r.Pending nor r.Down. You need not check
+//     whether a follower is a learner.
 //
 // Among these stores, choose the one that leads the fewest regions, and append TransferLeader for
 // it. If no store can take over, return nil.

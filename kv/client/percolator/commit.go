@@ -184,8 +184,9 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // The answer has a part for each piece of the prewrite that one store has executed atomically. A
 // part is "blocked" if Part.Locked is not empty: it has met locks of other transactions, and has
 // locked none of its keys. For each part that is not blocked, do all of this:
-//   - Add its keys to c.rest, because they are locked now. Keep the keys that c.rest already has: a
-//     pessimistic transaction (4e) has perhaps locked keys before run began.
+//   - Add its keys to c.rest. They are locked now, and need a rollback if the first phase fails.
+//     Keep the keys that c.rest already has: a pessimistic transaction (4e) has perhaps locked keys
+//     before run began.
 //   - If Part.MinCommitTS is above c.minCommitTS, raise c.minCommitTS to that value.
 //   - If Part.MinCommitTS is 0, set c.async to false. The store has not agreed to an async commit.
 //   - If Part.OnePCCommitTS is not 0, set c.commitTS to that value. The store has committed the
@@ -201,27 +202,24 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 //
 // # If the first phase has failed
 //
-// Call its error err. A late copy of a request can still commit the transaction if all three
-// conditions hold:
-//   - c.unanswered is true.
-//   - c.async is still true, or c.onePhase is true.
-//   - A late copy could succeed: isRefusal(err) is false. (isRefusal is true for an error that
-//     every copy would get.)
-//
-// If they all hold, set c.outcome to unknown. Return an error that wraps both ErrUndetermined and
-// err.
-//
-// Otherwise set c.outcome to rolledBack. If c.unanswered is true, also set c.rest to all keys of
-// the transaction, because a late copy can still lock them. Return err.
+// Let err be the error of the first phase. The first case that fits applies:
+//  1. c.unanswered is false, so step 2 has collected every locked key. Set c.outcome to rolledBack,
+//     and return err.
+//  2. A late copy of a request can commit the transaction. That is so if c.async or c.onePhase is
+//     true now, and isRefusal(err) is false. Set c.outcome to unknown. Return an error that wraps
+//     both ErrUndetermined and err.
+//  3. Otherwise a late copy can only lock keys. Set c.rest to all keys, set c.outcome to
+//     rolledBack, and return err.
 //
 // # If the first phase has succeeded
 //
-// The first case that fits applies:
+// The keys that step 2 has collected no longer matter, because the first phase has reached all
+// keys. The first case that fits applies:
 //  1. c.commitTS is not 0, because a store has committed in one phase. Empty c.rest: the store has
 //     left no locks. Set c.outcome to committed, and return nil.
-//  2. c.async is still true. Set c.commitTS to c.minCommitTS. Replace c.rest by all keys, which are
+//  2. c.async is still true. Set c.commitTS to c.minCommitTS. Set c.rest to all keys, which are
 //     still locked. Set c.outcome to committed, and return nil.
-//  3. Otherwise replace c.rest by all keys, and go on to the second phase.
+//  3. Otherwise set c.rest to all keys, and go on to the second phase.
 //
 // # The second phase
 //

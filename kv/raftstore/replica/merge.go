@@ -161,9 +161,10 @@ func (r *Replica) allHaveLog() bool {
 
 // applyPrepareMerge applies the PrepareMerge c in the source, a.region. The command freezes the
 // source: its data no longer changes, and it serves no client. The argument position has the index
-// and the term of the entry that contains c. The returned error is the answer for the proposer.
+// and the term of the entry that contains c.
 //
-// In two cases nothing changes, and the error is an EpochNotMatchError with a.region:
+// In two cases change nothing, and return an EpochNotMatchError with a.region, as the answer for
+// the proposer:
 //   - c.Epoch differs from a.region.Epoch.
 //   - The configuration a.conf is joint.
 //
