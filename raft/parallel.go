@@ -30,8 +30,8 @@ func (r *raft) send(m Message) {
 func (rd *Ready) Immediate() []Message { return rd.Messages[:rd.immediate:rd.immediate] }
 
 // Deferred returns the messages of rd.Messages that Immediate doesn't return. The caller sends
-// these messages after the write is durable. These messages, such as votes and acknowledgements,
-// report a state that a crash must not undo.
+// these messages after the write is durable. For example, a vote must wait, because a crash must
+// not undo it.
 func (rd *Ready) Deferred() []Message { return rd.Messages[rd.immediate:] }
 
 // persisted lets a leader count its own durable entries for the quorum. It runs on every node after

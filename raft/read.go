@@ -76,10 +76,10 @@ func (r *raft) readsDue() bool { return len(r.leader.reads.asked) > 0 && r.commi
 //   - The leader holds a lease (inLease), or is a quorum by itself (selfIsQuorum). Answer each
 //     request at once (answerRead).
 //   - Otherwise start one new round (startRound). Its number is then in r.leader.reads.round. For
-//     each request, set req.round to that number, and add req to r.leader.reads.waiting. Send one
-//     heartbeat to each other member (broadcastHeartbeat).
+//     each request, set req.round to that number, and add req to r.leader.reads.waiting. After the
+//     last request, call broadcastHeartbeat once.
 //
-// In both cases r.leader.reads.asked is empty afterwards.
+// In both cases, empty r.leader.reads.asked at the end.
 func (r *raft) serveReads() {
 	if !r.readsDue() {
 		return

@@ -65,7 +65,8 @@ func (it *iterator) SeekLT(key []byte) bool { return it.seekLT(EncodeKey(it.cf, 
 // The cursor it.forward moves forwards. The flag it.backwards says whether the last move was
 // backwards. In the case onPair:
 //   - If the last move was forwards, the cursor is on the current pair.
-//   - If the last move was backwards, the cursor can be nil, or at any position.
+//   - If the last move was backwards, the cursor can be nil, or at any position. So you need a
+//     seek.
 //
 // After you move the cursor, it.backwards must be false. Then call land, which updates the other
 // fields.
@@ -93,7 +94,7 @@ func (it *iterator) Next() bool {
 // The cursor it.reverse moves backwards. The flag it.backwards says whether the last move was
 // backwards. In the case onPair:
 //   - If the last move was backwards, the cursor is on the current pair.
-//   - If the last move was forwards, the cursor can be nil, or at any position.
+//   - If the last move was forwards, the cursor can be nil, or at any position. So you need a seek.
 //
 // After you move the cursor, it.backwards must be true. Then call land, which updates the other
 // fields.

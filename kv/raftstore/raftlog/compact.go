@@ -7,8 +7,8 @@ package raftlog
 import "fmt"
 
 // stageCompact deletes the entries of the region's log r up to and including upTo.Index, but writes
-// nothing to the engine yet. It only adds operations to the engine batch that l is building.
-// r.staged is the state that the log will have when that batch is written.
+// nothing to the engine yet. It only adds operations to l.batch, the engine batch that l is
+// building. r.staged is the state that the log will have when that batch is written.
 //
 // There are three cases:
 //   - upTo.Index <= r.staged.Truncated.Index. These entries are deleted already, and nothing

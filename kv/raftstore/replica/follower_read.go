@@ -93,9 +93,8 @@ func (r *Replica) failFollowerReads(w *Work) {
 // from the entries after that index.
 //
 // The result is true if both conditions hold:
-//   - A follower has asked this leader for a read index in the current term, so
-//     followerReads.asLeader equals the current term. Without such a request, no follower serves
-//     reads.
+//   - r.followerReads.asLeader == the current term. This means that a follower has asked this
+//     leader for a read index in this term. Without such a request, no follower serves reads.
 //   - Raft's commit index is higher than appliedIndex. A follower can apply each committed entry
 //     before the leader does.
 //

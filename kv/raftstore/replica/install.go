@@ -274,11 +274,12 @@ func (r *Replica) clearInstalled(w *Work) {
 //   - r.applied.Index >= h.Position.Index: the installation has finished. It must not run again,
 //     because it would overwrite the data of later entries. Set r.install.installed to record.File.
 //     A later turn then clears the record and deletes the file.
-//   - Otherwise the installation must start again from the beginning. Make a value of this
-//     package's type [Install], which differs from raftlog.Install. Give it the region's id,
-//     record.File and h. Pass the value to [Replica.adopt], which sets r.install.current. Because
-//     that field is not nil, the raft node will return no entries to apply until the installation
-//     has finished. Set r.install.startPending to true.
+//   - Otherwise the installation must start again from the beginning.
+//
+// To start the installation again, take three steps:
+//  1. Make a value of the type [Install] of this package, with the region's id, record.File and h.
+//  2. Pass that value to [Replica.adopt].
+//  3. Set r.install.startPending to true, so that the next turn starts the installation.
 func (r *Replica) resumeInstall(record *raftlog.Install) error {
 	if record == nil {
 		return nil
