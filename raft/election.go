@@ -151,9 +151,9 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 //
 // Answer with a MsgPreVoteResp (sendDeferred). Its Term depends on the decision:
 //   - For a grant, Term is m.Term.
-//   - For a rejection, Term is max(r.term, m.Term-1), because the sender is still in m.Term-1, and
-//     ignores lower terms. Example: m.Term is 6. If r.term is 6, the rejection has Term 6. If
-//     r.term is 3, the rejection has Term 5.
+//   - For a rejection, Term is r.term, but at least m.Term-1. The sender is in the term m.Term-1,
+//     and would ignore a lower Term. Example: m.Term is 6. If r.term is 6, the rejection has Term
+//     6. If r.term is 3, the rejection has Term 5.
 //
 // For a MsgVote, you may assume that m.Term == r.term: given code refuses requests of earlier
 // terms. A node has one vote per term, r.vote, so that a term has at most one leader (§5.2). The
@@ -212,7 +212,8 @@ func (r *raft) hasPriority(m *Message) bool {
 // late or twice. m counts for the present campaign in each of these three cases:
 //   - This node is a candidate, m is a MsgVoteResp, and m.Term == r.term.
 //   - This node is a pre-candidate, and m is a MsgPreVoteResp with Reject = true. Don't check
-//     m.Term here: the term of a rejection doesn't tell which campaign it answers.
+//     m.Term here: the term of a rejection doesn't tell which campaign it answers. A late rejection
+//     can only delay an election.
 //   - This node is a pre-candidate, m is a MsgPreVoteResp with Reject = false, and
 //     m.Term == r.term+1.
 //
@@ -260,12 +261,12 @@ func (r *raft) recordVote(id uint64, granted bool) {
 //     (loseElection).
 //   - Otherwise nothing changes.
 //
-// When the node has become the leader:
-//   - The timers are reset (enterTerm, with the present term), and r.candidate is nil.
-//   - r.role is StateLeader, r.lead is r.id, and r.leader has the state of a new leader
+// To make the node the leader:
+//   - Reset the timers with enterTerm(r.term), which keeps the vote. Set r.candidate to nil.
+//   - Set r.role to StateLeader, and r.lead to r.id. Give r.leader the state of a new leader
 //     (initLeader).
-//   - The log ends with a new, empty entry (appendEntry). Entries of earlier terms will be
-//     committed together with this entry (§5.4.2, §8).
+//   - Append a new, empty entry (appendEntry). Entries of earlier terms will be committed together
+//     with this entry (§5.4.2, §8).
 //
 // Example: with 4 voters, 3 grants win the election, and 2 rejections lose the election.
 func (r *raft) countVotes() {

@@ -245,8 +245,8 @@ func symmetricDifference(a, b []uint64) int {
 // You may assume that the leader has not yet appended the empty entry with which its term begins.
 //
 // A new leader doesn't search its log for configuration changes. Any entry, committed or not, could
-// be a change from an earlier leader. So the new leader waits for the log's last entry. It must
-// wait because two changes in progress would allow two leaders.
+// be a change from an earlier leader. Two changes in progress would allow two leaders. So return
+// the index of the log's last entry.
 func (r *raft) assumedConfIndex() uint64 { return r.log.last() }
 
 // checkProposedConf checks a proposed configuration change. The argument data is the encoded change
@@ -380,8 +380,8 @@ func (r *raft) leaderAfterSwitch() {
 // The entry has the type EntryConfChange. Its data is the encoding of an empty ConfChange, which
 // means "leave the joint configuration".
 //
-// The limits for clients' proposals don't apply to this entry, because a busy cluster must not stay
-// in a joint configuration.
+// Call appendEntry directly, and check no limit for clients' proposals, because a busy cluster must
+// not stay in a joint configuration.
 func (r *raft) maybeLeaveJoint() {
 	if r.role != StateLeader || !r.members.autoLeave || r.leader.pendingConfIndex > r.log.applied {
 		return

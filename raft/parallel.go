@@ -47,7 +47,7 @@ func (rd *Ready) Deferred() []Message { return rd.Messages[rd.immediate:] }
 //	match = r.log.offset - 1, the index of the last durable entry (U1 in unstable.go)
 //	next  = match + 1
 //
-// Entries that now have a quorum are committed (maybeCommit, which counts only voters).
+// Then call maybeCommit, which commits the entries that now have a quorum of voters.
 func (r *raft) persisted() {
 	if r.role != StateLeader {
 		return

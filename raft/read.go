@@ -158,7 +158,8 @@ func (r *raft) confirmReads() {
 // Index = req.index to outbox.readStates.
 //
 // Otherwise the request comes from the follower req.from:
-//   - Send the follower a MsgReadIndexResp with Context = req.id and Index = req.index.
+//   - Send the follower a MsgReadIndexResp with Context = req.id and Index = req.index. For a
+//     follower, req.id is the number of a batch of reads.
 //   - If the follower has a progress, set progress.sendCommit for this follower, and for no other
 //     node. The leader will then send this follower an append with the commit index, so that the
 //     read doesn't wait for a heartbeat. A follower that has left the configuration has no

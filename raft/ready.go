@@ -111,10 +111,7 @@ func (r *raft) outputDue() bool {
 //  2. Read the entries to apply: the entries after the index log.applying, up to and including the
 //     index that applyLimit returns. Config.MaxApplyBytes limits their total size in one Ready.
 //
-// Then fill the result. Don't copy entries: return slices of the log's array (U3 in unstable.go).
-// The caller is allowed to append to each slice of the result. So if a slice shares its array with
-// the node, the slice must have no spare capacity. The node must never overwrite what it has
-// returned. Set these fields, in this order:
+// Then fill the result. Set these fields, in this order:
 //   - CommittedEntries: the entries to apply. If there are any, set log.applying to the index of
 //     the last one. Also pass them to releaseUncommitted, which lowers a leader's count of
 //     uncommitted bytes.
@@ -140,6 +137,12 @@ func (r *raft) outputDue() bool {
 // Last, add one record to log.writes. The record says what the caller will write for this Ready,
 // and the comments of its type explain each field. The node's state can change during the write, so
 // the node later needs the record to know what has become durable.
+//
+// The result shares memory with the node, so three rules apply:
+//   - Don't copy entries. Return slices of the log's array (U3 in unstable.go).
+//   - The caller is allowed to append to each slice of the result. So a slice that shares its array
+//     with the node must have no spare capacity.
+//   - Never overwrite an array that you have returned. For example, the outbox must not reuse it.
 func (rn *RawNode) Ready() (Ready, error) {
 	if rn.outstanding {
 		panic(ErrReadyTwice)
@@ -280,9 +283,10 @@ func (u *unstable) takeSnapshot() *Snapshot {
 //  1. If there was no Ready since the last Advance, panic with ErrAdvanceWithoutReady.
 //  2. Record that the caller is allowed to call Ready again.
 //  3. If Config.AsyncStorage is set, return.
-//  4. Record that the write of the last Ready is durable (persistedTo).
-//  5. If log.snapshot is not nil, return. Step 4 has cleared the snapshot of the last Ready, so
-//     this is a newer snapshot, which the caller has not applied yet.
+//  4. Record that the write of the last Ready is durable (persistedTo). That call also clears
+//     log.snapshot, if the last Ready contained it.
+//  5. If log.snapshot is still not nil, return. A newer snapshot has arrived, and the caller has
+//     not applied it yet.
 //  6. Record that the entries up to log.applying are applied (appliedTo).
 func (rn *RawNode) Advance() {
 	if !rn.outstanding {
@@ -332,8 +336,8 @@ func (rn *RawNode) Applied(index uint64) {
 //
 // For each record w with w.number <= number:
 //   - The term w.term is durable: store it in r.durableTerm.
-//   - The entries up to w.last are durable (stableTo). Later entries of the log are not durable
-//     yet.
+//   - The entries up to w.last are durable (stableTo). Don't use the log's last index here: the log
+//     can have grown since that Ready.
 //   - If w has a snapshot, that snapshot is no longer pending: log.snapshot becomes nil. The
 //     snapshot's index counts as applied (appliedTo).
 //   - w is removed from log.writes.

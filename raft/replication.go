@@ -166,7 +166,7 @@ func (p *progress) sent(entries []Entry) {
 //  1. Find the first conflict: an entry of the log that has the same index as an entry of m, but a
 //     different term. Remove that entry and all later entries ([unstable.truncate]). Without a
 //     conflict, remove nothing: m can be old, and the log can have correct entries after m.Entries.
-//  2. Append the entries of m that the log doesn't have ([raftLog.push]).
+//  2. Append the entries of m whose index is now > r.log.last() ([raftLog.push]).
 //  3. Let end = m.Index + len(m.Entries). Raise the commit index to min(m.Commit, end) (commitTo).
 //  4. Acknowledge the index end (ackAppend), even if the log is longer. The entries after end could
 //     be from another leader.

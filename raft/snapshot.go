@@ -81,8 +81,8 @@ func (m *Message) checkSnapshot() error {
 //   - Remove all entries. The log's last index must then be meta.Index, and its last term
 //     meta.Term.
 //   - Set r.log.committed and r.log.applying to meta.Index. Don't change r.log.applied.
-//   - Copy the snapshot with its metadata (ConfState.clone), because other nodes can share m. The
-//     snapshot's Data needs no copy.
+//   - Copy the Snapshot struct, and clone its Metadata.ConfState (ConfState.clone), because other
+//     nodes can share m. The bytes of Data need no copy.
 //   - Put the copy into the log's unstable part, as a pending snapshot that no Ready has returned
 //     yet. The next Ready must return the snapshot, and none of the old entries.
 //   - Empty r.log.writes, the list of unfinished writes. These writes contain entries of the old

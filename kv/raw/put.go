@@ -28,7 +28,7 @@ func Put(cf engine.CF, key, value []byte, ttl, now uint64) (*engine.Batch, error
 //   - 1: ttls[0] is for all pairs.
 //   - len(pairs): ttls[i] is for pairs[i].
 //
-// Then add the puts. If two pairs have the same key, the key must get the value of the later pair.
+// Then add the puts in the order of pairs, so that the later of two pairs with the same key wins.
 // The given helper ttlOf returns the TTL of one pair, without checking the length of ttls. If the
 // key, the value or the TTL of any pair is invalid, return the error: ErrEmptyKey, ErrKeyTooLarge,
 // ErrValueTooLarge or ErrBadTTL.

@@ -23,9 +23,11 @@ type ScanOptions struct {
 	Reverse    bool
 }
 
-// bounds translates o.Start and o.End into a lower and an upper bound. In both directions, the scan
-// then covers the keys with lower <= key < upper. The comment of ScanOptions says what Start and
-// End mean in each direction. An empty bound stays empty, and means no limit.
+// bounds returns the range of the scan as a lower and an upper bound: lower <= key < upper.
+//   - A forward scan covers o.Start <= key < o.End.
+//   - A reverse scan covers o.End <= key < o.Start.
+//
+// An empty o.Start or o.End stays empty, and means no limit.
 //
 // Examples:
 //

@@ -30,8 +30,7 @@ type evaluator func(snap engine.Snapshot, cf engine.CF) (*engine.Batch, error)
 //  5. Close the snapshot, also if f has failed. Ignore the error of Close, because f has finished
 //     reading.
 //
-// read returns engine.ErrUnknownCF for an unknown cfName, and the error of the storage in step 2 or
-// of f in step 4.
+// If ParseCF, the taking of the snapshot or f fails, read returns that error.
 func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f reader) error {
 	cf, err := engine.ParseCF(cfName)
 	if err != nil {

@@ -103,9 +103,9 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 //
 // If the key has no lock, the key's write records decide. The first case that fits applies:
 //  1. This transaction is rolled back on the key. Return a PessimisticLockRolledBackError.
-//  2. This transaction is committed on the key, or the key has a write record of any kind, even a
-//     rollback, with CommitTS > req.ForUpdateTS. Return the error that [LockRequest.conflict]
-//     builds from the key's newest write record.
+//  2. The newest write record has CommitTS > req.ForUpdateTS, even if it is a rollback. Or this
+//     transaction is committed on the key, at any timestamp. In both cases, return the error that
+//     [LockRequest.conflict] builds from the newest write record.
 //  3. Otherwise go on to step 2.
 //
 // Step 2: write the lock. If the key has an old lock with ForUpdateTS >= req.ForUpdateTS, that lock

@@ -92,8 +92,8 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 }
 
 // Prewrite is the first phase of a commit (Percolator, figure 6). It returns a batch that locks the
-// keys of req.Mutations, and stores their new values. The batch locks either all keys or no key.
-// Once all keys of a transaction are prewritten, only a rollback can prevent the commit.
+// keys of req.Mutations, and stores their new values. If one key is refused, no key is locked. Once
+// all keys of a transaction are prewritten, only a rollback can prevent the commit.
 //
 // Prewrite has four steps: it checks the request, gives each key a verdict, decides from all
 // verdicts whether to go on, and locks the keys.
@@ -144,12 +144,11 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 //
 // # Step 4: lock the keys
 //
-// The field target.lock is for the key's new lock. Leave that field zero in each of these two
-// cases:
+// A target needs a new lock, except in two cases. In these cases, leave the field target.lock zero:
 //   - The mutation is OpCheckNotExists.
 //   - review has set target.existing, because this transaction has prewritten the key before.
 //
-// In each other target, set these fields of target.lock:
+// If a target needs a new lock, set these fields of target.lock:
 //   - Copy Primary, StartTS, TTL, TxnSize and MinCommitTS from req.
 //   - Set Kind to KindPut for OpPut and OpInsert, KindDelete for OpDelete, and KindLock for OpLock.
 //   - With KindPut and a value of at most mvcc.MaxShortValue bytes, set ShortValue to the value. An

@@ -108,8 +108,9 @@ func (it *Iterator) Close() error {
 //     doesn't end the scan, so that the client learns of many locks at once. If [result.add] fails,
 //     Scan fails with that error. This happens if the result becomes too large, or if Pair.Err is
 //     an error other than KeyIsLockedError.
-//  3. Call Iterator.Close, also after an error in step 2. If only Close fails, return its error. If
-//     the iterator's scanner fails, the range seems to end, and only Close reports the failure.
+//  3. Call Iterator.Close, also after an error in step 2. If step 2 has failed, return that error.
+//     Otherwise return the error of Close. Don't ignore it: Next doesn't report a failure of the
+//     scanner, but Close does.
 //
 // Example: the keys "a" and "d" have values, "b" is deleted, and "c" is locked. With Limit 2, Scan
 // returns "a" with its value, "c" with a KeyIsLockedError, and a nil error.

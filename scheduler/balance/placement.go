@@ -29,7 +29,8 @@ const tolerance = 0.02
 // locations of r's replicas. The function [shared] computes it. A lower closeness is safer. Compute
 // it only with the replicas that will stay: leave out a replica that you plan to remove or to move.
 //
-// A "target" is a store that can get a new replica of r. All these conditions hold for a target:
+// A "destination" is a store that can get a new replica of r. All these conditions hold for a
+// destination:
 //   - The store is in all.accepting.
 //   - The store has no replica of r.
 //   - The store is receiving few replicas now: its field adding is < all.addLimit.
@@ -46,7 +47,8 @@ const tolerance = 0.02
 // # Need 1: r has a learner
 //
 // The learner is left from an unfinished operator. If the learner's store is lost, remove the
-// learner. Otherwise promote the learner. Do so even if settled is false.
+// learner. Otherwise promote the learner: pass its store to [stores.operator] as the store that
+// gets a voter. Do so even if settled is false.
 //
 // # Need 2: r has more than all.replicas replicas
 //
@@ -58,26 +60,27 @@ const tolerance = 0.02
 //
 // # Need 3: r lacks a replica
 //
-// The method lacksReplica says whether r has this need. If there is no target, return nil.
-// Otherwise add a replica on the target with the lowest closeness, even if settled is false. If
-// that is equal, the lower load decides.
+// The method lacksReplica says whether r has this need. If there is no destination, return nil.
+// Otherwise add a replica on the destination with the lowest closeness, even if settled is false.
+// Among destinations with the same closeness, choose the one with the lowest load.
 //
 // # Need 4: a replica of r can move to a better store
 //
-// A move takes one replica from its old store to one target. Every pair of a replica and a target
-// is a possible move. For both stores, compute the closeness to the replicas that don't move. A
-// move is allowed only in these three cases:
+// A move takes one replica from its old store to one destination. Every pair of a replica and a
+// destination is a possible move. For both stores, compute the closeness to the replicas that don't
+// move. A move is allowed only in these three cases:
 //   - The old store is lost.
-//   - The target has a lower closeness than the old store.
+//   - The destination has a lower closeness than the old store.
 //   - Both stores have the same closeness, the old store responds, and the old store is fuller than
-//     the target even after the move (staysFuller).
+//     the destination even after the move (staysFuller).
 //
 // r has this need only if at least one move is allowed. Then find the best of the allowed moves. To
 // compare two moves, use the first rule in which they differ:
 //  1. A move away from a lost store is better.
-//  2. The move with the greater difference (closeness of the old store - closeness of the target)
-//     is better.
-//  3. The move with the greater difference (load of the old store - load of the target) is better.
+//  2. The move with the greater difference (closeness of the old store - closeness of the
+//     destination) is better.
+//  3. The move with the greater difference (load of the old store - load of the destination) is
+//     better.
 //
 // Make the best move if settled is true, or if the move's old store is lost. Otherwise return nil.
 //
@@ -150,9 +153,9 @@ func (all *stores) lacksReplica(peers []*store) bool {
 	return len(peers) < largestOdd
 }
 
-// operator builds an Operator, a list of steps, that adds, removes or moves one replica of the
-// region r. Set its fields RegionID and Reason. The argument reason is free text for the log. Then
-// fill its field Steps in three parts, in this order.
+// operator builds an Operator, a list of steps, that adds, promotes, removes or moves one replica
+// of the region r. Set its fields RegionID and Reason. The argument reason is free text for the
+// log. Then fill its field Steps in three parts, in this order.
 //
 // Part 1 adds a replica. The argument target is the store that gets a voter, or nil. If
 // target != nil, append AddLearner and then Promote for the target store, even if that store
@@ -161,7 +164,7 @@ func (all *stores) lacksReplica(peers []*store) bool {
 //
 // Part 2 moves the leadership, because a leader can't remove itself. The argument source is the
 // store that loses its replica, or nil. This part is needed only if source != nil and r's leader is
-// on the source store. These stores can take over the leadership:
+// on the source store. The following stores can take over the leadership:
 //   - The target store, if target != nil.
 //   - The store of each follower that is ready to lead. A follower is ready if its store responds,
 //     its store is not lost, and its peer id is in neither r.Pending nor r.Down. You need not check

@@ -202,19 +202,20 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 //
 // # If the first phase has failed
 //
-// Let err be the error of the first phase. The first case that fits applies:
-//  1. c.unanswered is false, so step 2 has collected every locked key. Set c.outcome to rolledBack,
+// Let err be the error of the first phase. The given helper isRefusal reports whether every copy of
+// the request would fail with that error. The first case that fits applies:
+//  1. If c.unanswered is false, c.rest already has every locked key. Set c.outcome to rolledBack,
 //     and return err.
-//  2. A late copy of a request can commit the transaction. That is so if c.async or c.onePhase is
-//     true now, and isRefusal(err) is false. Set c.outcome to unknown. Return an error that wraps
-//     both ErrUndetermined and err.
+//  2. If (c.async || c.onePhase) && !isRefusal(err), a late copy of the unanswered request can
+//     still commit the transaction. Set c.outcome to unknown. Return an error that wraps both
+//     ErrUndetermined and err.
 //  3. Otherwise a late copy can only lock keys. Set c.rest to all keys, set c.outcome to
 //     rolledBack, and return err.
 //
 // # If the first phase has succeeded
 //
-// The keys that step 2 has collected no longer matter, because the first phase has reached all
-// keys. The first case that fits applies:
+// The keys that you have collected in c.rest no longer matter, because the first phase has reached
+// all keys. The first case that fits applies:
 //  1. c.commitTS is not 0, because a store has committed in one phase. Empty c.rest: the store has
 //     left no locks. Set c.outcome to committed, and return nil.
 //  2. c.async is still true. Set c.commitTS to c.minCommitTS. Set c.rest to all keys, which are

@@ -144,8 +144,8 @@ func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError
 //   - "now", a recent timestamp, which decides whether a lock has expired.
 //
 // Then the first case that fits applies:
-//  1. statusOf has failed with TxnNotFoundError: return alive = true, and no error. The prewrite of
-//     the primary can still arrive.
+//  1. statusOf has failed with TxnNotFoundError: return an empty Status, alive = true, and no
+//     error. The prewrite of the primary can still arrive.
 //  2. statusOf has failed with another error: return that error.
 //  3. status.Lock is not nil, or status.Action is MinCommitTSPushed: return alive = true.
 //  4. Otherwise call endOther with status.CommitTS. endOther commits the locks, or rolls them back

@@ -64,9 +64,9 @@ func (it *iterator) SeekLT(key []byte) bool { return it.seekLT(EncodeKey(it.cf, 
 //
 // The cursor it.forward moves forwards. The flag it.backwards says whether the last move was
 // backwards. In the case onPair:
-//   - If the last move was forwards, the cursor is on the current pair.
-//   - If the last move was backwards, the cursor can be nil, or at any position. So you need a
-//     seek.
+//   - If the last move was forwards, it.forward is on the current pair.
+//   - If the last move was backwards, it.forward can be nil, or at any position. So you need a seek
+//     (seekGE).
 //
 // After you move the cursor, it.backwards must be false. Then call land, which updates the other
 // fields.
@@ -93,8 +93,9 @@ func (it *iterator) Next() bool {
 //
 // The cursor it.reverse moves backwards. The flag it.backwards says whether the last move was
 // backwards. In the case onPair:
-//   - If the last move was backwards, the cursor is on the current pair.
-//   - If the last move was forwards, the cursor can be nil, or at any position. So you need a seek.
+//   - If the last move was backwards, it.reverse is on the current pair.
+//   - If the last move was forwards, it.reverse can be nil, or at any position. So you need a seek
+//     (seekLT).
 //
 // After you move the cursor, it.backwards must be true. Then call land, which updates the other
 // fields.
@@ -135,11 +136,11 @@ func (it *iterator) seekGE(key []byte) bool {
 //
 // The given method seekGE does the same job forwards, so read seekGE first. seekLT differs from
 // seekGE in these ways:
-//   - seekLT seeks the key k = min(key, it.upper).
+//   - The target of the seek is the smaller of the argument key and it.upper.
 //   - seekLT uses the cursor it.reverse, which is nil until its first use.
 //   - seekLT sets it.backwards to true.
-//   - After a seek to k, a reverse cursor is on the last key <= k. If that key equals k, seekLT
-//     must move the cursor one more pair backwards.
+//   - A seek puts a reverse cursor on the last key <= target. If the cursor is exactly on the
+//     target, move it one more pair backwards.
 //
 // Example: with the keys b and d, seekLT(d) moves to b, and seekLT(b) finds no pair.
 func (it *iterator) seekLT(key []byte) bool {

@@ -50,7 +50,7 @@ func (r *Replica) newApplier(w *Work) applier {
 //     store then stops, because a replica that skipped an entry would differ from the others.
 //
 // For each entry, first check that it is the next one after r.applied (checkNext). If it isn't,
-// return the error of checkNext. Then apply the entry. The first case that fits applies:
+// return the error of checkNext. Then handle the entry with the first case that fits:
 //  1. The entry is a configuration change. Pass the entry to applyConfChange, which returns
 //     (result, err). If err is not nil, return err.
 //  2. The entry has no data. It has no effect, and its result is nil. A new leader appends such an

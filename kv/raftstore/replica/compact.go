@@ -117,9 +117,10 @@ func (r *Replica) applyCompactLog(cmd *command.CompactLog, entryIndex uint64) er
 // tickCompaction lets a leader propose a compaction. It runs at each tick, and does nothing on a
 // peer that is not the leader.
 //
-// r.compact.proposed is the index of the entry that holds this leader's last CompactLog, or 0. On a
-// leader, first call [compaction.enterTerm]. In a new term, that call sets r.compact.proposed to 0,
-// because a proposal of an earlier term is perhaps lost.
+// r.compact.proposed is the index of the entry that holds this leader's last CompactLog, or 0.
+//
+// On a leader, first call [compaction.enterTerm]. In a new term, that call sets r.compact.proposed
+// to 0, because a proposal of an earlier term is perhaps lost.
 //
 // Then propose a new command.CompactLog if all these conditions hold:
 //   - The last CompactLog is applied: r.compact.proposed <= r.applied.Index. Without this
@@ -241,8 +242,8 @@ func (r *Replica) DataSynced(applied uint64) {
 // entries up to n, and the data that these entries wrote is durable in the data store (R6 in
 // doc.go).
 //   - If n <= r.compact.truncated.Index, these entries are gone already, and nothing changes.
-//   - Otherwise add the removal of the entries up to and including n to w.Log (Batch.Compact).
-//     r.compact.truncated becomes the position (index and term) of entry n.
+//   - Otherwise call Batch.Compact on w.Log, to remove the entries up to and including n. Set
+//     r.compact.truncated to the position (index and term) of entry n.
 //
 // The removal needs no sync. A crash that undoes the removal leaves a longer log, which does no
 // harm.

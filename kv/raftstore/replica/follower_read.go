@@ -37,13 +37,13 @@ type followerReads struct {
 //  2. The request fails [Replica.check]. Return the error of the check.
 //  3. This peer knows no leader. Return a NotLeaderError.
 //  4. Reads of an earlier term are still pending: r.reads.count > 0, and asFollower is not the
-//     current term. Return a NotLeaderError. Given code fails the old reads in the next turn.
+//     current term. Return a NotLeaderError, because accepting the new read would overwrite
+//     asFollower. Given code fails the old reads in the next turn.
 //  5. r.reads.count has reached Limits.MaxReads. Return a region.BusyError.
 //  6. Otherwise accept the read. Add id to r.reads.queued, and count the read in r.reads.count, as
 //     Read does. Set asFollower to the current term. Return nil.
 //
-// Without case 4, case 6 would overwrite asFollower, and the old reads would look valid. You don't
-// have to change answerReads.
+// You don't have to change answerReads.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)

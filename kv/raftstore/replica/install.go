@@ -149,8 +149,8 @@ func checkHeader(header *snapshot.Header) error {
 //  2. Make sure that the region has a log (ensureLogExists), because the log stores the install
 //     record.
 //  3. Add the install record, with s.File and the encoded header, to w.Log (Batch.Install).
-//     Batch.Install also removes the log's old entries. The write is synced anyway, because a Ready
-//     with a snapshot has MustSync.
+//     Batch.Install also removes the log's old entries. You don't need to ask for a sync: a Ready
+//     with a snapshot already has MustSync.
 //  4. Call r.proposals.snapshotAccepted with s.Header.Position. That call answers the waiting
 //     proposals whose entries this peer will now never apply.
 //  5. Pass s to [Replica.adopt], which sets r.install.current and gives the replica the snapshot's
@@ -202,8 +202,8 @@ func (r *Replica) adopt(in *Install) {
 //   - Set r.install.startPending to false, so that each installation starts only once.
 //   - Increase the counter r.install.started by one. The code that serves reads uses the counter to
 //     notice an installation, during which the data store has a mix of old and new data.
-//   - Append a copy of r.install.current to w.Installs. In the copy, the field Records is a new
-//     batch.
+//   - Append a copy of r.install.current to w.Installs. In the copy, set the field Records to a new
+//     batch, and fill it as described below.
 //
 // The store writes the batch Records after all data of the snapshot, to mark the data as valid. The
 // snapshot's region, configuration and position are in r.install.current.Header. Put two things

@@ -139,9 +139,9 @@ func (q *proposalQueue) cancel(id uint64) bool {
 //   - p is not cancelled: keep p in the queue.
 //   - p is cancelled, and p.term != leadTerm: answer p with UndeterminedError, and remove p from
 //     the queue.
-//   - p is cancelled, and p.term == leadTerm: keep p in the queue. p stays cancelled, so a later
-//     call with another leadTerm must answer p. The outcome of p will be known soon, and the
-//     request can hold latches, which must protect its keys until then.
+//   - p is cancelled, and p.term == leadTerm: keep p in the queue, because its outcome will be
+//     known soon. The request perhaps holds latches, which must protect its keys until then. Leave
+//     p marked as cancelled, so that a later call with another leadTerm answers p.
 func (q *proposalQueue) expireCancelled(leadTerm uint64, w *Work) {
 	if q.cancelled == 0 {
 		return

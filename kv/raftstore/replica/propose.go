@@ -24,13 +24,13 @@ import (
 //     only case in which the result done is true.
 //  3. Otherwise the write needs an entry in the log.
 //
-// The data of that entry is an encoded command.Write, with batch and the region's present epoch.
-// The command carries the epoch because the region can change before the entry is applied. If the
-// command can't be encoded, return false and an error that wraps engine.ErrTooLarge.
+// In case 3, first encode a command.Write, with batch and the region's present epoch. The command
+// carries the epoch because the region can change before the entry is applied. If the command can't
+// be encoded, return false and an error that wraps engine.ErrTooLarge.
 //
-// Give the data to raft with RawNode.Propose. Pass id and raft's error, even if it is nil, to
-// [Replica.trackProposal]. Then done is false, and err is the result of trackProposal. If err is
-// nil, the request waits, and gets its answer in a later turn.
+// Give the encoded command to raft with RawNode.Propose. Call [Replica.trackProposal] with id and
+// raft's error, even if that error is nil. Return false and the error of trackProposal. If
+// trackProposal returns nil, the request waits, and gets its answer in a later turn.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {
 	if err := r.checkWrite(rc, term, batch); err != nil {
 		return false, err

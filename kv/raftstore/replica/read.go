@@ -82,7 +82,7 @@ func (r *Replica) requestReadIndex() {
 //
 // For each answer, look in r.reads.requested for the batch of reads whose number is the answer's
 // RequestID:
-//   - If there is such a batch, set its index to the answer's Index. Move the batch to
+//   - If there is such a batch, set its index to the answer's Index. Move the batch to the end of
 //     r.reads.confirmed, where the batch waits until that index is applied.
 //   - If there is no such batch, ignore the answer. The reads were refused or cancelled.
 func (r *Replica) confirmReads(states []raft.ReadState) {
@@ -103,8 +103,8 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 
 // answerReads answers the reads whose read index this peer has applied.
 //
-// Each element of r.reads.confirmed is a batch of reads with one read index. Take the batches in
-// their order, oldest first. For a batch with index <= r.applied.Index:
+// Each element of r.reads.confirmed is a batch of reads with one read index. Take the batches from
+// the front of that list. For a batch with index <= r.applied.Index:
 //   - Answer each read of the batch (Work.answerRead, with the term r.leadTerm).
 //   - Subtract these reads from r.reads.count.
 //   - Remove the batch from r.reads.confirmed.

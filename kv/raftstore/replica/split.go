@@ -57,9 +57,9 @@ type NewRegion struct {
 //     the split.
 //  5. Set r.split to the position (index and term) of the new entry, and return nil.
 //
-// Given code (splitPending) reads r.split, and gives readers no lease until this peer has applied
-// the split. The reason is that other stores can apply the split earlier, and accept writes for the
-// new regions.
+// Until this peer has applied the split, clients can't read with the lease. The helper splitPending
+// checks r.split for that. A lease would be unsafe, because other stores can apply the split
+// earlier, and accept writes for the new regions.
 func (r *Replica) Split(id uint64, newRegions []command.NewRegion) error {
 	if err := checkSplit(&r.region, newRegions); err != nil {
 		return err
@@ -173,7 +173,8 @@ func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []regi
 //
 // Part 1: check the split. If one of these cases fits, change nothing, and return the error of the
 // first one:
-//  1. c.Epoch differs from a.region.Epoch. The error is an EpochNotMatchError with only a.region.
+//  1. c.Epoch differs from a.region.Epoch. The error is an EpochNotMatchError whose list of regions
+//     has one element, a.region.
 //  2. The split is impossible: checkSplit returns an error.
 //
 // Part 2: compute the smaller region and the new regions (SplitRegion). Begin to collect the

@@ -65,18 +65,20 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 // no other operations. Two parts can share a batch, and the pairs can fill many batches.
 //
 // Part 1: the deletions. In the first call of Next, read and check the file's header with
-// Installer.begin. Its error is ErrMismatch if that header differs from in.header. Begin the first
-// batch with the deletion of the region's range in each column family of snapshotCFs.
+// Installer.begin. Return any error of begin. It is ErrMismatch if the file's header differs from
+// in.header. Then start the first batch with the deletion of the region's range in each column
+// family of snapshotCFs.
 //
-// Part 2: the pairs. Read chunks until the batch is full or the file ends. Installer.read returns
-// the next chunk, and verifies it. The file's last chunk is the end chunk, which has no pairs. For
-// every other chunk, openPairs returns the pairs. The first case that fits applies to each pair:
+// Part 2: the pairs. First take the pairs in in.rest, which the previous call has left over. Then
+// read chunks until the batch is full or the file ends. Installer.read returns the next chunk, and
+// verifies it. The file's last chunk is the end chunk, which has no pairs. For every other chunk,
+// openPairs returns the pairs. The first case that fits applies to each pair:
 //  1. The batch has no operation yet (no pair and no deletion). Add the pair, however large it is.
 //     So no batch is empty.
 //  2. With the pair, Batch.Size would be at most in.limit bytes. Add the pair. It takes
 //     len(key) + len(value) + engine.OpOverhead bytes.
 //  3. Otherwise the batch is full. Keep this pair and the later pairs of its chunk in in.rest, and
-//     return the batch. The next call of Next continues with in.rest.
+//     return the batch.
 //
 // Part 3: in.records, the operations that mark the installation as complete. Add them only after
 // Installer.read has returned the end chunk, because only then is the whole file verified. Add them

@@ -61,8 +61,8 @@ func (s *Store) takeWaiting() []*peer {
 //   - Usually the list has no WriteData. Then put Apply before every WriteLog, for example at the
 //     start of the list. So the job doesn't wait for the sync of the log.
 //   - If the list has a WriteData, put Apply after the last WriteData, even if the job must then
-//     wait for a sync. A WriteData can contain entries that the loop has applied. A task can have
-//     later entries of the same region, which must be written later.
+//     wait for a sync. The reason is that a WriteData can contain earlier entries of a task's
+//     region, which must reach the engine first.
 func (s *Store) startApply(effects []Effect) []Effect {
 	q := &s.applying
 	if len(q.running) > 0 {
@@ -89,8 +89,8 @@ func (s *Store) startApply(effects []Effect) []Effect {
 //     peers are in s.applying.running.
 //   - Record that no job is running: s.applying.running is empty, and s.applying.job has no tasks.
 //   - Pass each delayed snapshot in s.applying.snapshots to receiveSnapshot exactly once, in the
-//     order of that list. Do this last, because a running job would delay the snapshot again.
-//     Afterwards the list is empty.
+//     order of that list. Do this last: while s.applying.running is not empty, receiveSnapshot
+//     would delay the snapshot again. Afterwards the list is empty.
 func (s *Store) applied() {
 	q := &s.applying
 	for i, p := range q.running {

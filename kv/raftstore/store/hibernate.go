@@ -138,9 +138,9 @@ func (s *Store) wakeFollowers(storeID uint64) {
 //     append from the sender. Do this after step 2, because wake needs the old value, which says
 //     how long the old leaders have been silent.
 //
-// A sender's first message needs no special case, because no hibernating peer has its leader on
-// that store yet. You don't have to update rec.incarnation. Given code does that after each last
-// append that makes a follower hibernate.
+// Don't change rec.incarnation. Given code sets it when a follower hibernates. Until then the two
+// incarnations can differ, for example in a sender's first message. That is harmless, because step
+// 2 then finds no peer to wake.
 func (s *Store) heardFrom(msg *replica.Message) {
 	remote := s.remote(msg.From.StoreID)
 	if remote.leaders > 0 && remote.incarnation != msg.Incarnation {
@@ -153,18 +153,20 @@ func (s *Store) heardFrom(msg *replica.Message) {
 // Hibernating regions need both, because they have no heartbeats and no election timeouts of their
 // own.
 //
-// s.remotes has a record for each remote store R. Two fields of the record count peers of
-// hibernating regions:
-//   - followers: the followers on R whose leader is on s. For them, s sends heartbeats to R.
-//   - leaders: the leaders on R that have a follower on s. For them, s expects heartbeats from R.
+// s.remotes has a record for each remote store. Two fields of a record count peers on the remote
+// store:
+//   - If followers > 0, this store has hibernating leaders with followers there. So this store must
+//     send heartbeats.
+//   - If leaders > 0, this store has hibernating followers with leaders there. So this store
+//     expects heartbeats.
 //
 // There are three steps.
 //
 // Step 1: check for a new tick, because tickRemotes runs in every turn. s.nextTick changes at each
 // tick, and s.remotesAt is the value that tickRemotes saw last. If the two are equal, return.
 // Otherwise set s.remotesAt = s.nextTick, and do the next two steps once. If this store was paused
-// and has missed many ticks, still count only one tick. With more ticks, the other stores would
-// look silent, although their heartbeats are perhaps waiting in this store's queue.
+// and has missed many ticks, still count only one tick. If you counted all missed ticks, the other
+// stores would look silent, although their heartbeats are perhaps waiting in this store's queue.
 //
 // Step 2: send heartbeats. Add one to s.heartbeatElapsed, even if no region hibernates. If it is
 // still below StoreHeartbeatTicks, go on to step 3. Otherwise set it to 0, and go through

@@ -25,8 +25,8 @@ import (
 // First call checkAddress, and return its error if there is one. The rest depends on whether the
 // region msg.RegionID has a peer on this store.
 //
-// If the region has a peer here, msg is perhaps for a newer peer that has replaced the existing
-// one. msg proves the replacement if all these conditions hold:
+// If the region has a peer here, the region has perhaps removed that peer and added a newer one,
+// which this store has not created yet. msg proves this if all these conditions hold:
 //   - msg can create a peer (isInitialMessage).
 //   - msg.To.ID is higher than the id of the existing peer.
 //   - The existing peer is out of date. That means that it is marked as removed, or that

@@ -105,8 +105,8 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 //   - Otherwise hard is state.Hard. For a region without a log, its term and its vote are 0.
 //
 // state.Last, the position of the log's last entry, decides whether to write anything:
-//   - state.Last is not zero. Write nothing, because the split has created the log already. The
-//     store is applying the split a second time, after a crash, and other peers rely on that log.
+//   - state.Last is not zero. The store is applying the split a second time, after a crash, and has
+//     created the log the first time. Write nothing, because other peers rely on that log.
 //   - state.Last is zero. So far the store has at most a term and a vote for the region. Add the
 //     creation of the log to w.Log (Batch.Create). The log starts at replica.InitialPosition. Its
 //     hard state has hard.Term, hard.Vote, and the commit index replica.InitialPosition.Index. Also

@@ -19,8 +19,8 @@ func (s *Store) NextTick() time.Duration { return s.nextTick }
 //
 // If now < s.nextTick, or if the store has ended, nothing happens. Otherwise:
 //  1. Find the ticks with a due time <= now. The function maxTicks returns a limit n. If more than
-//     n ticks are due, keep only the newest n. They are enough to end every lease and every
-//     timeout.
+//     n ticks are due, keep only the newest n. That is safe, because after n ticks every lease and
+//     every timeout has expired.
 //  2. Give these ticks to each awake peer, the oldest tick first. Pass the due time of each tick to
 //     Replica.Tick, not the time now.
 //  3. s.nextTick becomes the first due time > now.

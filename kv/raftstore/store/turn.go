@@ -252,9 +252,9 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 // action for the driver, such as a write or a send. The driver carries out the effects in their
 // order, and the store can crash between any two effects.
 //
-// First build the effects for the fields of w. An empty field gets no effect. The effects must have
-// the order in which the struct replica.Work declares its fields, so look that order up there. The
-// list below doesn't show the order. It only says which effect each field gives:
+// First build the effects for the fields of w. An empty field gets no effect. Go through the fields
+// in the order of their declaration in the struct replica.Work. The list below is grouped by kind
+// of effect, not by order:
 //   - w.Revoked and w.Views: one Publish for each of the two fields.
 //   - w.Immediate and w.Deferred: pass each of the two fields to [Store.send], which appends the
 //     effect for these messages to your list.

@@ -68,20 +68,21 @@ func New() *Queue {
 // transaction to lock the key next. The "holder" of a key is the transaction that has the key's
 // lock or its reservation. The requests of all other transactions for the key wait for the holder.
 //
-// If w.Key is reserved for w.LockedBy, you may assume that w.StartTS > w.LockedBy. You need not
-// check this.
+// You may also assume that only a younger transaction waits for a reservation. The caller lets an
+// older transaction lock the reserved key.
 //
 // Add has three steps.
 //
-// Step 1: w.LockedBy becomes the holder of w.Key. So the requests for w.Key that are already in the
-// queue now wait for w.LockedBy, too. If w.Key is reserved for w.LockedBy, the reservation stays.
+// Step 1: w.LockedBy becomes the holder of w.Key. So the earlier requests of other transactions for
+// w.Key now wait for w.LockedBy, too. If w.Key is reserved for w.LockedBy, the reservation stays.
 // If w.Key is reserved for any other transaction, the reservation ends.
 //
 // Step 2: search for a chain of waits from the transaction w.LockedBy to the transaction w.StartTS.
-// The chain can be one wait, or can lead through other transactions. Go from each request to the
-// present holder of its key, which can differ from the LockedBy with which the request was added.
-// The search must not visit a transaction twice, and must end even if the queue already has a
-// cycle. Such a cycle can form without a call of Add, when the holder of a key changes.
+// The chain can be one wait, or can lead through other transactions. From a transaction, follow
+// each of its requests to the present holder of the request's key. Don't use the request's old
+// LockedBy, because the holder can have changed. The search must not visit a transaction twice, and
+// must end even if the queue already has a cycle. Such a cycle can form without a call of Add, when
+// the holder of a key changes.
 //
 // Step 3: if there is no chain from w.LockedBy to w.StartTS, add w, and return nil. w stays in the
 // queue until Remove. Otherwise don't add w, but keep the new holder of w.Key and any other change
@@ -176,7 +177,8 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 }
 
 // Remove removes the request with this id from the queue. If a woken request leaves without locking
-// its key, Remove also chooses the next request to wake. Nothing else would wake it.
+// its key, Remove also chooses the next request to wake. Without this, the other requests would
+// wait for a key that no transaction has locked.
 //
 // If no request has this id, change nothing, and return ok = false. Otherwise remove the request.
 // Then the first case that fits applies to the request's key:

@@ -182,8 +182,8 @@ const (
 //  2. The record has CommitTS == startTS, and is a rollback: return RolledBack. A rollback is
 //     stored at the start timestamp of its transaction.
 //  3. The record has CommitTS == startTS, and has the flag Write.OverlappedRollback: return
-//     RolledBack. This record is the commit of another transaction. A key can have only one record
-//     at each timestamp, so the flag stands for the rollback at startTS.
+//     RolledBack. A key can have only one record at each timestamp. Another transaction has
+//     committed at exactly startTS, so the rollback is stored as a flag in that record.
 //  4. The record has StartTS == startTS: return Committed, and the record's CommitTS.
 //  5. Otherwise visit the next newer record of key.
 //
