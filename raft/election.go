@@ -151,9 +151,9 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 //
 // Answer with a MsgPreVoteResp (sendDeferred). Its Term depends on the decision:
 //   - For a grant, Term is m.Term.
-//   - For a rejection, Term is r.term, but at least m.Term-1. The sender is in the term m.Term-1,
-//     and would ignore a lower Term. Example: m.Term is 6. If r.term is 6, the rejection has Term
-//     6. If r.term is 3, the rejection has Term 5.
+//   - For a rejection, Term is max(r.term, m.Term-1). The sender is in the term m.Term-1, and would
+//     ignore a lower Term. Example: m.Term is 6. If r.term is 6, the rejection has Term 6. If
+//     r.term is 3, the rejection has Term 5.
 //
 // For a MsgVote, you may assume that m.Term == r.term: given code refuses requests of earlier
 // terms. A node has one vote per term, r.vote, so that a term has at most one leader (§5.2). The
@@ -211,9 +211,8 @@ func (r *raft) hasPriority(m *Message) bool {
 // handleVoteResp counts m, the response to a request for a vote or a pre-vote. Responses can arrive
 // late or twice. m counts for the present campaign in each of these three cases:
 //   - This node is a candidate, m is a MsgVoteResp, and m.Term == r.term.
-//   - This node is a pre-candidate, and m is a MsgPreVoteResp with Reject = true. Don't check
-//     m.Term here: the term of a rejection doesn't tell which campaign it answers. A late rejection
-//     can only delay an election.
+//   - This node is a pre-candidate, and m is a MsgPreVoteResp with Reject = true. You need not
+//     check m.Term here: given code has already dropped a rejection with a term below r.term.
 //   - This node is a pre-candidate, m is a MsgPreVoteResp with Reject = false, and
 //     m.Term == r.term+1.
 //

@@ -380,8 +380,8 @@ func (r *raft) leaderAfterSwitch() {
 // The entry has the type EntryConfChange. Its data is the encoding of an empty ConfChange, which
 // means "leave the joint configuration".
 //
-// Call appendEntry directly, and check no limit for clients' proposals, because a busy cluster must
-// not stay in a joint configuration.
+// Call appendEntry directly. The limits for clients' proposals don't apply here, because a busy
+// cluster must not stay in a joint configuration.
 func (r *raft) maybeLeaveJoint() {
 	if r.role != StateLeader || !r.members.autoLeave || r.leader.pendingConfIndex > r.log.applied {
 		return

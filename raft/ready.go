@@ -119,7 +119,8 @@ func (r *raft) outputDue() bool {
 //   - SoftState: only if the soft state (the node's leader and role) differs from rn.lastSoft. Then
 //     also store the new soft state in rn.lastSoft.
 //   - Entries and Snapshot: the entries and the snapshot of the log's unstable part, which is not
-//     on disk yet. Leave out what an earlier Ready has returned.
+//     on disk yet. Leave out what an earlier Ready has returned. The type unstable has fields that
+//     remember this: update them.
 //   - MustSync: true if the result has Entries or a Snapshot, or if the node's term or vote differs
 //     from the one in rn.lastHard.
 //   - HardState: only if the hard state differs from rn.lastHard. Then also store the new hard

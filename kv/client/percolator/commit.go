@@ -204,13 +204,13 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 //
 // Let err be the error of the first phase. The given helper isRefusal reports whether every copy of
 // the request would fail with that error. The first case that fits applies:
-//  1. If c.unanswered is false, c.rest already has every locked key. Set c.outcome to rolledBack,
-//     and return err.
-//  2. If (c.async || c.onePhase) && !isRefusal(err), a late copy of the unanswered request can
-//     still commit the transaction. Set c.outcome to unknown. Return an error that wraps both
-//     ErrUndetermined and err.
-//  3. Otherwise a late copy can only lock keys. Set c.rest to all keys, set c.outcome to
-//     rolledBack, and return err.
+//  1. c.unanswered is false: set c.outcome to rolledBack, and return err. Don't change c.rest,
+//     which already has every locked key.
+//  2. (c.async || c.onePhase) && !isRefusal(err): set c.outcome to unknown, and return an error
+//     that wraps both ErrUndetermined and err. A late copy of the unanswered request can still
+//     commit the transaction.
+//  3. Otherwise set c.rest to all keys, set c.outcome to rolledBack, and return err. A late copy
+//     can still lock keys.
 //
 // # If the first phase has succeeded
 //

@@ -41,7 +41,7 @@ func (r *Replica) newApplier(w *Work) applier {
 // replica, so they must depend only on the log (R1 in doc.go).
 //
 // If entries is empty, do nothing. Otherwise call newApplier once, and use that applier for all
-// entries.
+// entries. applyConfChange, applyWrite, applyAdmin and finishBatch are its methods.
 //
 // An entry can end in two ways:
 //   - The entry is applied, and has a result: the answer for the client that proposed it. A result

@@ -79,9 +79,9 @@ func (r *Replica) Leaderless() bool {
 //   - description.Epoch.ConfVer > r.region.Epoch.ConfVer.
 //   - description.Epoch.ConfVer > r.silence.confVer.
 //
-// Check the last condition for every peer. It is needed because a peer without data has no ConfVer
-// in r.region. r.silence.confVer is the highest ConfVer in the messages that this peer has received
-// while it had no data.
+// The last condition is needed because a peer without data has no ConfVer in r.region. Check that
+// condition also if this peer has data. r.silence.confVer is the highest ConfVer in the messages
+// that this peer has received while it had no data.
 func (r *Replica) RemovedFrom(description region.Region) bool {
 	return description.Epoch.ConfVer > max(r.region.Epoch.ConfVer, r.silence.confVer) &&
 		!slices.Contains(description.Peers, r.peer)

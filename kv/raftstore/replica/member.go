@@ -128,11 +128,10 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //     and return raft's error as result. Otherwise set a.conf to raft's new configuration.
 //  3. If Changes is empty, leave a.region as it is, and skip steps 4 and 5.
 //  4. Add one to a.region's ConfVer.
-//  5. Update a.region.Peers, which lists voters and learners alike. Copy the list into a new slice,
-//     because copies of the region share the old one. Leave out the peer of the memberChange, which
-//     is in the list already if the change promotes or removes it. Then append that peer, unless
-//     Changes[0] removes it. If there is a Changes[1], ignore it: it only turns a voter into a
-//     learner.
+//  5. Build a new slice for a.region.Peers, because copies of the region share the old one. Let p
+//     be the peer of the memberChange. Copy all peers except p. Then append p, unless Changes[0]
+//     removes p. So p is never in the list twice. Ignore Changes[1]: that change only turns a voter
+//     into a learner, and Peers lists voters and learners alike.
 //  6. Write the Record of this store's peer, a.peer, with a.conf and a.region as they are now. Use
 //     the batch that also gets the applied position (batchFor), so that a crash can't separate the
 //     Record from the position.

@@ -101,9 +101,9 @@ type mergeProgress struct {
 //  3. Encode a command.PrepareMerge with the present epochs of both regions. If that fails, return
 //     the error.
 //  4. Propose the encoded command to raft (RawNode.Propose).
-//  5. Pass id and the result of step 4 to [Replica.trackProposal]. If trackProposal returns an
-//     error, return it. Otherwise the request now waits, and gets its answer when the merge has
-//     ended on this store.
+//  5. Pass id and the result of Propose, even if it is an error, to [Replica.trackProposal]. If
+//     trackProposal returns an error, return it. Otherwise the request now waits, and gets its
+//     answer when the merge has ended on this store.
 //  6. Set r.split, which merges use too, to the position (index and term) of the new entry. From
 //     now on, readers get no lease. Return nil.
 func (r *Replica) Merge(id uint64, target *region.Region) error {

@@ -13,7 +13,7 @@ import (
 )
 
 // Propose asks raft to replicate a client's write. The argument batch has the operations of the
-// write, and id identifies the client's request.
+// write, and id identifies the client's request. Only checkWrite needs the arguments rc and term.
 //
 // You may assume that the caller doesn't change batch afterwards.
 //

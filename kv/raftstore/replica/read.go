@@ -113,8 +113,8 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 // then wait for another call, even if their index is lower.
 //
 // You may assume two things:
-//   - The data store has all applied entries when the answers leave, because Data comes before
-//     Answers in Work.
+//   - The data store has all applied entries when the answers leave, because the store writes
+//     w.Data before it sends w.Answers.
 //   - r.applied doesn't rise while a snapshot is being installed, so an installation needs no check
 //     here.
 func (r *Replica) answerReads(w *Work) {

@@ -52,9 +52,9 @@ type NewRegion struct {
 //  2. Encode a command.Split with newRegions and the present epoch of this peer's region. If it is
 //     too large to encode, return ErrBadSplit too.
 //  3. Propose the encoded command to raft (RawNode.Propose).
-//  4. Pass id and the result of step 3 to [Replica.trackProposal]. If trackProposal returns an
-//     error, return it. Otherwise the request now waits, and gets its answer when this peer applies
-//     the split.
+//  4. Pass id and the result of Propose, even if it is an error, to [Replica.trackProposal]. If
+//     trackProposal returns an error, return it. Otherwise the request now waits, and gets its
+//     answer when this peer applies the split.
 //  5. Set r.split to the position (index and term) of the new entry, and return nil.
 //
 // Until this peer has applied the split, clients can't read with the lease. The helper splitPending
@@ -185,9 +185,9 @@ func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []regi
 //  1. a.peer was removed: it is not among a.region.Peers. So the new region has no peer on this
 //     store. Collect the deletion of the data in the new region's range ([Replica.deleteRange]).
 //     Don't write or delete that region's record.
-//  2. Config.Superseded reports true for the new region and its peer on this store. Do the same as
-//     in case 1. This case occurs only on a store that applies the split long after the other
-//     stores.
+//  2. Config.Superseded reports true for the new region and its peer on this store. It means that
+//     this store applies the split late, and has already removed that peer, or has given it a
+//     snapshot. Do the same as in case 1.
 //  3. Otherwise prepare the new region's peer on this store. This is the usual case.
 //
 // In case 3, prepare the new peer with these steps:

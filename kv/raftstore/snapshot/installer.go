@@ -62,7 +62,8 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 // and must not be served.
 //
 // The installation has three parts, in this order: the deletions, the pairs, and the records. Add
-// no other operations. Two parts can share a batch, and the pairs can fill many batches.
+// no other operations. A new part doesn't start a new batch: a small snapshot fits into one batch,
+// and a large one needs many.
 //
 // Part 1: the deletions. In the first call of Next, read and check the file's header with
 // Installer.begin. Return any error of begin. It is ErrMismatch if the file's header differs from

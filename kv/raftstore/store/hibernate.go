@@ -131,15 +131,15 @@ func (s *Store) wakeFollowers(storeID uint64) {
 // Do these steps, in this order:
 //  1. Call [Store.remote] with the sender's ID, msg.From.StoreID. The result, rec, is the record
 //     that s keeps about the sender.
-//  2. If msg.Incarnation differs from rec.incarnation, the sender has restarted, and its peers are
-//     no longer leaders. In that case, wake ([Store.wake]) each hibernating peer of s whose field
-//     leaderStore is the sender's ID. Wake no other peer.
+//  2. If msg.Incarnation differs from rec.incarnation, the sender has perhaps restarted, so that
+//     its peers are no longer leaders. In that case, wake ([Store.wake]) each hibernating peer of s
+//     whose field leaderStore is the sender's ID. Wake no other peer.
 //  3. In every case, set rec.silent to 0. That field counts the ticks without a heartbeat or a last
 //     append from the sender. Do this after step 2, because wake needs the old value, which says
 //     how long the old leaders have been silent.
 //
-// Don't change rec.incarnation. Given code sets it when a follower hibernates. Until then the two
-// incarnations can differ, for example in a sender's first message. That is harmless, because step
+// Don't change rec.incarnation. Given code sets it when a follower hibernates. Before that,
+// msg.Incarnation can differ from rec.incarnation without a restart. That is harmless, because step
 // 2 then finds no peer to wake.
 func (s *Store) heardFrom(msg *replica.Message) {
 	remote := s.remote(msg.From.StoreID)

@@ -25,12 +25,13 @@ import (
 // First call checkAddress, and return its error if there is one. The rest depends on whether the
 // region msg.RegionID has a peer on this store.
 //
-// If the region has a peer here, the region has perhaps removed that peer and added a newer one,
-// which this store has not created yet. msg proves this if all these conditions hold:
+// If the region has a peer here, you usually return that peer. The exception is a message for a
+// newer peer, which proves that the existing peer was removed. msg is such a proof if all these
+// conditions hold:
 //   - msg can create a peer (isInitialMessage).
 //   - msg.To.ID is higher than the id of the existing peer.
 //   - The existing peer is out of date. That means that it is marked as removed, or that
-//     msg.Epoch.ConfVer is higher than the ConfVer that this peer knows.
+//     msg.Epoch.ConfVer is higher than the ConfVer in the existing peer's Region.
 //
 // With this proof, remove the existing peer (removeStale), and return a refusal with the reason
 // StalePeer. A later message creates the newer peer, when the old peer's log is gone. Without the

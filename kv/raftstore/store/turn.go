@@ -252,16 +252,16 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 // action for the driver, such as a write or a send. The driver carries out the effects in their
 // order, and the store can crash between any two effects.
 //
-// First build the effects for the fields of w. An empty field gets no effect. Go through the fields
-// in the order of their declaration in the struct replica.Work. The list below is grouped by kind
-// of effect, not by order:
-//   - w.Revoked and w.Views: one Publish for each of the two fields.
-//   - w.Immediate and w.Deferred: pass each of the two fields to [Store.send], which appends the
-//     effect for these messages to your list.
-//   - w.Log: one WriteLog with w.Durability. Count the write with countLogWrite. An empty w.Log
+// The effects have the order in which replica.Work declares its fields. An empty field gets no
+// effect.
+//  1. w.Revoked: one Publish.
+//  2. w.Immediate: pass the messages to [Store.send], which appends their effect to your list.
+//  3. w.Log: one WriteLog with w.Durability. Count the write with countLogWrite. An empty w.Log
 //     gets no WriteLog, even if w.Durability asks for a sync.
-//   - w.Data: one WriteData for each batch. Count each write in stats.DataWrites.
-//   - w.Answers: one Answer with all the answers.
+//  4. w.Deferred: pass the messages to Store.send.
+//  5. w.Data: one WriteData for each batch. Count each write in stats.DataWrites.
+//  6. w.Answers: one Answer with all the answers.
+//  7. w.Views: one Publish.
 //
 // At the end, call [Store.background], which appends the effects that run in the background.
 func (s *Store) effects(w *replica.Work) []Effect {

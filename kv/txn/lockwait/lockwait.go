@@ -68,8 +68,8 @@ func New() *Queue {
 // transaction to lock the key next. The "holder" of a key is the transaction that has the key's
 // lock or its reservation. The requests of all other transactions for the key wait for the holder.
 //
-// You may also assume that only a younger transaction waits for a reservation. The caller lets an
-// older transaction lock the reserved key.
+// Add never has to compare timestamps. If w.Key is reserved for w.LockedBy, you may assume that
+// w.StartTS > w.LockedBy. With a lower StartTS, the caller would have let w lock the key.
 //
 // Add has three steps.
 //
@@ -182,8 +182,8 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 //
 // If no request has this id, change nothing, and return ok = false. Otherwise remove the request.
 // Then the first case that fits applies to the request's key:
-//  1. The queue has no other request for the key. The key is not reserved afterwards. Return
-//     ok = false.
+//  1. The queue has no other request for the key. End the key's reservation, if it has one, and
+//     return ok = false.
 //  2. The key is reserved, and the removed request is the one that was chosen for this reservation.
 //     Choose the key's request with the lowest StartTS, and among equals the lowest ID. Reserve the
 //     key for the transaction of the new choice, as [Queue.Released] does. Leave the new choice in
