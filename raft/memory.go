@@ -104,13 +104,13 @@ func (s *MemoryStorage) Append(entries []Entry) error {
 }
 
 // ApplySnapshot replaces the log and the current snapshot s.snap by the argument snap, which this
-// node has received.
+// node has received. Raft has already decided that the log must go.
 //
 // You need no copy of snap: raft has already copied its metadata, and its data never changes.
 //
 // There are two cases:
 //   - snap.Metadata.Index <= s.snap.Metadata.Index: snap is not newer than the current snapshot.
-//     Change nothing, and return an error.
+//     Change nothing, and return an error of your choice.
 //   - Otherwise set s.snap to snap, and remove all entries. Term(snap.Metadata.Index) must now
 //     return snap.Metadata.Term. Don't change the hard state: the caller does that.
 func (s *MemoryStorage) ApplySnapshot(snap Snapshot) error {

@@ -111,7 +111,9 @@ func (r *raft) outputDue() bool {
 //  2. Read the entries to apply: the entries after the index log.applying, up to and including the
 //     index that applyLimit returns. Config.MaxApplyBytes limits their total size in one Ready.
 //
-// Then fill the result. Set these fields, in this order:
+// Then fill the result. Don't copy entries that are in the log's array (U3 in unstable.go). The
+// caller is allowed to append to each slice of the result, so a slice that shares its array with
+// the node must have no spare capacity. Set these fields, in this order:
 //   - CommittedEntries: the entries to apply. If there are any, set log.applying to the index of
 //     the last one. Also pass them to releaseUncommitted, which lowers a leader's count of
 //     uncommitted bytes.
@@ -125,8 +127,10 @@ func (r *raft) outputDue() bool {
 //     from the one in rn.lastHard.
 //   - HardState: only if the hard state differs from rn.lastHard. Then also store the new hard
 //     state in rn.lastHard.
-//   - ReadStates: the read states in the outbox. Remove them from the outbox.
+//   - ReadStates: the read states in the outbox. Remove them from the outbox, which must not reuse
+//     their array.
 //   - Messages: the list outbox.immediate, followed by the list outbox.deferred. Empty both lists.
+//     The outbox must not reuse an array that the result has.
 //
 // Also set the result's private field rd.immediate, which is a count. The first rd.immediate
 // messages can leave before the write to disk. Normally the count is the number of messages that
@@ -138,12 +142,6 @@ func (r *raft) outputDue() bool {
 // Last, add one record to log.writes. The record says what the caller will write for this Ready,
 // and the comments of its type explain each field. The node's state can change during the write, so
 // the node later needs the record to know what has become durable.
-//
-// The result shares memory with the node, so three rules apply:
-//   - Don't copy entries. Return slices of the log's array (U3 in unstable.go).
-//   - The caller is allowed to append to each slice of the result. So a slice that shares its array
-//     with the node must have no spare capacity.
-//   - Never overwrite an array that you have returned. For example, the outbox must not reuse it.
 func (rn *RawNode) Ready() (Ready, error) {
 	if rn.outstanding {
 		panic(ErrReadyTwice)

@@ -68,8 +68,7 @@ func (it *iterator) SeekLT(key []byte) bool { return it.seekLT(EncodeKey(it.cf, 
 //   - If the last move was backwards, it.forward can be nil, or at any position. So you need a seek
 //     (seekGE).
 //
-// After you move the cursor, it.backwards must be false. Then call land, which updates the other
-// fields.
+// If you move the cursor without seekGE, call land afterwards, which updates the other fields.
 func (it *iterator) Next() bool {
 	switch it.at {
 	case unpositioned, offLow:
@@ -97,8 +96,7 @@ func (it *iterator) Next() bool {
 //   - If the last move was forwards, it.reverse can be nil, or at any position. So you need a seek
 //     (seekLT).
 //
-// After you move the cursor, it.backwards must be true. Then call land, which updates the other
-// fields.
+// If you move the cursor without seekLT, call land afterwards, which updates the other fields.
 func (it *iterator) Prev() bool {
 	switch it.at {
 	case unpositioned, offHigh:

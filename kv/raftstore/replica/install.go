@@ -205,9 +205,9 @@ func (r *Replica) adopt(in *Install) {
 //   - Append a copy of r.install.current to w.Installs. In the copy, set the field Records to a new
 //     batch, and fill it as described below.
 //
-// The store writes the batch Records after all data of the snapshot, to mark the data as valid. The
-// snapshot's region, configuration and position are in r.install.current.Header. Put two things
-// into the batch:
+// The store adds the operations of Records after the snapshot's last pair, to mark the data as
+// valid. The snapshot's region, configuration and position are in r.install.current.Header. Put two
+// things into the batch:
 //   - A Record with r.peer, and with the snapshot's region and configuration (PutRecord).
 //   - The snapshot's position as the applied position (PutApplied).
 func (r *Replica) startInstall(w *Work) {

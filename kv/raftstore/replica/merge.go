@@ -104,8 +104,8 @@ type mergeProgress struct {
 //  5. Pass id and the result of Propose, even if it is an error, to [Replica.trackProposal]. If
 //     trackProposal returns an error, return it. Otherwise the request now waits, and gets its
 //     answer when the merge has ended on this store.
-//  6. Set r.split, which merges use too, to the position (index and term) of the new entry. From
-//     now on, readers get no lease. Return nil.
+//  6. Set r.split to the position (index and term) of the new entry, which is the log's last entry.
+//     Splits and merges share that field. From now on, readers get no lease. Return nil.
 func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if err := checkMerge(&r.region, target); err != nil {
 		return err

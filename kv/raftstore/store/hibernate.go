@@ -131,16 +131,14 @@ func (s *Store) wakeFollowers(storeID uint64) {
 // Do these steps, in this order:
 //  1. Call [Store.remote] with the sender's ID, msg.From.StoreID. The result, rec, is the record
 //     that s keeps about the sender.
-//  2. If msg.Incarnation differs from rec.incarnation, the sender has perhaps restarted, so that
-//     its peers are no longer leaders. In that case, wake ([Store.wake]) each hibernating peer of s
-//     whose field leaderStore is the sender's ID. Wake no other peer.
+//  2. If msg.Incarnation differs from rec.incarnation, treat the sender as restarted: its peers are
+//     no longer leaders. In that case, wake ([Store.wake]) each hibernating peer of s whose field
+//     leaderStore is the sender's ID. Wake no other peer.
 //  3. In every case, set rec.silent to 0. That field counts the ticks without a heartbeat or a last
 //     append from the sender. Do this after step 2, because wake needs the old value, which says
 //     how long the old leaders have been silent.
 //
-// Don't change rec.incarnation. Given code sets it when a follower hibernates. Before that,
-// msg.Incarnation can differ from rec.incarnation without a restart. That is harmless, because step
-// 2 then finds no peer to wake.
+// You don't have to store the new incarnation. Given code does that whenever a follower hibernates.
 func (s *Store) heardFrom(msg *replica.Message) {
 	remote := s.remote(msg.From.StoreID)
 	if remote.leaders > 0 && remote.incarnation != msg.Incarnation {
@@ -153,8 +151,7 @@ func (s *Store) heardFrom(msg *replica.Message) {
 // Hibernating regions need both, because they have no heartbeats and no election timeouts of their
 // own.
 //
-// s.remotes has a record for each remote store. Two fields of a record count peers on the remote
-// store:
+// s.remotes has a record for each remote store. Two fields of a record say what this store needs:
 //   - If followers > 0, this store has hibernating leaders with followers there. So this store must
 //     send heartbeats.
 //   - If leaders > 0, this store has hibernating followers with leaders there. So this store

@@ -91,23 +91,23 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 	return view
 }
 
-// createLog prepares the log of the new region regionID, and returns the term of that region's peer
-// on this store. In this turn, the store has applied the split that creates the region.
+// createLog prepares the log of the new region regionID, and returns the term that this store has
+// for that region. In this turn, the store has applied the split that creates the region.
 //
-// Let state be the state of the region's log in Config.Log. If reading it fails, return the error.
-// If the region has no log, all fields of state are zero.
+// Let state be what Config.Log has stored for the region. If reading it fails, return the error. If
+// nothing is stored, all fields of state are zero.
 //
 // The peer can already have a term and a vote, and must keep both. This happens if other stores
 // have applied the split earlier, and their messages have created the peer here. Let hard be the
 // peer's hard state, which has the term and the vote:
 //   - If the peer is running ([Store.peer] finds it), hard is the result of Replica.HardState. The
 //     values on disk can be older.
-//   - Otherwise hard is state.Hard. For a region without a log, its term and its vote are 0.
+//   - Otherwise hard is state.Hard, whose term and vote can be 0.
 //
 // state.Last, the position of the log's last entry, decides whether to write anything:
 //   - state.Last is not zero. The store is applying the split a second time, after a crash, and has
 //     created the log the first time. Write nothing, because other peers rely on that log.
-//   - state.Last is zero. So far the store has at most a term and a vote for the region. Add the
+//   - state.Last is zero. The log doesn't exist yet, even if a term and a vote are stored. Add the
 //     creation of the log to w.Log (Batch.Create). The log starts at replica.InitialPosition. Its
 //     hard state has hard.Term, hard.Vote, and the commit index replica.InitialPosition.Index. Also
 //     set w.Durability to engine.Synced, so that a crash can't leave the region's record without a

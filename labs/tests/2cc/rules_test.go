@@ -43,7 +43,7 @@ var (
 	oneInstallation = explain.Rule{ID: "INV-2cc.8",
 		Says: "a region installs one snapshot at a time. The files of all others are deleted"}
 	installingServesNothing = explain.Rule{ID: "INV-2cc.9",
-		Says: "during an installation the peer applies, serves and sends nothing. " +
+		Says: "during an installation the peer applies nothing, serves no read and sends no snapshot. " +
 			"It still votes and acknowledges entries"}
 	onlyRegionChanges = explain.Rule{ID: "INV-2cc.10",
 		Says: "an installation changes only the region's range. " +
