@@ -111,9 +111,9 @@ func (r *raft) outputDue() bool {
 //  2. Read the entries to apply: the entries after the index log.applying, up to and including the
 //     index that applyLimit returns. Config.MaxApplyBytes limits their total size in one Ready.
 //
-// Then fill the result. Don't copy entries that are in the log's array (U3 in unstable.go). The
-// caller is allowed to append to each slice of the result, so a slice that shares its array with
-// the node must have no spare capacity. Set these fields, in this order:
+// Then fill the result. For entries that the log has in memory, return a slice of the log's array,
+// not a copy (U3 in unstable.go). Limit the capacity of such a slice to its length, because the
+// caller is allowed to append to it. Set these fields, in this order:
 //   - CommittedEntries: the entries to apply. If there are any, set log.applying to the index of
 //     the last one. Also pass them to releaseUncommitted, which lowers a leader's count of
 //     uncommitted bytes.
@@ -121,16 +121,15 @@ func (r *raft) outputDue() bool {
 //   - SoftState: only if the soft state (the node's leader and role) differs from rn.lastSoft. Then
 //     also store the new soft state in rn.lastSoft.
 //   - Entries and Snapshot: the entries and the snapshot of the log's unstable part, which is not
-//     on disk yet. Leave out what an earlier Ready has returned. The type unstable has fields that
-//     remember this: update them.
+//     on disk yet. Leave out what an earlier Ready has returned. The fields log.inProgress and
+//     log.snapshotInProgress remember what was returned, so update them.
 //   - MustSync: true if the result has Entries or a Snapshot, or if the node's term or vote differs
 //     from the one in rn.lastHard.
 //   - HardState: only if the hard state differs from rn.lastHard. Then also store the new hard
 //     state in rn.lastHard.
-//   - ReadStates: the read states in the outbox. Remove them from the outbox, which must not reuse
-//     their array.
-//   - Messages: the list outbox.immediate, followed by the list outbox.deferred. Empty both lists.
-//     The outbox must not reuse an array that the result has.
+//   - ReadStates: the read states in the outbox. Then set the outbox's list to nil.
+//   - Messages: the list outbox.immediate, followed by the list outbox.deferred. Then set both
+//     lists to nil, so that new messages can't overwrite the result.
 //
 // Also set the result's private field rd.immediate, which is a count. The first rd.immediate
 // messages can leave before the write to disk. Normally the count is the number of messages that

@@ -74,14 +74,14 @@ func (r *Replica) Leaderless() bool {
 // removed. The description can be older or newer than r.region. An older description proves
 // nothing: it can be from the time before this peer was added.
 //
-// The result is true if all these conditions hold:
+// A peer without data has no ConfVer in r.region. So it remembers, in r.silence.confVer, the
+// highest ConfVer in the messages that it has received while it had no data.
+//
+// Whether or not this peer has data now, the result is true if all three conditions hold, and false
+// otherwise:
 //   - description.Peers doesn't contain this peer.
 //   - description.Epoch.ConfVer > r.region.Epoch.ConfVer.
 //   - description.Epoch.ConfVer > r.silence.confVer.
-//
-// The last condition is needed because a peer without data has no ConfVer in r.region. Check that
-// condition also if this peer has data. r.silence.confVer is the highest ConfVer in the messages
-// that this peer has received while it had no data.
 func (r *Replica) RemovedFrom(description region.Region) bool {
 	return description.Epoch.ConfVer > max(r.region.Epoch.ConfVer, r.silence.confVer) &&
 		!slices.Contains(description.Peers, r.peer)

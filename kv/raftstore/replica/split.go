@@ -185,9 +185,10 @@ func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []regi
 //  1. a.peer was removed: it is not among a.region.Peers. So the new region has no peer on this
 //     store. Collect the deletion of the data in the new region's range ([Replica.deleteRange]).
 //     Don't write or delete that region's record.
-//  2. Config.Superseded reports true for the new region and its peer on this store. It means that
-//     this store applies the split late, and has already removed that peer, or has given it a
-//     snapshot. Do the same as in case 1.
+//  2. Config.Superseded reports true for the new region and its peer on this store. This store
+//     applies the split late, so the split must not create that peer again. Collect the deletion of
+//     the data in the new region's range, and don't write or delete that region's record. The
+//     deletion harms no other peer, because this store accepts no snapshot that overlaps a.region.
 //  3. Otherwise prepare the new region's peer on this store. This is the usual case.
 //
 // In case 3, prepare the new peer with these steps:

@@ -72,8 +72,9 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 //
 // Part 2: the pairs. First take the pairs in in.rest, which the previous call has left over. Then
 // read chunks until the batch is full or the file ends. Installer.read returns the next chunk, and
-// verifies it. The file's last chunk is the end chunk, which has no pairs. For every other chunk,
-// openPairs returns the pairs. The first case that fits applies to each pair:
+// verifies it. The file's last chunk is the end chunk, which has no pairs. If a chunk is not the
+// end chunk, get its pairs with openPairs. For each pair, from in.rest or from a chunk, use the
+// first case that fits:
 //  1. The batch has no operation yet (no pair and no deletion). Add the pair, however large it is.
 //     So no batch is empty.
 //  2. With the pair, Batch.Size would be at most in.limit bytes. Add the pair. It takes
