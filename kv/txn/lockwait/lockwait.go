@@ -67,14 +67,13 @@ func New() *Queue {
 // A key is "reserved" for a transaction if [Queue.Released] or [Queue.Remove] has chosen that
 // transaction to lock the key next. The "holder" of a key is the transaction that has the key's
 // lock or its reservation. The requests of all other transactions for the key wait for the holder.
+// A reservation stops only younger transactions, but the caller has checked that already.
 //
 // Add has three steps.
 //
 // Step 1: w.LockedBy becomes the holder of w.Key. So the earlier requests of other transactions for
 // w.Key now wait for w.LockedBy, too. If w.Key is reserved for w.LockedBy, the reservation stays.
-// If w.Key is reserved for any other transaction, the reservation ends. You need not check whether
-// w is older than the transaction that has the reservation: the caller lets an older transaction
-// lock the key, and doesn't call Add for it.
+// If w.Key is reserved for any other transaction, the reservation ends.
 //
 // Step 2: search for a chain of waits from the transaction w.LockedBy to the transaction w.StartTS.
 // The chain can be one wait, or can lead through other transactions. From a transaction, follow
