@@ -9,7 +9,7 @@ import "tinykv/labs/tests/explain"
 var (
 	ReadsNewest = explain.Rule{
 		ID:   "INV-1a.1",
-		Says: "a read returns the newest value written before its snapshot",
+		Says: "a read returns the newest value that was written before its snapshot",
 	}
 	EmptyIsValue = explain.Rule{
 		ID:   "INV-1a.2",
@@ -21,11 +21,11 @@ var (
 	}
 	BatchAtomic = explain.Rule{
 		ID:   "INV-1a.4",
-		Says: "every snapshot, also after a crash, sees all of a batch or nothing of it",
+		Says: "every snapshot, and every restart after a crash, has a batch completely or not at all",
 	}
 	BatchInOrder = explain.Rule{
 		ID:   "INV-1a.5",
-		Says: "the operations of a batch take effect in order, and a range is [start, end)",
+		Says: "the operations of a batch take effect in order. A range includes its start and excludes its end",
 	}
 	SnapshotImmutable = explain.Rule{
 		ID:   "INV-1a.6",
@@ -46,23 +46,25 @@ var (
 	}
 	ErrorsNamed = explain.Rule{
 		ID:   "INV-1a.10",
-		Says: "an invalid call returns the documented error and changes nothing",
+		Says: "a refused call returns a documented error and changes nothing",
 	}
 	Durable = explain.Rule{
 		ID:   "INV-1a.11",
-		Says: "acknowledged data is there when the engine is opened again",
+		Says: "acknowledged writes are there when the engine is opened again",
 	}
 	SnapshotHoldsEngine = explain.Rule{
 		ID:   "INV-1a.12",
-		Says: "Close of the engine waits for open snapshots, and only for those",
+		Says: "an open snapshot keeps the engine open. A closed one doesn't",
 	}
 	DamageReported = explain.Rule{
-		ID:   "INV-1a.13",
-		Says: "reading a damaged pair returns ErrCorrupt; other pairs stay readable",
+		ID: "INV-1a.13",
+		Says: "reading a damaged pair returns engine.ErrCorrupt, and never a value, engine.ErrNotFound or the end " +
+			"of the range. Other pairs are unaffected",
 	}
 	SnapshotConcurrent = explain.Rule{
-		ID:   "INV-1a.14",
-		Says: "goroutines may share a snapshot, even while one of them closes it, and reads don't leak memory",
+		ID: "INV-1a.14",
+		Says: "several goroutines may read from a snapshot at the same time, even while another one closes it. " +
+			"Reads leave nothing in memory",
 	}
 	EncodingOrdered = explain.Rule{
 		ID:   "INV-1a.15",

@@ -46,7 +46,8 @@ var (
 	durable = explain.Rule{ID: "INV-2cb.9",
 		Says: "a log is compacted only up to what the data store has made durable"}
 	sharedSync = explain.Rule{ID: "INV-2cb.10",
-		Says: "the data is synced only when a compaction needs it, one sync at a time, for all regions"}
+		Says: "the data is synced only when a compaction or, in project 3, a change of regions needs it. There is " +
+			"one sync at a time, for all regions"}
 	syncCoverage = explain.Rule{ID: "INV-2cb.11",
 		Says: "a finished sync covers what was applied when it began. Only its own token reports it"}
 	restarts = explain.Rule{ID: "INV-2cb.12",

@@ -22,7 +22,7 @@ import (
 // The rules of the handout 4a.
 var (
 	sorted = explain.Rule{ID: "INV-4a.1",
-		Says: "encoded keys sort like the keys, also if anything follows them"}
+		Says: "encoded keys sort like the keys, even with a suffix"}
 	decoded = explain.Rule{ID: "INV-4a.2",
 		Says: "Decode returns the key and what follows it, and refuses everything that Encode never returns"}
 	newestFirst = explain.Rule{ID: "INV-4a.3",
