@@ -260,12 +260,12 @@ func (r *raft) recordVote(id uint64, granted bool) {
 //     (loseElection).
 //   - Otherwise nothing changes.
 //
-// To make the node the leader:
-//   - Reset the timers with enterTerm(r.term), which keeps the vote. Set r.candidate to nil.
-//   - Set r.role to StateLeader, and r.lead to r.id. Give r.leader the state of a new leader
-//     (initLeader).
-//   - Append a new, empty entry (appendEntry). Entries of earlier terms will be committed together
-//     with this entry (§5.4.2, §8).
+// If the node becomes the leader, all of the following must hold when countVotes returns:
+//   - The timers have started again (enterTerm with the present term, which keeps the vote).
+//   - r.role is StateLeader, r.lead is r.id, and r.candidate is nil.
+//   - r.leader has the state of a new leader (initLeader).
+//   - The log ends with a new, empty entry (appendEntry). Entries of earlier terms will be
+//     committed together with this entry (§5.4.2, §8).
 //
 // Example: with 4 voters, 3 grants win the election, and 2 rejections lose the election.
 func (r *raft) countVotes() {

@@ -245,8 +245,8 @@ func symmetricDifference(a, b []uint64) int {
 // You may assume that the leader has not yet appended the empty entry with which its term begins.
 //
 // A new leader doesn't search its log for configuration changes. Any entry, committed or not, could
-// be a change from an earlier leader. Two changes in progress would allow two leaders. So return
-// the index of the log's last entry.
+// be a change from an earlier leader. Two changes in progress would allow two leaders. So the
+// result must make the leader wait for all entries that its log has now, and for no later entry.
 func (r *raft) assumedConfIndex() uint64 { return r.log.last() }
 
 // checkProposedConf checks a proposed configuration change. The argument data is the encoded change

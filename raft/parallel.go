@@ -44,7 +44,7 @@ func (rd *Ready) Deferred() []Message { return rd.Messages[rd.immediate:] }
 // Otherwise the leader's own progress gets these values, even while later entries are still being
 // written:
 //
-//	match = r.log.offset - 1, the index of the last durable entry (U1 in unstable.go)
+//	match = the index of the last durable entry (U1 in unstable.go says which entry that is)
 //	next  = match + 1
 //
 // Then call maybeCommit, which commits the entries that now have a quorum of voters.

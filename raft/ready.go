@@ -127,16 +127,17 @@ func (r *raft) outputDue() bool {
 //     from the one in rn.lastHard.
 //   - HardState: only if the hard state differs from rn.lastHard. Then also store the new hard
 //     state in rn.lastHard.
-//   - ReadStates: the read states in the outbox. Then set the outbox's list to nil.
-//   - Messages: the list outbox.immediate, followed by the list outbox.deferred. Then set both
-//     lists to nil, so that new messages can't overwrite the result.
+//   - ReadStates: the read states in the outbox. Afterwards the outbox has none.
+//   - Messages: the list outbox.immediate, followed by the list outbox.deferred. Afterwards both
+//     lists are empty. Later messages and read states must not overwrite the result, so the outbox
+//     needs new arrays.
 //
 // Also set the result's private field rd.immediate, which is a count. The first rd.immediate
 // messages can leave before the write to disk. Normally the count is the number of messages that
 // came from outbox.immediate. In two cases the count is 0:
 //   - Config.SequentialAppend is set.
-//   - The node's term is not on disk yet (durableTerm != term). If the node sent messages now and
-//     then crashed, it could lead the same term a second time.
+//   - The node's term is not on disk yet (durableTerm != term). If the node sent messages before
+//     the write, and crashed during the write, it could lead the same term a second time.
 //
 // Last, add one record to log.writes. The record says what the caller will write for this Ready,
 // and the comments of its type explain each field. The node's state can change during the write, so

@@ -361,7 +361,7 @@ func (p *progress) rejected(prev, hint uint64) {
 	p.next = max(p.match+1, min(prev, hint+1))
 }
 
-// broadcastHeartbeat sends one MsgHeartbeat to every other member ([raft.send]).
+// broadcastHeartbeat sends one MsgHeartbeat to each member except this node ([raft.send]).
 //
 // You may assume that this node is the leader.
 //

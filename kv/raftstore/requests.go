@@ -104,10 +104,9 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 //     check, contextOf converts rc to the type that the view needs, and [RaftStore.now] returns the
 //     present time.
 //  3. Take an engine snapshot. If the engine fails, return false.
-//  4. Get the region's view again. A split, or the installation of a Raft snapshot, can have
-//     changed the region's data since step 1, and View.Unchanged detects that from the two views.
-//     If it reports false, or the region has no view any more, close the engine snapshot, and
-//     return false.
+//  4. Get the region's view again, because a split or the installation of a Raft snapshot can have
+//     changed the region's data since step 1. If the view is gone, or if View.Unchanged returns
+//     false for the two views, close the engine snapshot, and return false.
 //  5. Return a [regionSnapshot] and true. The regionSnapshot has the engine snapshot, and the
 //     region and the term of the first view.
 func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {

@@ -28,10 +28,10 @@ func Put(cf engine.CF, key, value []byte, ttl, now uint64) (*engine.Batch, error
 //   - 1: ttls[0] is for all pairs.
 //   - len(pairs): ttls[i] is for pairs[i].
 //
-// Then add the puts in the order of pairs, so that the later of two pairs with the same key wins.
-// The given helper ttlOf returns the TTL of one pair, without checking the length of ttls. If the
-// key, the value or the TTL of any pair is invalid, return the error: ErrEmptyKey, ErrKeyTooLarge,
-// ErrValueTooLarge or ErrBadTTL.
+// Then add the puts. Duplicate keys are allowed, and the later pair must win. The given helper
+// ttlOf returns the TTL of one pair, without checking the length of ttls. If the key, the value or
+// the TTL of any pair is invalid, return the error: ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge
+// or ErrBadTTL.
 func BatchPut(cf engine.CF, pairs []Pair, ttls []uint64, now uint64) (*engine.Batch, error) {
 	if len(ttls) > 1 && len(ttls) != len(pairs) {
 		return nil, fmt.Errorf("%w: %d of them for %d pairs, give none, one, or one for each",

@@ -27,7 +27,7 @@ type evaluator func(snap engine.Snapshot, cf engine.CF) (*engine.Batch, error)
 //  2. Take one snapshot of s.storage.
 //  3. Wrap the snapshot with the helper [limited]. The wrapper stops a long scan when ctx is done.
 //  4. Call f with the wrapped snapshot and the column family.
-//  5. Close the snapshot, also if f has failed. Ignore the error of Close, because f has finished
+//  5. Close the snapshot, even if f has failed. Ignore the error of Close, because f has finished
 //     reading.
 //
 // If ParseCF, the taking of the snapshot or f fails, read returns that error.
@@ -50,7 +50,7 @@ func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f
 //  2. Call f with that column family, to get the batch.
 //  3. Take shared latches on the batch's keys (latchShared).
 //  4. Store the batch, with one Write of s.storage.
-//  5. Release the latches after the Write has returned, also if the Write has failed.
+//  5. Release the latches after the Write has returned, even if the Write has failed.
 //
 // write returns engine.ErrUnknownCF for an unknown cfName, and any error of f or of the storage. If
 // ctx ends while write waits for the latches, write returns the error of latchShared.

@@ -95,9 +95,10 @@ type mergeProgress struct {
 //
 // Take these steps in order:
 //  1. If checkMerge finds the merge impossible, return its error.
-//  2. If any peer of the source, voter or learner, lacks entries of this leader's log, return a
-//     BusyError. raft.Status has the progress of each peer. After the merge, the source would have
-//     no leader that could send the missing entries.
+//  2. Every peer of the source, voter or learner, must have this leader's whole log on its disk.
+//     That includes the leader itself. If a peer doesn't, return a BusyError. raft.Status has the
+//     progress of each peer. After the merge, the source would have no leader that could send the
+//     missing entries.
 //  3. Encode a command.PrepareMerge with the present epochs of both regions. If that fails, return
 //     the error.
 //  4. Propose the encoded command to raft (RawNode.Propose).

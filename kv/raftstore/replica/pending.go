@@ -40,7 +40,7 @@ func (q *proposalQueue) push(p proposal) { q.queue = append(q.queue, p) }
 //   - p.index == index and p.term == term: the applied entry is the entry of p. Answer p with the
 //     entry's result (err) and the entry's term.
 //   - p.term < term: answer p with a region.StaleCommandError, whatever p.index is. Terms never
-//     fall along the log, so the entry of p can't be committed any more: p is lost.
+//     fall along the log, so the entry of p can no longer be committed: p is lost.
 //   - Otherwise p keeps waiting.
 //
 // Example: the proposals (index 7, term 2), (9, 2) and (10, 4) wait, and entry (7, 3) is applied.
