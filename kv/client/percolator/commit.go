@@ -44,12 +44,12 @@ type commit struct {
 	primary   []byte
 	mutations []txn.Mutation // the primary's mutation comes first
 
-	// The fast commits that the transaction tries.
-	async, onePhase bool
-	unanswered      bool // a prewrite request got no response, so a copy of it may still reach a store
+	async      bool // the transaction tries an async commit, and no store has refused it so far
+	onePhase   bool // the transaction tries a commit in one phase; async can be true as well
+	unanswered bool // some prewrite request got no response, so a copy of it may still reach a store
 
 	minCommitTS uint64 // the transaction must not commit below it
-	commitTS    uint64
+	commitTS    uint64 // set once the transaction is committed
 	outcome     outcome
 	rest        [][]byte // keys that may be locked, and that Finish has to commit or roll back
 }
@@ -58,9 +58,9 @@ type commit struct {
 type outcome uint8
 
 const (
-	unknown outcome = iota
-	committed
-	rolledBack
+	unknown    outcome = iota // a request that commits the transaction may have succeeded, or may yet
+	committed                 // at commitTS
+	rolledBack                // the transaction has not committed, and never will
 )
 
 // Commit commits the transaction and returns its commit timestamp, or 0 if it has changed nothing.
@@ -153,91 +153,23 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 	return keys
 }
 
-// run prewrites all keys of the transaction ([commit.keys]) in the first phase, and commits the
-// transaction in the second phase. It sets c.outcome to committed, to rolledBack (the transaction
-// can never commit), or to unknown (a request that would commit it has perhaps succeeded). run
-// itself sends no rollback. It leaves in c.rest the keys that are perhaps locked. The given method
-// Finish later commits or rolls back these keys, unless the outcome is unknown.
+// run takes the transaction to its commit point: with the prewrite alone if it tries a fast commit
+// and the stores agree, otherwise in two phases. It sends no rollback, and no request after the
+// commit point; Finish does that.
 //
-// Two kinds of commit need no second phase. c.async says whether to try an async commit, and
-// becomes false if a store doesn't agree. c.onePhase says whether to try a commit in one phase, and
-// never changes. Both fields can be true at the same time.
+// Afterwards c.outcome, c.commitTS and c.rest say what the client knows. c.rest can already hold
+// pessimistic locks when run begins. run returns nil exactly if the transaction is committed.
+// Otherwise it returns the cause, and also wraps [ErrUndetermined] exactly if the outcome is
+// unknown.
 //
-// # Before the first phase
+// The commit timestamp is above all transactions that finished before run began, and not below any
+// minimum that a store has named. An async commit takes the lowest timestamp that all its locks
+// allow. A [txn.CommitTSExpiredError] does not fail the transaction. Neither does a blocked [Part],
+// if [commit.checkWait] lets the commit [resolve] its locks; only blocked parts are sent again. Any
+// other error ends run.
 //
-// If c.async or c.onePhase is true, set c.minCommitTS to a new timestamp from the cluster. This
-// keeps the commit timestamp above all transactions that have already finished. If the cluster
-// returns an error instead, set c.outcome to rolledBack, and return that error.
-//
-// # The first phase
-//
-// The prewrite can need several attempts. The first attempt has the number 0, and sends all of
-// c.mutations. Each attempt has three steps.
-//
-// Step 1: send. Build the request anew with [commit.request], because c.minCommitTS and c.async can
-// have changed. Send it with Cluster.Prewrite, which returns an answer and an error.
-//
-// Step 2: record the answer, even if the error is not nil. If the answer's field Unanswered is
-// true, set c.unanswered to true, and never reset it. It means that a request got no response, so a
-// late copy of the request can still reach a store.
-//
-// The answer has a part for each piece of the prewrite that one store has executed atomically. A
-// part is "blocked" if Part.Locked is not empty: it has met locks of other transactions, and has
-// locked none of its keys. For each part that is not blocked, do all of this:
-//   - Add its keys to c.rest. They are locked now, and need a rollback if the first phase fails.
-//     Keep the keys that c.rest already has: a pessimistic transaction (4e) has perhaps locked keys
-//     before run began.
-//   - If Part.MinCommitTS is above c.minCommitTS, raise c.minCommitTS to that value.
-//   - If Part.MinCommitTS is 0, set c.async to false. The store has not agreed to an async commit.
-//   - If Part.OnePCCommitTS is not 0, set c.commitTS to that value. The store has committed the
-//     transaction in one phase.
-//
-// Step 3: decide how to go on. The first case that fits applies:
-//  1. Cluster.Prewrite has returned an error: the first phase has failed with that error.
-//  2. No part is blocked: the first phase has succeeded.
-//  3. Otherwise collect the locks in Part.Locked of all blocked parts. Pass them to checkWait,
-//     which decides whether the commit may wait for them. Then pass them to [resolve]. As soon as
-//     one of the two calls returns an error, the first phase has failed with that error. If neither
-//     does, begin the next attempt, with only the mutations of the blocked parts.
-//
-// # If the first phase has failed
-//
-// Let err be the error of the first phase. The given helper isRefusal reports whether every copy of
-// the request would fail with that error. The first case that fits applies:
-//  1. c.unanswered is false: set c.outcome to rolledBack, and return err. Don't change c.rest,
-//     which already has every locked key.
-//  2. (c.async || c.onePhase) && !isRefusal(err): set c.outcome to unknown, and return an error
-//     that wraps both ErrUndetermined and err. A late copy of the unanswered request can still
-//     commit the transaction.
-//  3. Otherwise set c.rest to all keys, set c.outcome to rolledBack, and return err. A late copy
-//     can still lock keys.
-//
-// # If the first phase has succeeded
-//
-// The keys that you have collected in c.rest no longer matter, because the first phase has reached
-// all keys. The first case that fits applies:
-//  1. c.commitTS is not 0, because a store has committed in one phase. Empty c.rest: the store has
-//     left no locks. Set c.outcome to committed, and return nil.
-//  2. c.async is still true. Set c.commitTS to c.minCommitTS. Set c.rest to all keys, which are
-//     still locked. Set c.outcome to committed, and return nil.
-//  3. Otherwise set c.rest to all keys, and go on to the second phase.
-//
-// # The second phase
-//
-// Get the commit timestamp from commitTimestamp, which returns a timestamp >= c.minCommitTS. Don't
-// get it earlier: it must be above every read that came before the locks existed. If
-// commitTimestamp fails, set c.outcome to rolledBack, and return its error.
-//
-// Then call Cluster.CommitPrimary with all keys and the commit timestamp. Its error decides which
-// case applies:
-//   - nil: set c.commitTS to the commit timestamp. Set c.rest to the keys that CommitPrimary
-//     returns, which are still locked. Set c.outcome to committed, and return nil.
-//   - CommitTSExpiredError: if the error's MinCommitTS is above c.minCommitTS, raise c.minCommitTS
-//     to that value. Then repeat the second phase, with a new commit timestamp.
-//   - TxnLockNotFoundError: set c.outcome to rolledBack, and return that error.
-//   - Any other error: set c.outcome to unknown, and return an error that wraps both
-//     ErrUndetermined and that error. The cluster repeats requests, so an earlier copy has perhaps
-//     succeeded.
+// See [commit.keys], [commit.request], [commit.commitTimestamp] and [isRefusal]. The given methods
+// read the fields of c, which must reflect all responses so far.
 func (c *commit) run(ctx context.Context) error {
 	if err := c.prewrite(ctx); err != nil {
 		if (c.async || c.onePhase) && c.unanswered && !isRefusal(err) { // the copy would commit the transaction
@@ -376,6 +308,7 @@ func (c *commit) request(mutations []txn.Mutation) txn.PrewriteRequest {
 // the transaction commits. Afterwards outcome, commitTS and rest are set as in run.
 func (c *commit) commitPrimary(ctx context.Context) error {
 	for {
+		// Only a timestamp from after the prewrite is above all reads that have missed the locks.
 		commitTS, err := c.commitTimestamp(ctx)
 		if err != nil {
 			c.outcome = rolledBack

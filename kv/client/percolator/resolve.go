@@ -1,11 +1,5 @@
 // Locks of other transactions: a client that meets one finds out whether its transaction has
-// committed.
-//
-//	status of the primary                    what the client does
-//	committed or rolled back                 does the same to the locked keys
-//	expired: rolled back just now            rolls back the locked keys
-//	alive, can only commit above the read    ignores the lock, and reads
-//	alive otherwise                          waits, and looks again
+// committed, and finishes the work of a client that has died.
 
 package percolator
 
@@ -19,32 +13,16 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// resolve handles the locks that have blocked a request, so that the caller can send the request
-// again. It checks the transactions that own the locks, and then waits if one of them still blocks
-// the request. It returns the errors of the cluster.
+// resolve deals with the locks that have blocked a request, so that the caller can send it again.
+// read belongs to the blocked read, and is empty for a write. attempt counts the caller's attempts
+// from 0. Without locks, resolve makes no call.
 //
-// If locks is empty, return nil and make no call to the cluster. Otherwise get exactly one
-// timestamp from the cluster. Every status check uses this timestamp as the present time.
+// Each group of [byTransaction] is checked once, in order ([endDead]), and one new timestamp is the
+// present for all groups. Afterwards no ended transaction has one of these locks, and read.Resolved
+// includes each transaction that the read may pass.
 //
-// Divide the locks into groups with byTransaction. The locks of one group have the same transaction
-// and the same Lock.Kind. So a transaction with locks of several kinds has several groups.
-//
-// The pointer read is never nil. If the blocked request is a read, read.TS is its timestamp. For a
-// write, read points to an empty txn.Read, so read.TS is 0.
-//
-// Take the groups in their order, and call endDead once for each group, with read.TS as callerTS.
-// endDead checks the status of the group's transaction. The first case that fits applies:
-//  1. The transaction has ended. endDead has committed or rolled back the group's locks, so nothing
-//     is left to do.
-//  2. The transaction is alive, and Status.Action is MinCommitTSPushed. The transaction can only
-//     commit above read.TS. Add its start timestamp to read.Resolved, so that the next read ignores
-//     its locks.
-//  3. Otherwise the transaction is alive, and the group still blocks the request.
-//
-// After the last group, if at least one group still blocks the request, call cluster.Wait(ctx,
-// attempt) once. The argument attempt counts the caller's attempts. If Wait fails, return an error
-// that wraps two errors: the error of Wait, and a KeyIsLockedError from a group that still blocks
-// the request.
+// If a lock still blocks the request, resolve ends with one Cluster.Wait. If that fails, the error
+// also wraps such a lock. Errors of the cluster are returned.
 func resolve(ctx context.Context, cluster Cluster, attempt int, read *txn.Read, locks []*txn.KeyIsLockedError) error {
 	if len(locks) == 0 {
 		return nil
@@ -132,24 +110,15 @@ func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError
 	return oldest, nil
 }
 
-// endDead checks the transaction that owns the given locks. If that transaction is no longer alive,
-// endDead commits or rolls back the locks. endDead returns the transaction's status, and whether
-// the transaction is alive.
+// endDead returns the status of the transaction that owns locks, which is one group of
+// [byTransaction]. If that transaction has ended, the locks get its outcome. If it can still
+// commit, it is alive, and keeps its locks.
 //
-// You may assume that locks is not empty, and that all locks have the same Lock.StartTS and the
-// same Lock.Kind.
+// callerTS is the timestamp of the blocked read, or 0 for a write. now is a recent timestamp.
+// Errors of the cluster are returned, but a [txn.TxnNotFoundError] is an answer: the status is then
+// empty.
 //
-// Get the status with one call of statusOf. Pass it one of the locks, and these two arguments:
-//   - callerTS, the timestamp of the read that the locks have blocked, or 0 for a write.
-//   - "now", a recent timestamp, which decides whether a lock has expired.
-//
-// Then the first case that fits applies:
-//  1. statusOf has failed with TxnNotFoundError: return an empty Status, alive = true, and no
-//     error. The prewrite of the primary can still arrive.
-//  2. statusOf has failed with another error: return that error.
-//  3. status.Lock is not nil, or status.Action is MinCommitTSPushed: return alive = true.
-//  4. Otherwise call endOther with status.CommitTS. endOther commits the locks, or rolls them back
-//     if status.CommitTS is 0. Return alive = false, and any error of endOther.
+// See [statusOf], [endOther] and [txn.Status].
 func endDead(
 	ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError, callerTS, now uint64,
 ) (status txn.Status, alive bool, err error) {

@@ -17,19 +17,12 @@ type Snapshot struct {
 	TS      uint64
 }
 
-// BatchGet returns the values that the given keys have at the timestamp s.TS. A key without a value
-// is not in the map. BatchGet returns any error of the cluster.
+// BatchGet returns the values that keys have at s.TS. A key without a value is not in the map.
+// BatchGet does not modify keys.
 //
-// Make one txn.Read, whose TS is s.TS. Then repeat the steps below until no key is left to read.
-// One repetition is an attempt. The first attempt has the number 0, and reads all keys.
-//  1. Call s.Cluster.BatchGet with the keys and the txn.Read.
-//  2. Look at Pair.Err of each pair. If it is nil, put the value into the map. If it is a
-//     KeyIsLockedError, a lock blocks that key. If it is any other error, return it.
-//  3. Call [resolve] with the locks that block keys, the txn.Read, and the number of the attempt.
-//     resolve can add transactions to the list Resolved of the txn.Read. If resolve fails, return
-//     its error. For example, it fails if ctx ends while a lock still blocks a key. The error then
-//     wraps a KeyIsLockedError.
-//  4. Begin the next attempt, with the same txn.Read and only the blocked keys.
+// It resolves the locks that it meets, and reads only the blocked keys again. If ctx ends while it
+// waits for a lock, the error wraps a [txn.KeyIsLockedError]. Any other error of the cluster, or of
+// a single key, is returned.
 func (s Snapshot) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	values := map[string][]byte{}
 	read := txn.Read{TS: s.TS}

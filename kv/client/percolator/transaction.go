@@ -61,20 +61,10 @@ func Begin(ctx context.Context, cluster Cluster) (*Transaction, error) {
 	}, nil
 }
 
-// BatchGet returns the values of keys as this transaction sees them. A key without a value is not
-// in the map.
+// BatchGet is like [Snapshot.BatchGet], but sees the transaction's own changes. It sends no request
+// for a key that the transaction has written or locked.
 //
-// If t.failed is not nil, for example ErrEnded, BatchGet returns t.failed and reads nothing.
-//
-// t.changes has a Change for each key that the transaction has written or locked. These changes are
-// not committed yet. If a key is only locked, its Change has the value that was read with the lock.
-// For each of the keys:
-//   - The key has a Change, and Change.Found is true: the value is Change.Value.
-//   - The key has a Change, and Change.Found is false, as after a delete: the key has no value.
-//   - The key has no Change: the value comes from t.Snapshot.BatchGet.
-//
-// BatchGet also returns the errors of Snapshot.BatchGet. You can call Snapshot.BatchGet with no
-// keys: it then sends no request.
+// If the transaction can't continue, BatchGet returns the reason, such as [ErrEnded].
 func (t *Transaction) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	if t.failed != nil {
 		return nil, t.failed

@@ -21,8 +21,12 @@ import (
 // read reads the keys at timestamp 20, and checks the values.
 func (r *recorder) read(want map[string]string, keys ...string) {
 	r.t.Helper()
-	values, err := percolator.Snapshot{Cluster: r, TS: 20}.BatchGet(r.t.Context(), bytesOf(keys))
+	passed := bytesOf(keys)
+	values, err := percolator.Snapshot{Cluster: r, TS: 20}.BatchGet(r.t.Context(), passed)
 	r.requireValues(want, values, err)
+	if before, after := join(bytesOf(keys)), join(passed); before != after {
+		keepsKeys.Broken(r.t, "the caller's list of keys after Snapshot.BatchGet", before, after)
+	}
 }
 
 func bytesOf(keys []string) (list [][]byte) {

@@ -44,6 +44,8 @@ var (
 	isolated = explain.Rule{ID: "INV-4d.10",
 		Says: "each transaction reads one snapshot and loses no update, also if stores crash, " +
 			"messages are lost and clients die"}
+	keepsKeys = explain.Rule{ID: "INV-4d.11",
+		Says: "a read does not modify the caller's list of keys"}
 )
 
 var errCluster = errors.New("the test's cluster doesn't answer")
@@ -155,11 +157,11 @@ func (r *recorder) CommitPrimary(_ context.Context, keys [][]byte, _, commitTS u
 }
 
 func (r *recorder) Commit(_ context.Context, keys [][]byte, _, commitTS uint64) error {
-	return r.record("commit %s at %d", join(keys), commitTS)
+	return r.record("commit %s at %d", joinSet(keys), commitTS)
 }
 
 func (r *recorder) Rollback(_ context.Context, keys [][]byte, _ uint64) error {
-	return r.record("roll back %s", join(keys))
+	return r.record("roll back %s", joinSet(keys))
 }
 
 func (r *recorder) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (pairs []txn.Pair, err error) {
@@ -205,6 +207,9 @@ func (r *recorder) Resolve(_ context.Context, keys [][]byte, startTS, commitTS u
 }
 
 func join(keys [][]byte) string { return string(bytes.Join(keys, []byte(" "))) }
+
+// joinSet is join for a call in which the order of the keys and repeated keys make no difference.
+func joinSet(keys [][]byte) string { return strings.Join(sortedSet(names(keys)), " ") }
 
 // begin starts a transaction.
 func (r *recorder) begin() *percolator.Transaction {
