@@ -18,6 +18,7 @@ export DIR FROM
 TOOLS = ./labs ./labs/internal/...
 
 short = $(if $(SHORT),-short)
+guided = $(if $(filter-out 0,$(GUIDED)),--guided)
 
 # Some systems have a NAME in the environment.
 name = $(if $(filter command line,$(origin NAME)),$(NAME))
@@ -47,8 +48,8 @@ sql: $(if $(TIDB),,bin/tidb-server) ## the same with TiDB on top, and a SQL prom
 bin/tidb-server bin/tidb-lightning bin/br: kv/tests/tidb/go.mod kv/tests/tidb/build.sh
 	@GO='$(GO)' sh kv/tests/tidb/build.sh $(@F) bin
 
-start: labs ## take the course: make start DIR=../my-tinykv | FROM=1b
-	@$(if $(DIR),,echo "say where: make start DIR=../my-tinykv" >&2; exit 1;) $(LABS) start --dir "$$DIR" $(if $(FROM),--from "$$FROM")
+start: labs ## take the course: make start DIR=../my-tinykv | FROM=1b GUIDED=1
+	@$(if $(DIR),,echo "say where: make start DIR=../my-tinykv" >&2; exit 1;) $(LABS) start --dir "$$DIR" $(if $(FROM),--from "$$FROM") $(guided)
 
 book: labs ## read the course and the guide in a browser | EXPORT=site ADDR=127.0.0.1:8081
 	@$(LABS) book $(call given,ADDR,--addr) $(if $(EXPORT),--export '$(EXPORT)')
@@ -177,9 +178,9 @@ bench: ## a measurement, such as NAME=layers; without NAME, list them
 
 # These checks run make in workspaces, which must not inherit the STAGE of this run.
 unstaged := env -u STAGE -u MAKEFLAGS -u MFLAGS
-proof: labs ## test the course's tools, and each stage's starter and handout | STAGE=1a STAGE=tools
+proof: labs ## test the course's tools, and each stage's starter and handout | STAGE=1a STAGE=tools GUIDED=1
 	$(if $(filter tools,$(or $(STAGE),tools)),$(unstaged) $(GO) test -count=1 -vet=off -timeout 40m $(TOOLS) ./labs/scene/...)
-	@$(if $(filter-out tools,$(or $(STAGE),all)),$(unstaged) $(LABS) proof $(filter-out tools,$(STAGE)))
+	@$(if $(filter-out tools,$(or $(STAGE),all)),$(unstaged) $(LABS) proof $(filter-out tools,$(STAGE)) $(guided))
 
 mutants: labs ## wrong programs must fail the graded tests | STAGE=1a
 	@$(LABS) mutants $(STAGE)

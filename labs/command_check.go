@@ -72,7 +72,7 @@ func readClone() (xref.Tree, error) {
 	return xref.Tree{Root: here.Root, Files: files, Stages: course.Stages()}, err
 }
 
-// findProblems checks the references to the code, and runs the two quick checks of package proof.
+// findProblems checks the references to the code, and runs the quick checks of package proof.
 func findProblems(ctx context.Context, tree xref.Tree) ([]string, error) {
 	problems, err := tree.Check(ctx)
 	if err != nil {
@@ -82,7 +82,7 @@ func findProblems(ctx context.Context, tree xref.Tree) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	quick := []string{"table", "handout"}
+	quick := []string{"table", "handout", "guided"}
 	found, err := proof.Run(ctx, proof.Options{Reference: reference, Table: tree.Stages, Only: quick})
 	for _, p := range found {
 		problems = append(problems, p.String())

@@ -1,4 +1,4 @@
-// labs hint: the hints of a handout.
+// labs hint: the hints of a handout, and the walkthroughs of its functions.
 
 package main
 
@@ -29,13 +29,15 @@ func hintWidth(w io.Writer) int { return min(hintColumns, report.Columns(w)-4) }
 func init() {
 	tier := 0
 	command := &cobra.Command{
-		Use:   "hint STAGE[.N]",
+		Use:   "hint STAGE[.N|.FUNCTION]",
 		Short: "List the questions about a stage (1a), or show a hint (1a.2)",
 		Long: `List frequent questions about a stage, or show the hint for one of them.
 
-A hint has three tiers: a nudge, an idea and the way. Without --tier it shows the tiers that you
-have seen, or the nudge.`,
-		Example: "  labs hint 1a\n  labs hint 1a.2\n  labs hint 1a.2 --tier 2",
+A hint has a nudge and an idea, and some have a third tier: the way. Without --tier the command
+shows the tiers that you have seen, or the nudge.
+
+The last hint is the walkthrough of a function, which gives away its steps.`,
+		Example: "  labs hint 1a\n  labs hint 1a.2\n  labs hint 1a.2 --tier 2\n  labs hint 2ab.sendAppend",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, err := workspace.Find(".")
@@ -50,9 +52,9 @@ have seen, or the nudge.`,
 }
 
 // showHint lists the questions if word names a stage, such as "1a". It shows a hint if word names a
-// hint, such as "1a.2".
+// hint, such as "1a.2", and a walkthrough if it names a function, such as "2ab.sendAppend".
 func showHint(w io.Writer, root, word string, tier int) error {
-	id, _, hasNumber := strings.Cut(word, ".")
+	id, name, hasName := strings.Cut(word, ".")
 	stage, ok := course.ByID(id)
 	if !ok {
 		// id is either unknown, or a prefix such as "1". Select tells the two apart.
@@ -72,15 +74,40 @@ func showHint(w io.Writer, root, word string, tier int) error {
 	if err != nil {
 		return err
 	}
-	if !hasNumber {
-		return listHints(w, stage, hints, seen)
+	walkthroughs, err := hint.ReadWalkthroughs(os.DirFS(root), stage)
+	if err != nil {
+		return err
+	}
+	if !hasName {
+		return listHints(w, stage, hints, walkthroughs, seen)
 	}
 	for _, h := range hints {
 		if h.ID() == word {
 			return showTiers(w, root, h, seen, tier)
 		}
 	}
-	return fmt.Errorf("stage %s has no hint %s: make hint STAGE=%s lists all %d", stage.ID, word, stage.ID, len(hints))
+	if found, ok := findWalkthrough(walkthroughs, name); ok {
+		return printMarkdown(w, fmt.Sprintf("## The walkthrough of `%s`\n\n%s\n", found.Function.Name, found.Text))
+	}
+	return fmt.Errorf("stage %s has no hint %s: make hint STAGE=%s lists all", stage.ID, word, stage.ID)
+}
+
+// findWalkthrough returns the walkthrough of the named function. A method may be named without its
+// type, unless several methods have that name.
+func findWalkthrough(all []hint.Walkthrough, name string) (hint.Walkthrough, bool) {
+	var methods []hint.Walkthrough
+	for _, w := range all {
+		if w.Function.Name == name {
+			return w, true
+		}
+		if strings.HasSuffix(w.Function.Name, "."+name) {
+			methods = append(methods, w)
+		}
+	}
+	if len(methods) != 1 {
+		return hint.Walkthrough{}, false
+	}
+	return methods[0], true
 }
 
 func readHints(root string, stage course.Stage) ([]hint.Hint, error) {
@@ -98,7 +125,9 @@ func readHints(root string, stage course.Stage) ([]hint.Hint, error) {
 	return hints, nil
 }
 
-func listHints(w io.Writer, stage course.Stage, hints []hint.Hint, seen hint.Seen) error {
+func listHints(
+	w io.Writer, stage course.Stage, hints []hint.Hint, walkthroughs []hint.Walkthrough, seen hint.Seen,
+) error {
 	if len(hints) == 0 {
 		_, err := fmt.Fprintf(w, "There are no hints for stage %s. See %s.\n", stage.ID, stage.Handout)
 		return err
@@ -109,46 +138,63 @@ func listHints(w io.Writer, stage course.Stage, hints []hint.Hint, seen hint.See
 		// The columns before the question: 2 blanks, the id, a blank, the tiers, and 2 blanks.
 		const margin = 2 + 6 + 1 + len(hint.Tiers) + 2
 		question := report.Wrap(h.Question, hintWidth(w)-margin)
-		fmt.Fprintf(&b, "  %-6s %s  %s\n", h.ID(), seenTiers(seen[h.ID()]),
+		fmt.Fprintf(&b, "  %-6s %-3s  %s\n", h.ID(), seenTiers(h, seen[h.ID()]),
 			strings.Join(question, "\n"+strings.Repeat(" ", margin)))
 	}
 	fmt.Fprintf(&b, "\nTo see one: make hint STAGE=%s\n", hints[0].ID())
-	fmt.Fprintf(&b, "The last hint, the reference's helpers as stubs: make outline STAGE=%s\n", stage.ID)
+	fmt.Fprintf(&b, "The reference's helpers as stubs: make outline STAGE=%s\n", stage.ID)
+	if len(walkthroughs) > 0 {
+		b.WriteString("\nThe last hints are the walkthroughs. Each gives away the steps of a function:\n")
+	}
+	for _, walkthrough := range walkthroughs {
+		fmt.Fprintf(&b, "  make hint STAGE=%s\n", walkthrough.ID())
+	}
 	_, err := io.WriteString(w, b.String())
 	return err
 }
 
 // seenTiers shows how many tiers the learner has seen, such as "●●○" for two.
-func seenTiers(seen int) string {
-	seen = min(max(seen, 0), len(hint.Tiers))
-	return strings.Repeat("●", seen) + strings.Repeat("○", len(hint.Tiers)-seen)
+func seenTiers(h hint.Hint, seen int) string {
+	seen = min(max(seen, 0), len(h.Tiers))
+	return strings.Repeat("●", seen) + strings.Repeat("○", len(h.Tiers)-seen)
 }
 
 // showTiers prints one tier of a hint, and records that the learner has seen it. If tier is 0, it
 // prints all tiers that the learner has seen, or else the first.
 func showTiers(w io.Writer, root string, h hint.Hint, seen hint.Seen, tier int) error {
+	if tier > len(h.Tiers) {
+		return fmt.Errorf("hint %s has %d tiers: make hint STAGE=%s lists the walkthroughs, which have the steps",
+			h.ID(), len(h.Tiers), h.Stage)
+	}
 	first, last := tier, tier
 	if tier == 0 {
 		first = 1
-		last = min(max(seen[h.ID()], 1), len(hint.Tiers))
+		last = min(max(seen[h.ID()], 1), len(h.Tiers))
 	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "## %s: %s\n\n", h.ID(), h.Question)
 	for n := first; n <= last; n++ {
 		fmt.Fprintf(&text, "**%s.** %s\n\n", hint.Tiers[n-1], h.Tiers[n-1])
 	}
-	rendered, err := renderMarkdown(w, text.String())
+	if err := printMarkdown(w, text.String()); err != nil {
+		return err
+	}
+	if last < len(h.Tiers) {
+		nextName := strings.ToLower(hint.Tiers[last]) // tiers count from 1, so this is tier last+1
+		fmt.Fprintf(w, "Still stuck? The %s: make hint STAGE=%s TIER=%d\n", nextName, h.ID(), last+1)
+	} else {
+		fmt.Fprintf(w, "Still stuck? make hint STAGE=%s lists what gives away more.\n", h.Stage)
+	}
+	return seen.Show(root, h.ID(), last)
+}
+
+func printMarkdown(w io.Writer, text string) error {
+	rendered, err := renderMarkdown(w, text)
 	if err != nil {
 		return err
 	}
-	if _, err := io.WriteString(w, rendered); err != nil {
-		return err
-	}
-	if last < len(hint.Tiers) {
-		nextName := strings.ToLower(hint.Tiers[last]) // tiers count from 1, so this is tier last+1
-		fmt.Fprintf(w, "Still stuck? The %s: make hint STAGE=%s TIER=%d\n", nextName, h.ID(), last+1)
-	}
-	return seen.Show(root, h.ID(), last)
+	_, err = io.WriteString(w, rendered)
+	return err
 }
 
 // renderMarkdown formats Markdown if w is a terminal.

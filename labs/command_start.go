@@ -17,11 +17,15 @@ func init() { register(startCommand()) }
 
 func startCommand() *cobra.Command {
 	var dir, from string
+	var guided bool
 	command := &cobra.Command{
-		Use:   "start --dir DIR [--from STAGE]",
+		Use:   "start --dir DIR [--from STAGE] [--guided]",
 		Short: "Create a workspace",
 		Long: `Create a workspace: a git repository with the code of TinyKV, in which stubs replace the functions
-that you implement. It needs no network later.`,
+that you implement. It needs no network later.
+
+The comment above a stub says what must hold, and you work out how. With --guided, each stub also
+contains its walkthrough: the steps of a solution. Project 1 is always guided.`,
 		Example: "  labs start --dir ../my-tinykv\n  labs start --dir ../my-tinykv --from 2ab",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -40,7 +44,8 @@ that you implement. It needs no network later.`,
 			out := cmd.OutOrStdout()
 			logf := func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
 			first := stages[0]
-			if err := here.Create(cmd.Context(), dir, first.ID, logf); err != nil {
+			setup := workspace.Setup{From: first.ID, Guided: guided}
+			if err := here.Create(cmd.Context(), dir, setup, logf); err != nil {
 				return err
 			}
 
@@ -65,6 +70,7 @@ that you implement. It needs no network later.`,
 	command.Flags().StringVar(&dir, "dir", "", "the new directory, outside of this tree")
 	command.Flags().StringVar(&from, "from", "",
 		"the first stage (2ab) or project (2); the reference implements those before")
+	command.Flags().BoolVar(&guided, "guided", false, "write the steps of a solution into each stub")
 	_ = command.MarkFlagRequired("dir")
 	return command
 }

@@ -57,3 +57,25 @@ func TestHintShowsOneTierAtATime(t *testing.T) {
 	}
 	assert.Error(t, showHint(&bytes.Buffer{}, root, hintID, 4), "--tier 4: no error")
 }
+
+func TestWalkthroughIsListedAndShownOnlyOnRequest(t *testing.T) {
+	stage, _ := course.ByID("2ab")
+	root := t.TempDir()
+	require.NoError(t, overlay.Files{
+		stage.Handout: []byte("## Hints\n### Hint 2ab.1: Why?\n<details><summary>Nudge</summary>a</details>\n" +
+			"<details><summary>Idea</summary>b</details>\n"),
+		stage.Walkthroughs(): []byte("## `raft.sendAppend`\n\nRead the term first.\n"),
+	}.WriteTo(root))
+
+	var out bytes.Buffer
+	require.NoError(t, showHint(&out, root, "2ab", 0))
+	assert.Contains(t, out.String(), "make hint STAGE=2ab.raft.sendAppend")
+	assert.NotContains(t, out.String(), "Read the term")
+
+	for _, word := range []string{"2ab.raft.sendAppend", "2ab.sendAppend"} {
+		out.Reset()
+		require.NoError(t, showHint(&out, root, word, 0))
+		assert.Contains(t, out.String(), "Read the term first.", word)
+	}
+	assert.ErrorContains(t, showHint(&out, root, "2ab.1", 3), "lists the walkthroughs")
+}

@@ -76,7 +76,7 @@ func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, 
 // in the meantime. rc is the Context field of the request, which s.storage needs.
 //  1. Find the column family that has the name cfName (engine.ParseCF).
 //  2. Take exclusive latches on keys (s.latches.Exclusive).
-//  3. Call the given helper evaluate. It takes a snapshot, runs f, and closes the snapshot. It
+//  3. Call [Server.evaluate]. It takes a snapshot, runs f, and closes the snapshot. It
 //     returns the batch of f, and a new rc.
 //  4. If the batch is nil or empty, write nothing. Otherwise write the batch to s.storage. Pass the
 //     new rc to Write, not the argument rc.

@@ -38,6 +38,13 @@ func (s Stage) IsOptimization() bool { return s.Slow != nil }
 // own.
 func (s Stage) InDatabase() bool { return s.Project != 6 }
 
+// Walkthroughs returns the path of the file with the steps of the stage's solutions. A stage need
+// not have one.
+func (s Stage) Walkthroughs() string { return "labs/walkthroughs/" + s.ID + ".md" }
+
+// AlwaysGuided reports whether the stage's stubs contain their walkthroughs in every workspace.
+func (s Stage) AlwaysGuided() bool { return s.Project == 1 }
+
 // Function is a function of which the learner gets a stub.
 type Function struct {
 	File string // "kv/engine/badger/snapshot.go", from the root of the tree

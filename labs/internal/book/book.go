@@ -21,6 +21,7 @@ import (
 
 	"tinykv/doc/style"
 	"tinykv/labs/course"
+	"tinykv/labs/internal/hint"
 	"tinykv/labs/scene"
 )
 
@@ -316,6 +317,21 @@ func (b *builder) readChapter(c *chapter, l language) (err error) {
 	}
 	c.Title = title(c.Text)
 	c.Outdated = c.File != c.Source && isOutdated(b.tree, c.Source, c.Text)
+	return b.addWalkthroughs(c)
+}
+
+// addWalkthroughs adds the folded walkthroughs of a stage, if the chapter is its handout.
+func (b *builder) addWalkthroughs(c *chapter) error {
+	for _, s := range course.Stages() {
+		if s.Handout != c.Source {
+			continue
+		}
+		walkthroughs, err := hint.ReadWalkthroughs(b.tree, s)
+		if err != nil {
+			return err
+		}
+		c.Text = []byte(hint.WithWalkthroughs(string(c.Text), walkthroughs))
+	}
 	return nil
 }
 

@@ -54,6 +54,17 @@ func TestDeadLinkIsAnErrorThatNamesThePage(t *testing.T) {
 	assert.ErrorContains(t, err, "doc/first.md links to gone.md")
 }
 
+func TestWalkthroughIsFoldedInItsHandoutAndHiddenFromTheSearch(t *testing.T) {
+	pages := build(t, map[string]string{
+		"labs/handouts/1a.md":     "# 1a\n\n## Hints\n\n## Optional\n\nA bonus.\n",
+		"labs/walkthroughs/1a.md": "## `EncodeKey`\n\nBegin with the prefix.\n",
+	})
+	assert.Regexp(t, `(?s)Hints</h2>.*<summary>EncodeKey</summary>\s*<p>Begin with the prefix.*</details>.*Optional`,
+		string(pages["labs/handouts/1a.html"]))
+	assert.NotContains(t, string(pages["search.js"]), "the prefix")
+	assert.Contains(t, string(pages["search.js"]), "A bonus")
+}
+
 // menuOf returns the words in the menu of a page, with a star before each part that is open.
 func menuOf(page []byte) string {
 	_, nav, _ := strings.Cut(string(page), "<nav>")

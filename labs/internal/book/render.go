@@ -131,10 +131,19 @@ func isPage(source string) bool {
 	return path.Ext(source) == ".md" && slices.Contains(pageDirs, path.Dir(source))
 }
 
-// sections returns the search entries of a page: each heading with the text below it.
+// sections returns the search entries of a page: each heading with the text below it. Folded text
+// is left out, so that a search gives away no hint.
 func sections(doc ast.Node, text []byte, c chapter) []entry {
 	entries := []entry{{URL: c.URL, Page: c.Title}}
+	folds := 0 // counts the open <details> elements
 	for n := doc.FirstChild(); n != nil; n = n.NextSibling() {
+		if block, ok := n.(*ast.HTMLBlock); ok {
+			rawHTML := string(block.Lines().Value(text))
+			folds += strings.Count(rawHTML, "<details") - strings.Count(rawHTML, "</details>")
+		}
+		if folds > 0 {
+			continue
+		}
 		if h, ok := n.(*ast.Heading); ok && h.Level > 1 {
 			id, _ := h.AttributeString("id")
 			anchor, _ := id.([]byte)

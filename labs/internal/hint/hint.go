@@ -1,6 +1,7 @@
-// Package hint reads the hints in a handout, and records which of them the learner has seen.
+// Package hint reads the hints in a handout, and records which of them the learner has seen. It
+// also reads the walkthroughs, which are the last hints: see [Walkthrough].
 //
-// Format, below the heading "## Hints":
+// The format of hints, below the heading "## Hints":
 //
 //	### Hint 1a.1: a question that learners have
 //
@@ -13,7 +14,8 @@
 //
 // Invariants:
 //
-//  1. A hint has the three tiers Nudge, Idea and Way, in this order. None is empty.
+//  1. A hint has the tiers Nudge, Idea and Way, in this order. None is empty. The Way may be
+//     missing, if a walkthrough has the steps.
 //  2. Ids are STAGE.N, with N from 1 without gaps.
 //  3. Parse returns an error with the line if a handout does not follow the format.
 //
@@ -30,12 +32,15 @@ import (
 // Tiers are the names of the tiers. Each gives away more than the one before.
 var Tiers = [3]string{"Nudge", "Idea", "Way"}
 
-// Hint is the answer to a question, in three tiers.
+// requiredTiers is the number of tiers that every hint has.
+const requiredTiers = 2
+
+// Hint is the answer to a question, in two or three tiers.
 type Hint struct {
 	Stage    string
 	Number   int // from 1
 	Question string
-	Tiers    [3]string // Markdown
+	Tiers    []string // Markdown
 }
 
 // ID returns the name by which a learner asks for the hint: "1a.2".
@@ -139,7 +144,7 @@ func (p *parser) text(line string) error {
 		return nil
 	}
 	h := &p.hints[len(p.hints)-1]
-	h.Tiers[p.tiers] = strings.TrimSpace(p.body.String())
+	h.Tiers = append(h.Tiers, strings.TrimSpace(p.body.String()))
 	if h.Tiers[p.tiers] == "" {
 		return fmt.Errorf("the %s of hint %s is empty", Tiers[p.tiers], h.ID())
 	}
@@ -150,10 +155,10 @@ func (p *parser) text(line string) error {
 
 // complete returns an error if the last hint lacks a tier.
 func (p *parser) complete() error {
-	lacksTier := len(p.hints) > 0 && p.tiers < len(Tiers)
+	lacksTier := len(p.hints) > 0 && p.tiers < requiredTiers
 	if p.body != nil || lacksTier {
 		return fmt.Errorf("hint %s does not have the tiers %s, each closed by </details>",
-			p.hints[len(p.hints)-1].ID(), strings.Join(Tiers[:], ", "))
+			p.hints[len(p.hints)-1].ID(), strings.Join(Tiers[:requiredTiers], " and "))
 	}
 	return nil
 }

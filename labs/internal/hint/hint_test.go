@@ -40,7 +40,6 @@ Which snapshot?
 
 <details><summary>Nudge</summary>a</details>
 <details><summary>Idea</summary>b</details>
-<details><summary>Way</summary>c</details>
 
 ## Questions
 
@@ -54,7 +53,7 @@ func TestParse(t *testing.T) {
 	require.Equal(t, "1a.1", hints[0].ID())
 	require.Equal(t, "Why do I read an old value?", hints[0].Question)
 	require.Equal(t, "1a.2", hints[1].ID())
-	want := [3]string{
+	want := []string{
 		"Which snapshot?",
 		"One per request.",
 		"```go\n## Hints\n// </details>\nsnap := e.Snapshot()\n```",
@@ -75,7 +74,7 @@ func TestParseErrorsSayWhatIsWrong(t *testing.T) {
 		"other stage":    {"Hint 1a.1", "Hint 1b.1", "line 10"},
 		"no question":    {"1a.1: Why do I read an old value?", "1a.1:", "line 10"},
 		"wrong tier":     {"<summary>Idea", "<summary>Thought", `"Thought": the tiers are Nudge, Idea, Way`},
-		"missing tier":   {"<details><summary>Way</summary>c</details>\n", "", "hint 1a.2 does not have the tiers"},
+		"missing tier":   {"<details><summary>Idea</summary>b</details>\n", "", "hint 1a.2 does not have the tiers"},
 		"tier not closed": {"One per request.</details>", "One per request.",
 			"Way begins before the tier above it ends"},
 		"empty tier":      {"One per request.", "", "the Idea of hint 1a.1 is empty"},

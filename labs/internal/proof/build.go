@@ -34,7 +34,7 @@ func checkStarter(ctx context.Context, p *prover, s course.Stage) ([]string, err
 	if s.ID != p.Stages[0].ID {
 		return nil, nil // the call for the first stage has checked all stages
 	}
-	stubs, err := starter.Stubs(p.Reference, p.Stages...)
+	stubs, err := p.setup(s).Stubs(p.Reference, p.Stages...)
 	if err != nil {
 		return []string{err.Error()}, nil
 	}

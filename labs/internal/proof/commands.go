@@ -30,7 +30,7 @@ func checkCommands(ctx context.Context, p *prover, s course.Stage) (problems []s
 	if err != nil {
 		return []string{err.Error()}, nil
 	}
-	if err := tree.Create(ctx, dir, s.ID, func(string, ...any) {}); err != nil {
+	if err := tree.Create(ctx, dir, p.setup(s), func(string, ...any) {}); err != nil {
 		return []string{err.Error()}, nil
 	}
 	defer os.RemoveAll(dir)

@@ -12,8 +12,9 @@
 //
 //	table       the table lists exactly the Test functions of the stage's directory; each stub has a contract; except
 //	            in project 1 and in optimizations, no stub is called by the stage's own functions alone
-//	handout     the files and functions that the handout names exist; it names each stub and no helper, and has the
-//	            usual sections and hints
+//	handout     the handout names each stub, and has the usual sections and hints; what it names exists in the starter,
+//	            and so does what the walkthroughs, the starter's comments and the graded tests' messages name
+//	guided      each walkthrough belongs to a stub, and changes only comments in a guided workspace
 //	secret      no file of the stage's workspace contains the solution of one of the stage's functions
 //	starter     the stages' packages pass go vet with stubs, and compile with the outlines; runs once for all stages
 //	red         with stubs for this stage alone, each of its tests fails at a stub; in an optimization, the slow stubs

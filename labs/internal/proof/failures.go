@@ -102,7 +102,7 @@ func sample(reference overlay.Files, entries []mutant.Entry) (chosen []mutant.En
 
 // writeWrongPrograms writes a workspace that begins at the stage, with the mutants as its solution.
 func (p *prover) writeWrongPrograms(dir string, s course.Stage, entries []mutant.Entry) error {
-	files, err := workspace.Files(p.Reference, p.Table, s.ID)
+	files, err := workspace.Files(p.Reference, p.Table, p.setup(s))
 	if err != nil {
 		return err
 	}

@@ -5,9 +5,7 @@ package proof
 import (
 	"context"
 	"fmt"
-	"go/token"
 	"maps"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,8 +14,6 @@ import (
 	"tinykv/labs/internal/hint"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/starter"
-	"tinykv/labs/internal/workspace"
-	"tinykv/labs/internal/xref"
 )
 
 // block is a fenced block of a handout.
@@ -89,9 +85,8 @@ func sectionsOf(handout string) (headings []string) {
 	return headings
 }
 
-// checkHandout checks that the names in the handout exist in the starter, and that it names each
-// stub. Neither the handout nor the comments in the stage's files may name a helper, which is a
-// declaration that only the reference has. It also checks the sections, blocks and hints.
+// checkHandout checks the sections, blocks and hints of the handout, and that it names each stub.
+// It also checks the names in all texts of the stage: see names.go.
 func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	text := string(p.Reference[s.Handout])
 	if text == "" {
@@ -106,21 +101,7 @@ func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []stri
 		problems = append(problems, fmt.Sprintf("%s:%d: ", s.Handout, line)+fmt.Sprintf(format, args...))
 	}
 
-	// Check the names. A helper's name in lower case may also be an English word, so it counts only
-	// in inline code, which this loop checks. helpersIn finds the other helpers anywhere in a text.
-	for _, w := range words {
-		unqualified := w.text[strings.LastIndex(w.text, ".")+1:]
-		name := strings.TrimSuffix(unqualified, "()")
-		if names.absent[name] && name == strings.ToLower(name) {
-			report(w.line, namesAHelper, name)
-		} else if problem := names.Unknown(w.text); problem != "" && !names.absent[name] {
-			report(w.line, "%s in the starter", problem)
-		}
-	}
-	problems = append(problems, names.helpersIn(s.Handout)...)
-	for _, file := range s.Files() {
-		problems = append(problems, names.helpersIn(file)...)
-	}
+	problems = names.check(s)
 
 	// Check the form.
 	if got := sectionsOf(text); !slices.Equal(got, sections) {
@@ -160,70 +141,6 @@ func (p *prover) stubsFrom(first course.Stage) (overlay.Files, error) {
 		maps.Copy(all, p.stubs[s.ID])
 	}
 	return all, nil
-}
-
-// nameTable has the names of the starter.
-type nameTable struct {
-	*xref.Declarations
-	tree   overlay.Files
-	absent map[string]bool // the helpers, which only the reference has
-}
-
-// starterNames returns the names in the starter of the whole course.
-func (p *prover) starterNames() (*nameTable, error) {
-	if p.names != nil {
-		return p.names, nil
-	}
-	stubs, err := p.stubsFrom(p.Table[0])
-	if err != nil {
-		return nil, err
-	}
-	tree := stubs.Over(p.Reference)
-	maps.DeleteFunc(tree, func(file string, _ []byte) bool { return !workspace.IsHandedOut(file) })
-	p.names = &nameTable{Declarations: xref.DeclarationsOf(tree), tree: tree, absent: map[string]bool{}}
-
-	// Collect the helpers of all stages.
-	dirs := map[string]bool{} // the packages of the stages
-	for _, s := range p.Table {
-		solution, err := starter.Solution(p.Reference, s)
-		if err != nil {
-			return nil, err
-		}
-		for _, d := range solution {
-			dirs[path.Dir(d.File)] = true
-			name := d.Name[strings.Index(d.Name, ".")+1:] // without the receiver
-			if d.Role == starter.Helper && !token.IsExported(name) {
-				p.names.absent[name] = true
-			}
-		}
-	}
-
-	// The starter's version of those packages may declare something else with a helper's name. Then
-	// a handout or a comment may use that name.
-	stagePackages := maps.Clone(tree)
-	maps.DeleteFunc(stagePackages, func(file string, _ []byte) bool { return !dirs[path.Dir(file)] })
-	given := xref.DeclarationsOf(stagePackages)
-	maps.DeleteFunc(p.names.absent, func(name string, _ bool) bool { return given.Has(name) })
-	return p.names, nil
-}
-
-const namesAHelper = "names the helper %s, which the starter leaves out: describe the behaviour, " +
-	"or give the helper by naming it in a contract"
-
-// helpersIn returns a problem for each camel-case name of a helper in a file of the starter. Other
-// names may be ordinary words.
-func (t *nameTable) helpersIn(file string) (problems []string) {
-	for i, line := range strings.Split(string(t.tree[file]), "\n") {
-		if strings.HasSuffix(file, ".go") {
-			_, line, _ = strings.Cut(line, "//") // only the comment
-		}
-		for _, name := range starter.Words(line) {
-			if t.absent[name] && name != strings.ToLower(name) {
-				problems = append(problems, fmt.Sprintf("%s:%d: "+namesAHelper, file, i+1, name))
-			}
-		}
-	}
-	return problems
 }
 
 // sameMethod reports whether a name such as "(*snapshot).Get" or "badger.Open" refers to the

@@ -93,7 +93,7 @@ func (p *prover) newPlayground(ctx context.Context) (_ *playground, problem erro
 	if err != nil {
 		return nil, err
 	}
-	return g, tree.Create(ctx, g.dir, p.Stages[0].ID, func(string, ...any) {})
+	return g, tree.Create(ctx, g.dir, p.setup(p.Stages[0]), func(string, ...any) {})
 }
 
 // checkPlay solves the stage in a workspace that all stages share, and types the handout's sessions

@@ -15,6 +15,7 @@ import (
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/workspace"
 )
 
 // Problem is a mistake in the course.
@@ -33,6 +34,7 @@ type Options struct {
 	Table     []course.Stage                   // the whole course
 	Stages    []course.Stage                   // to check; nil: all
 	Only      []string                         // names of checks; nil: all
+	Guided    bool                             // the workspaces of the checks are guided
 	Logf      func(format string, args ...any) // is called with the result of each check; may be nil
 }
 
@@ -47,6 +49,7 @@ type check struct {
 var checks = []check{
 	{name: "table", run: checkTable},
 	{name: "handout", run: checkHandout},
+	{name: "guided", run: checkGuided},
 	{name: "secret", run: checkSecret},
 	{name: "starter", run: checkStarter},
 	{name: "red", run: checkRed, runs: true},
@@ -81,6 +84,11 @@ type prover struct {
 	stubs  map[string]overlay.Files // by stage
 	tokens map[string][]byte        // the result of tokensOf, by the content of a file
 	names  *nameTable               // the names in the starter of the whole course
+}
+
+// setup returns the setup of a workspace that begins at the stage.
+func (p *prover) setup(s course.Stage) workspace.Setup {
+	return workspace.Setup{From: s.ID, Guided: p.Guided}
 }
 
 // Run checks the stages and returns the problems. An error means that a check could not run, for

@@ -85,6 +85,7 @@ const (
 	addTest    = "labs/tests/1a/add_test.go"
 	doubleTest = "labs/tests/1b/double_test.go"
 	addText    = "labs/handouts/1a.md"
+	addSteps   = "labs/walkthroughs/1a.md"
 	doubleText = "labs/handouts/1b.md"
 )
 
@@ -149,6 +150,26 @@ var breakages = map[string]breakage{
 		check: "handout", stage: "1a",
 		edits: []overlay.Edit{{File: addText, Old: "`a.Add`", New: "`a.Add`, `pad`"}},
 		want:  []string{"names the helper pad"},
+	},
+	"a contract that names a removed helper by a plain word": {
+		check: "handout", stage: "1a",
+		edits: []overlay.Edit{{File: code, Old: "as usual in Go.", New: "as usual. Call the given helper\n// pad."}},
+		want:  []string{"names the helper pad"},
+	},
+	"a comment of another stage's file that names a removed helper": {
+		check: "handout", stage: "1a",
+		edits: []overlay.Edit{{File: doubleCode, Old: "// Double returns", New: "// See pad.\n\n// Double returns"}},
+		want:  []string{"names the helper pad"},
+	},
+	"a walkthrough that names a removed helper": {
+		check: "handout", stage: "1a",
+		edits: []overlay.Edit{{File: addSteps, Old: "the operator", New: "`pad`"}},
+		want:  []string{addSteps + ":3: names the helper pad"},
+	},
+	"a walkthrough of a function that is no stub": {
+		check: "guided", stage: "1a",
+		edits: []overlay.Edit{{File: addSteps, Old: "`Add`", New: "`Sub`"}},
+		want:  []string{"Sub is no entry point"},
 	},
 	"a handout that does not name a function": {
 		check: "handout", stage: "1b",

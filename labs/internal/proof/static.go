@@ -1,4 +1,4 @@
-// The checks that only read files: table, secret.
+// The checks that only read files: table, guided, secret.
 
 package proof
 
@@ -116,6 +116,30 @@ func testFunctions(files overlay.Files) ([]string, error) {
 		}
 	}
 	return names, nil
+}
+
+// checkGuided checks that the walkthroughs fit the stage, and that they change only comments in its
+// stubs. So whatever the other checks find for plain stubs holds for guided ones too.
+func checkGuided(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
+	guided, err := starter.Guided(p.Reference, s)
+	if err != nil {
+		return []string{err.Error()}, nil
+	}
+	plain, err := p.stubsFrom(s)
+	if err != nil {
+		return []string{err.Error()}, nil
+	}
+	for _, file := range s.Files() {
+		plainTokens, _ := tokensOf(plain[file])
+		guidedTokens, _ := tokensOf(guided[file])
+		if !bytes.Equal(plainTokens, guidedTokens) {
+			problems = append(problems, "the walkthroughs change the code of "+file)
+		}
+	}
+	if !slices.Equal(starter.Unimplemented(guided, s), s.Functions) {
+		problems = append(problems, "a guided stub counts as implemented")
+	}
+	return problems, nil
 }
 
 // minSecretTokens is the minimum length of a body to search for. Shorter ones occur elsewhere by

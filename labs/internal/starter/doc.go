@@ -14,7 +14,8 @@
 //
 // The table in package course names the entry points. Everything else is computed; the reference
 // contains no markers. In an optimization, which is a stage about speed, a stub doesn't panic. It
-// has a correct but slow body, which also comes from the table.
+// has a correct but slow body, which also comes from the table. A guided stub begins with a
+// comment that has the steps of its solution: see [Guided].
 //
 // Invariants:
 //

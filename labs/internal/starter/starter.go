@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"fmt"
 	"go/ast"
+	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -107,6 +109,26 @@ func Solution(reference overlay.Files, s course.Stage) ([]Declaration, error) {
 	return slices.DeleteFunc(all, func(d Declaration) bool { return d.Role == Given }), err
 }
 
+// Absent returns the names that the starter leaves out of a stage's files, by the directory of
+// their package: the helpers, and the fields that only the solution uses.
+func Absent(reference overlay.Files, s course.Stage) (map[string][]string, error) {
+	packages, err := load(reference, s)
+	if err != nil {
+		return nil, err
+	}
+	absent := map[string][]string{}
+	for _, p := range packages {
+		dir := path.Dir(p.own[0])
+		for _, names := range p.absent {
+			for _, id := range names {
+				absent[dir] = append(absent[dir], id.Name)
+			}
+		}
+		slices.Sort(absent[dir])
+	}
+	return absent, nil
+}
+
 // Unimplemented returns the entry points of a stage that are still stubs in the tree. If the stage
 // is an optimization, its stubs are slow but correct, and a learner may keep some of them. So such
 // a stage counts as implemented once any of its functions has changed.
@@ -122,11 +144,17 @@ func Unimplemented(tree overlay.Files, s course.Stage) []course.Function {
 func isStub(tree overlay.Files, s course.Stage, f course.Function) bool {
 	text := string(tree[f.File])
 	body := stubBody(s, f.Name)
-	if s.IsOptimization() { // the starter is formatted, so its white space may differ from the table's
-		return strings.Contains(withoutSpaces(text), withoutSpaces("{"+body+"}"))
+	if !s.IsOptimization() {
+		return strings.Contains(text, body)
 	}
-	return strings.Contains(text, body)
+	// The starter is formatted, so its white space may differ from the table's.
+	label, code, _ := strings.Cut(body, "\n")
+	before, after, found := strings.Cut(text, label)
+	return found && bodyBegins.MatchString(before) && strings.HasPrefix(withoutSpaces(after), withoutSpaces(code+"}"))
 }
+
+// bodyBegins matches a text that ends with an opening brace, and perhaps with a walkthrough.
+var bodyBegins = regexp.MustCompile(`\{(\s*//.*\n)*\s*$`)
 
 func withoutSpaces(text string) string { return strings.Join(strings.Fields(text), "") }
 

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"embed"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -24,15 +25,21 @@ import (
 //go:embed template
 var templates embed.FS
 
-// Files returns the files of a workspace. The argument from is the id of the stage at which the
-// learner begins. That stage and all later ones have stubs; earlier stages keep the reference's
-// code. The files include recordFile, and the archive of the reference.
-func Files(reference overlay.Files, stages []course.Stage, from string) (overlay.Files, error) {
-	rest := course.From(stages, from)
+// Setup is what the learner has chosen for a workspace.
+type Setup struct {
+	From   string `json:"from"`             // the id of the first stage that has stubs
+	Guided bool   `json:"guided,omitempty"` // the stubs of all projects contain their walkthroughs
+}
+
+// Files returns the files of a workspace. The stage setup.From and all later ones have stubs;
+// earlier stages keep the reference's code. The files include recordFile, and the archive of the
+// reference.
+func Files(reference overlay.Files, stages []course.Stage, setup Setup) (overlay.Files, error) {
+	rest := course.From(stages, setup.From)
 	if len(rest) == 0 {
-		return nil, fmt.Errorf("there is no stage %q", from)
+		return nil, fmt.Errorf("there is no stage %q", setup.From)
 	}
-	stubs, err := starter.Stubs(reference, rest...)
+	stubs, err := setup.Stubs(reference, rest...)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +56,11 @@ func Files(reference overlay.Files, stages []course.Stage, from string) (overlay
 	if files[referenceFile], err = pack(reference); err != nil {
 		return nil, err
 	}
-	files[recordFile] = fmt.Appendf(nil, "{\n  \"format\": %d,\n  \"from\": %q\n}\n", format, from)
+	text, err := json.MarshalIndent(record{Format: format, Setup: setup}, "", "  ")
+	if err != nil {
+		return nil, err
+	}
+	files[recordFile] = append(text, '\n')
 
 	// The template of .gitignore has another name, so that git does not apply it to the clone.
 	fileOfTemplate := map[string]string{
@@ -66,6 +77,24 @@ func Files(reference overlay.Files, stages []course.Stage, from string) (overlay
 	}
 	removeDeadLinks(files)
 	return files, nil
+}
+
+// Stubs returns the files of the stages as a workspace with this setup has them. See
+// [starter.Stubs].
+func (setup Setup) Stubs(reference overlay.Files, stages ...course.Stage) (overlay.Files, error) {
+	all := overlay.Files{}
+	for _, s := range stages {
+		makeStubs := starter.Stubs
+		if setup.Guided || s.AlwaysGuided() {
+			makeStubs = starter.Guided
+		}
+		stubs, err := makeStubs(reference, s)
+		if err != nil {
+			return nil, err
+		}
+		all = stubs.Over(all)
+	}
+	return all, nil
 }
 
 // EditorFile is the name of a file that a workspace has in each package with exercises.
@@ -110,9 +139,9 @@ func render(name string, stages []course.Stage) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// Create lays out a workspace in dir. The argument from is the id of the first stage with stubs.
-// Create reports progress to logf, one line at a time. If it fails, it leaves dir as it was.
-func (t *Tree) Create(ctx context.Context, dir, from string, logf func(format string, args ...any)) (err error) {
+// Create lays out a workspace in dir. It reports progress to logf, one line at a time. If it fails,
+// it leaves dir as it was.
+func (t *Tree) Create(ctx context.Context, dir string, setup Setup, logf func(format string, args ...any)) (err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return fmt.Errorf("create a workspace: %w", err)
 	}
@@ -124,7 +153,7 @@ func (t *Tree) Create(ctx context.Context, dir, from string, logf func(format st
 	if err != nil {
 		return err
 	}
-	files, err := Files(reference, t.stages, from)
+	files, err := Files(reference, t.stages, setup)
 	if err != nil {
 		return fmt.Errorf("create a workspace: %w", err)
 	}
@@ -141,7 +170,7 @@ func (t *Tree) Create(ctx context.Context, dir, from string, logf func(format st
 	if err := download(ctx, dir, logf); err != nil {
 		return err
 	}
-	return commit(ctx, dir, from, logf)
+	return commit(ctx, dir, setup.From, logf)
 }
 
 // checkTarget reports whether the directory exists. It is an error if it can't become a workspace.

@@ -7,7 +7,7 @@
 //	the starter               the code with stubs (package starter), the handouts, the graded tests
 //	Makefile, README.md       in versions for a learner
 //	.vscode, .run             settings for the test button of VS Code and GoLand
-//	.labs/workspace.json      the first stage that has stubs
+//	.labs/workspace.json      the first stage that has stubs, and whether they are guided
 //	.labs/reference.tar.gz    the archive, which holds the reference
 //	.git                      one commit, so that git diff shows the learner's work
 //

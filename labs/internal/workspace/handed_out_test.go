@@ -21,7 +21,7 @@ import (
 func realWorkspace(t *testing.T) overlay.Files {
 	reference, err := tracked("../../..")
 	require.NoError(t, err)
-	files, err := Files(reference, course.Stages(), "1a")
+	files, err := Files(reference, course.Stages(), Setup{From: "1a"})
 	require.NoError(t, err)
 	return files
 }

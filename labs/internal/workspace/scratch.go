@@ -22,7 +22,8 @@ func (t *Tree) Scratch(s course.Stage) (*Tree, error) {
 	if err != nil {
 		return nil, err
 	}
-	files, err := Files(reference, t.stages, s.ID)
+	setup := Setup{From: s.ID}
+	files, err := Files(reference, t.stages, setup)
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +34,7 @@ func (t *Tree) Scratch(s course.Stage) (*Tree, error) {
 	if err := files.WriteTo(root); err != nil {
 		return nil, fmt.Errorf("write a scratch copy: %w", err)
 	}
-	return &Tree{Root: root, Learner: true, From: s.ID, stages: t.stages, reference: reference}, nil
+	return &Tree{Root: root, Learner: true, Setup: setup, stages: t.stages, reference: reference}, nil
 }
 
 // Commit makes the present files of a scratch copy its first commit, so that git diff shows later

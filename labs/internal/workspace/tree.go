@@ -28,8 +28,8 @@ const format = 2
 // Tree is the root directory of a learner's workspace or of the reference.
 type Tree struct {
 	Root    string
-	Learner bool   // it is a workspace
-	From    string // in a workspace, the first stage that has stubs
+	Learner bool // it is a workspace
+	Setup        // zero in the reference
 
 	stages    []course.Stage
 	reference overlay.Files // nil until it is read
@@ -37,8 +37,8 @@ type Tree struct {
 
 // record is the content of workspace.json.
 type record struct {
-	Format int    `json:"format"`
-	From   string `json:"from"`
+	Format int `json:"format"`
+	Setup
 }
 
 // Find returns the tree that contains dir.
@@ -89,7 +89,7 @@ func open(root string, stages []course.Stage) (*Tree, error) {
 		return nil, fmt.Errorf("read the workspace: %s names stage %q, which the course does not have",
 			recordFile, r.From)
 	}
-	return &Tree{Root: root, Learner: true, From: r.From, stages: stages}, nil
+	return &Tree{Root: root, Learner: true, Setup: r.Setup, stages: stages}, nil
 }
 
 // Reference returns the files of the reference. Callers must not change them.

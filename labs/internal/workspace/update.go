@@ -39,7 +39,7 @@ func (t *Tree) Update(ctx context.Context, dir string, logf func(format string, 
 	if err != nil {
 		return err
 	}
-	files, err := Files(reference, t.stages, w.From)
+	files, err := Files(reference, t.stages, w.Setup)
 	if err != nil {
 		return fmt.Errorf("update the workspace: %w", err)
 	}

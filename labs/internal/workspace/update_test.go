@@ -127,3 +127,28 @@ func TestUpdateNeedsAWorkspaceWithItsHistory(t *testing.T) {
 	write(t, w, "mine.txt", "x")
 	assert.ErrorContains(t, clone.Update(t.Context(), w.Root, t.Logf), "create a new workspace")
 }
+
+func TestOnlyProjectOneIsGuidedUnlessTheLearnerAsks(t *testing.T) {
+	reference := overlay.Files{
+		"labs/walkthroughs/1a.md": []byte("## `A`\n\nThe steps of `A`.\n"),
+		"labs/walkthroughs/2a.md": []byte("## `C`\n\nThe steps of `C`.\n"),
+	}.Over(cloneFiles)
+	plain, err := Files(reference, table, Setup{From: "1a"})
+	require.NoError(t, err)
+	assert.Contains(t, string(plain["kv/a/a.go"]), "{\n\t// The steps of A.\n\n\tpanic(")
+	assert.NotContains(t, string(plain["kv/b/c.go"]), "The steps")
+
+	guided, err := Files(reference, table, Setup{From: "1a", Guided: true})
+	require.NoError(t, err)
+	assert.Contains(t, string(guided["kv/b/c.go"]), "// The steps of C.")
+}
+
+func TestUpdateKeepsAWorkspaceGuided(t *testing.T) {
+	clone := clone(t)
+	dir := filepath.Join(t.TempDir(), "guided")
+	require.NoError(t, clone.Create(t.Context(), dir, Setup{From: "1a", Guided: true}, t.Logf))
+	require.NoError(t, overlay.Files{"labs/walkthroughs/2b.md": []byte("## `D`\n\nThe steps.\n")}.WriteTo(clone.Root))
+	w := find(t, dir)
+	update(t, newerClone(t, clone), w)
+	assert.Contains(t, string(read(t, w, "kv/d/d.go")), "// The steps.")
+}

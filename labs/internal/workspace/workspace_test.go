@@ -76,7 +76,7 @@ func find(t *testing.T, dir string) *Tree {
 func made(t *testing.T, clone *Tree, from string) *Tree {
 	t.Helper()
 	dir := filepath.Join(filepath.Dir(clone.Root), "workspace-"+from)
-	require.NoError(t, clone.Create(t.Context(), dir, from, t.Logf))
+	require.NoError(t, clone.Create(t.Context(), dir, Setup{From: from}, t.Logf))
 	return find(t, dir)
 }
 
@@ -172,7 +172,7 @@ func TestCreateWithoutGit(t *testing.T) {
 	t.Setenv("PATH", path)
 	output := ""
 	dir := filepath.Join(filepath.Dir(clone.Root), "workspace")
-	require.NoError(t, clone.Create(t.Context(), dir, "1a", logTo(&output)))
+	require.NoError(t, clone.Create(t.Context(), dir, Setup{From: "1a"}, logTo(&output)))
 	_, err = os.Stat(filepath.Join(dir, ".git"))
 	assert.Error(t, err)
 	assert.Contains(t, output, "git is not installed")
@@ -209,7 +209,7 @@ func TestCreateRejectsBadDirectories(t *testing.T) {
 		"below a file":         {filepath.Join(full, "thesis.txt/w"), "1a", "not a directory"},
 		"an unknown stage":     {filepath.Join(beside, "new"), "9z", "no stage"},
 	} {
-		err := clone.Create(t.Context(), c.dir, c.from, t.Logf)
+		err := clone.Create(t.Context(), c.dir, Setup{From: c.from}, t.Logf)
 		assert.ErrorContains(t, err, c.want, name)
 		assert.NotContains(t, err.Error(), "\n", name)
 	}
@@ -231,7 +231,7 @@ func TestInterruptedCreateRemovesItsFiles(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		tell := func(string, ...any) { cancel() } // the user presses ^C at the first line of progress
-		require.Error(t, clone.Create(ctx, dir, "1a", tell), "an interrupted Create succeeded")
+		require.Error(t, clone.Create(ctx, dir, Setup{From: "1a"}, tell), "an interrupted Create succeeded")
 		entries, _ := os.ReadDir(dir)
 		assert.Empty(t, entries)
 	}

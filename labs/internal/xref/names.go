@@ -109,8 +109,8 @@ func (t Tree) checkNames() (problems []string) {
 			t.checkPlaces(text, report)
 		}
 		for _, s := range t.Stages {
-			if file == s.Handout {
-				v.checkPrivateNames(s, parts, text, report)
+			if file == s.Handout || file == s.Walkthroughs() {
+				v.checkPrivateNames(s, parts, file, report)
 			}
 		}
 	}
@@ -258,11 +258,11 @@ func (t Tree) checkPlaces(text []byte, report reporter) {
 	}
 }
 
-// checkPrivateNames reports each private name in a handout that the stage's packages lack, even if
+// checkPrivateNames reports each private name in a page that the stage's packages lack, even if
 // another package has it. Graded tests often declare the same names as the solution. So after a
 // rename in the solution, a lookup in the whole tree would still find the old name. A name is
 // exempt if the path of a Go file follows it in the same line: it may belong to another package.
-func (v *vocabulary) checkPrivateNames(s course.Stage, parts map[string][]passage, text []byte, report reporter) {
+func (v *vocabulary) checkPrivateNames(s course.Stage, parts map[string][]passage, page string, report reporter) {
 	inStage := map[string]bool{} // the passages of the stage's packages, which include all identifiers
 	dirs := packagesOf(s)
 	for file := range parts {
@@ -272,13 +272,13 @@ func (v *vocabulary) checkPrivateNames(s course.Stage, parts map[string][]passag
 			}
 		}
 	}
-	for _, p := range parts[s.Handout] {
+	for _, p := range parts[page] {
 		for _, w := range p.words() {
 			isPrivate := isLower(w.text[0]) && isCamelCase(w.text) && v.names[w.text]
 			if !isPrivate || inStage[w.text] {
 				continue
 			}
-			rest, _, _ := bytes.Cut(text[w.offset:], []byte("\n"))
+			rest, _, _ := bytes.Cut(v.tree[page][w.offset:], []byte("\n"))
 			if !goFile.Match(rest) {
 				report(w.offset, fmt.Sprintf("names %s, which the packages of stage %s do not have", w.text, s.ID))
 			}

@@ -1,0 +1,128 @@
+// Walkthroughs: the steps of a solution, which a contract leaves to the learner.
+
+package hint
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"slices"
+	"strings"
+
+	"tinykv/labs/course"
+)
+
+// Walkthrough has the steps, formulas and examples for one entry point. The walkthroughs of a stage
+// are in one Markdown file ([course.Stage.Walkthroughs]), each below a heading like this:
+//
+//	## `raft.sendAppend`
+//
+// The text may have paragraphs, lists and indented code, so that it also reads well as a comment.
+type Walkthrough struct {
+	Stage    string
+	Function course.Function
+	Text     string // Markdown
+}
+
+// ID returns the name by which a learner asks for the walkthrough. It is the stage, a dot, and the
+// function.
+func (w Walkthrough) ID() string { return w.Stage + "." + w.Function.Name }
+
+// ReadWalkthroughs returns the walkthroughs of a stage, or none if the tree has no file for them.
+func ReadWalkthroughs(tree fs.FS, s course.Stage) ([]Walkthrough, error) {
+	text, err := fs.ReadFile(tree, s.Walkthroughs())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read the walkthroughs: %w", err)
+	}
+	return ParseWalkthroughs(s, string(text))
+}
+
+// ParseWalkthroughs returns the walkthroughs in the text of a stage's file. It is an error if a
+// heading names no entry point of the stage, occurs twice, or has no text.
+func ParseWalkthroughs(s course.Stage, text string) (all []Walkthrough, err error) {
+	sections := strings.Split("\n"+text, "\n## ")
+	for _, section := range sections[1:] { // the first one is the title
+		heading, body, _ := strings.Cut(section, "\n")
+		name := strings.Trim(strings.TrimSpace(heading), "`")
+		i := slices.IndexFunc(s.Functions, func(f course.Function) bool { return f.Name == name })
+		switch {
+		case i < 0:
+			return nil, fmt.Errorf("%s: %s is no entry point of stage %s", s.Walkthroughs(), name, s.ID)
+		case slices.ContainsFunc(all, func(w Walkthrough) bool { return w.Function.Name == name }):
+			return nil, fmt.Errorf("%s: %s has two walkthroughs", s.Walkthroughs(), name)
+		case strings.TrimSpace(body) == "":
+			return nil, fmt.Errorf("%s: the walkthrough of %s is empty", s.Walkthroughs(), name)
+		}
+		all = append(all, Walkthrough{Stage: s.ID, Function: s.Functions[i], Text: strings.Trim(body, "\r\n")})
+	}
+	return all, nil
+}
+
+// WithWalkthroughs returns a handout with the walkthroughs folded at the end of the section that
+// has its hints. The handout may be a translation: in every language, that is the last section but
+// one.
+func WithWalkthroughs(handout string, all []Walkthrough) string {
+	end := strings.LastIndex(handout, "\n## ")
+	if len(all) == 0 || end < 0 {
+		return handout
+	}
+	var b strings.Builder
+	b.WriteString("\n### Walkthroughs\n\nThese are the last hints. Each gives away the steps of one function.\n\n")
+	for _, w := range all {
+		fmt.Fprintf(&b, "<details><summary>%s</summary>\n\n%s\n\n</details>\n", w.Function.Name, w.Text)
+	}
+	return handout[:end] + b.String() + handout[end:]
+}
+
+// listMarker matches the beginning of an item of a list, with its indentation.
+var listMarker = regexp.MustCompile(`^ *(?:-|\d+\.) +`)
+
+// PlainLines returns the text without Markdown's backticks, in lines of at most the given width.
+// Indented code keeps its lines, even if they are wider.
+func (w Walkthrough) PlainLines(columns int) (lines []string) {
+	for i, block := range strings.Split(strings.ReplaceAll(w.Text, "`", ""), "\n\n") {
+		if i > 0 {
+			lines = append(lines, "")
+		}
+		isIndented := strings.HasPrefix(block, "    ") || strings.HasPrefix(block, "\t")
+		if isIndented && !listMarker.MatchString(block) {
+			lines = append(lines, strings.Split(block, "\n")...)
+			continue
+		}
+		for _, item := range items(block) {
+			lines = append(lines, wrap(item, columns)...)
+		}
+	}
+	return lines
+}
+
+// items returns each item of a list as one line. A paragraph is a single item.
+func items(block string) (list []string) {
+	for line := range strings.SplitSeq(block, "\n") {
+		if len(list) == 0 || listMarker.MatchString(line) {
+			list = append(list, line)
+		} else {
+			list[len(list)-1] += " " + line
+		}
+	}
+	return list
+}
+
+// wrap breaks an item into lines. The further lines of a list's item begin below its first word.
+func wrap(item string, columns int) []string {
+	marker := listMarker.FindString(item)
+	lines := []string{marker}
+	for i, word := range strings.Fields(item[len(marker):]) {
+		last := &lines[len(lines)-1]
+		switch {
+		case i == 0:
+			*last += word
+		case len(*last)+1+len(word) <= columns:
+			*last += " " + word
+		default:
+			lines = append(lines, strings.Repeat(" ", len(marker))+word)
+		}
+	}
+	return lines
+}
