@@ -37,21 +37,11 @@ func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*eng
 	return batch, nil
 }
 
-// commitKey adds the commit of userKey to batch: it replaces the key's lock by a write record.
-// "This transaction" is the one that began at startTS. If reader fails, return its error.
+// commitKey adds to batch what [Commit] does to userKey, whose arguments are valid. The request may
+// arrive twice, or after a rollback. The new record is the result of [committed], as [extendCommit]
+// completes it.
 //
-// First check the key's lock. In these cases, leave batch unchanged. The first that fits applies:
-//  1. The key has no lock of this transaction, and this transaction is committed on the key
-//     (Reader.Outcome): return nil. This client or another client has sent the commit before.
-//  2. The key has no lock of this transaction: return TxnLockNotFoundError.
-//  3. commitTS < lock.MinCommitTS: return CommitTSExpiredError. A commit below MinCommitTS would
-//     change what a reader has seen.
-//
-// If no case fits, do these steps in order:
-//  1. Build the write record with the function [committed].
-//  2. Pass the record to the given helper extendCommit, which can change the record. If the helper
-//     fails, return its error.
-//  3. Add the record to batch, at commitTS. Also add the deletion of the lock.
+// Errors: [TxnLockNotFoundError], [CommitTSExpiredError]; errors from extendCommit and from reader.
 func commitKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS, commitTS uint64) error {
 	key := mvcc.NewKey(userKey)
 	lock, err := reader.Lock(key)
@@ -80,13 +70,8 @@ func commitKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS
 	return nil
 }
 
-// committed returns the write record that replaces the given lock when its transaction commits. The
-// commit deletes the lock, so the record must keep what readers need. Copy these fields from the
-// lock:
-//   - Kind, the kind of the change.
-//   - StartTS.
-//   - ShortValue, a value that is small enough to be stored in the lock itself.
-//   - LastChange, which says where the last put or delete of the key is.
+// committed returns the write record that replaces lock when its transaction commits. The record
+// keeps everything of the lock that a [mvcc.Write] can hold.
 func committed(lock mvcc.Lock) mvcc.Write {
 	return mvcc.Write{Kind: lock.Kind, StartTS: lock.StartTS, ShortValue: lock.ShortValue, LastChange: lock.LastChange}
 }
@@ -119,4 +104,20 @@ func extendCommit(reader *mvcc.Reader, key mvcc.Key, lock *mvcc.Lock, commitTS u
 	}
 	write.OverlappedRollback = true
 	return nil
+}
+
+// commitResolved adds the commit of a key's lock to the batch, for a client that doesn't own the
+// lock.
+// Errors: ErrBadTimestamp, or an error from commitKey.
+func commitResolved(reader *mvcc.Reader, batch *engine.Batch, key []byte, lock *mvcc.Lock, commitTS uint64) error {
+	switch {
+	case commitTS <= lock.StartTS || commitTS > MaxTimestamp:
+		return fmt.Errorf("%w: transaction %d can't commit at %d", ErrBadTimestamp, lock.StartTS, commitTS)
+	case lock.Kind == mvcc.KindPessimistic:
+		// The transaction never prewrote this key, so only remove the lock. Don't write a record:
+		// another transaction may have a version of the key at exactly commitTS.
+		mvcc.DeleteLock(batch, mvcc.NewKey(key))
+		return nil
+	}
+	return commitKey(reader, batch, key, lock.StartTS, commitTS)
 }

@@ -37,7 +37,7 @@ const (
 )
 
 // WriteConflictError means that the transaction can't write the key. Start it again, with a new
-// timestamp.
+// timestamp. With SelfRolledBack, ConflictStartTS and ConflictCommitTS both equal StartTS.
 type WriteConflictError struct {
 	StartTS          uint64
 	Key, Primary     []byte

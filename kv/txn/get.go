@@ -44,20 +44,8 @@ func Get(snap engine.Snapshot, key []byte, read Read) (value []byte, found bool,
 	return get(reader, key, read)
 }
 
-// get returns the value of userKey at the timestamp read.TS. It is like Get, but takes a reader, so
-// that several reads can share one reader.
-//
-// userKey is the key as the client has sent it. The methods of reader take the encoded key,
-// mvcc.NewKey(userKey). The helpers in this file take userKey.
-//
-// The first case that fits applies:
-//  1. userKey is invalid. get returns the error of checkKey.
-//  2. The key has a lock, and that lock blocks the read. get returns the three results of the given
-//     helper valueOfLock. Usually the error is then a KeyIsLockedError.
-//  3. Otherwise get returns the key's value at read.TS. If the key has no value at read.TS, found
-//     is false.
-//
-// If a method of reader fails, get returns that error.
+// get is [Get] on a reader that several reads can share. userKey is not encoded, and has not passed
+// [checkKey] yet. If a lock blocks the read, [valueOfLock] has the result.
 func get(reader *mvcc.Reader, userKey []byte, read Read) (value []byte, found bool, err error) {
 	if err := checkKey(userKey); err != nil {
 		return nil, false, err
@@ -73,21 +61,14 @@ func get(reader *mvcc.Reader, userKey []byte, read Read) (value []byte, found bo
 	return reader.Get(key, read.TS)
 }
 
-// blockedBy reports whether lock, which is the lock on key, blocks the read. A lock blocks a read
-// if the commit of the lock could change what the read returns. The argument key is not encoded.
+// blockedBy reports whether the commit of lock could change what the read returns for key, judging
+// by the lock and read.Resolved. key is not encoded. A lock that [Read.exempts] never blocks.
 //
-// The result is false if at least one of these conditions holds:
-//   - lock.Kind is mvcc.KindLock. The commit of such a lock changes no value.
-//   - lock.StartTS > read.TS. The lock's transaction can only commit above read.TS.
-//   - lock.MinCommitTS > read.TS. MinCommitTS is the lowest timestamp at which the lock's
-//     transaction can commit.
-//   - lock.StartTS is in read.Resolved. The client knows that the transactions in that list will
-//     not commit at or below read.TS.
-//   - The given helper [Read.exempts] reports true. It handles the cases of later stages.
-//
-// Otherwise the result is true.
+// As in TiKV, a transaction that began exactly at read.TS is treated like an older one.
+// read.Committed plays no part here.
 func (read Read) blockedBy(key []byte, lock *mvcc.Lock) bool {
 	switch {
+	// The commit changes no value, or can't happen at or below read.TS.
 	case lock.Kind == mvcc.KindLock,
 		lock.StartTS > read.TS, lock.MinCommitTS > read.TS,
 		slices.Contains(read.Resolved, lock.StartTS):

@@ -55,6 +55,21 @@ func (e *KeyIsLockedError) size() int {
 	return n
 }
 
+// lockList collects Prewritten.Locked.
+type lockList struct {
+	locks []*KeyIsLockedError
+	bytes int
+}
+
+// add appends a lock unless the list is full, and returns the list.
+func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
+	if l.bytes < maxLockedBytes {
+		l.locks = append(l.locks, locked)
+		l.bytes += locked.size()
+	}
+	return l.locks
+}
+
 // checkKey returns an error for a key that no pair can have.
 func checkKey(key []byte) error {
 	if len(key) == 0 {
@@ -82,6 +97,36 @@ func checkKeys(keys [][]byte, startTS uint64) error {
 	for _, key := range keys {
 		if err := checkKey(key); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// check returns an error for a request that no transaction can send.
+func (req *PrewriteRequest) check() error {
+	if err := checkStart(req.StartTS); err != nil {
+		return err
+	}
+	if req.MinCommitTS > MaxTimestamp || req.ForUpdateTS > MaxTimestamp {
+		return fmt.Errorf("%w: transaction %d has %d or %d",
+			ErrBadTimestamp, req.StartTS, req.MinCommitTS, req.ForUpdateTS)
+	}
+	if err := checkKey(req.Primary); err != nil {
+		return fmt.Errorf("the primary: %w", err)
+	}
+	for _, m := range req.Mutations {
+		if err := checkKey(m.Key); err != nil {
+			return err
+		}
+		if len(m.Value) > MaxValueSize {
+			return fmt.Errorf("%w: %d bytes, at most %d, of key %s",
+				ErrValueTooLarge, len(m.Value), MaxValueSize, quote(m.Key))
+		}
+		if m.Assertion > AssertNotExists {
+			return fmt.Errorf("%w: assertion %d on key %s", ErrBadMutation, m.Assertion, quote(m.Key))
+		}
+		if m.Op < OpPut || m.Op > OpCheckNotExists {
+			return fmt.Errorf("%w: operation %d on key %s", ErrBadMutation, m.Op, quote(m.Key))
 		}
 	}
 	return nil

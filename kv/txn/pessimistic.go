@@ -90,35 +90,14 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 	return results, batch, nil
 }
 
-// lockKey takes a pessimistic lock on userKey for "this transaction", the one that began at
-// req.StartTS. It has three steps: check the key, write the lock, and read the key. If reader
-// fails, return its error.
+// lockKey does what [LockKeys] does to userKey, without the options Force, OnlyIfExists and
+// NotExists. After a success the transaction has a pessimistic lock on the key, with the fields of
+// req. An own lock is renewed only by a greater ForUpdateTS, and keeps what heartbeats and readers
+// have raised.
 //
-// Step 1: check the key. If the key already has a lock (the old lock), the first case that fits
-// applies:
-//  1. The old lock belongs to another transaction. Return a KeyIsLockedError.
-//  2. The old lock is not pessimistic, so this transaction has prewritten the key. Return
-//     ErrBadMutation. A new lock would destroy the value in the old lock.
-//  3. Otherwise go on to step 2.
-//
-// If the key has no lock, the key's write records decide. The first case that fits applies:
-//  1. This transaction is rolled back on the key. Return a PessimisticLockRolledBackError.
-//  2. The newest write record has CommitTS > req.ForUpdateTS, even if it is a rollback. Or this
-//     transaction is committed on the key, at any timestamp. In both cases, return the error that
-//     [LockRequest.conflict] builds from the newest write record.
-//  3. Otherwise go on to step 2.
-//
-// Step 2: write the lock. If the key has an old lock with ForUpdateTS >= req.ForUpdateTS, that lock
-// stays: go on to step 3. Otherwise add a new lock to batch, where it replaces any old lock. Set
-// these fields of the new lock:
-//   - Set Kind to mvcc.KindPessimistic.
-//   - Copy Primary, StartTS and ForUpdateTS from req.
-//   - Copy TTL and MinCommitTS from req, too. But if an old lock has a greater value in one of
-//     these two fields, keep that value: they must not fall.
-//
-// Step 3: read the key at req.ForUpdateTS, and return a LockedKey with these fields:
-//   - Found says whether the key has a value at that timestamp.
-//   - Value is that value if req.ReturnValues is true, and nil otherwise.
+// If the key has a lock, that lock alone decides about the error. Otherwise the transaction's own
+// rollback takes precedence. Its own commit is a [LockRequest.conflict], and so is a record of any
+// kind that the read would miss. Errors from reader are returned.
 func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, userKey []byte) (LockedKey, error) {
 	key := mvcc.NewKey(userKey)
 	held, err := reader.Lock(key)
@@ -191,20 +170,12 @@ func (req *LockRequest) lock(previous *mvcc.Lock) mvcc.Lock {
 	return lock
 }
 
-// UnlockKeys returns a batch that releases pessimistic locks of the transaction that began at
-// startTS. First check the arguments with checkKeys. Then, for each of the keys, the batch deletes
-// the key's lock if all three conditions hold:
-//   - lock.Kind is mvcc.KindPessimistic.
-//   - lock.StartTS == startTS.
-//   - lock.ForUpdateTS <= forUpdateTS.
+// UnlockKeys returns a batch that releases the pessimistic locks that the transaction startTS took
+// on keys at or below forUpdateTS. The transaction can continue, and lock the keys again. The
+// request may arrive late, and changes nothing else.
 //
-// Any other key is skipped without an error, and its lock stays. The reason is that the request can
-// arrive late. It must not remove a lock that was taken or prewritten after the request was sent.
-//
-// The batch adds no write record, not even a rollback. The transaction can continue, and lock the
-// keys again.
-//
-// After an error there is no batch. Errors come from checkKeys and from the snapshot.
+// Errors, which leave no batch: ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp; errors from the
+// snapshot.
 func UnlockKeys(snap engine.Snapshot, keys [][]byte, startTS, forUpdateTS uint64) (*engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
 		return nil, err
@@ -218,6 +189,7 @@ func UnlockKeys(snap engine.Snapshot, keys [][]byte, startTS, forUpdateTS uint64
 		if err != nil {
 			return nil, err
 		}
+		// A late request must not remove a lock that was renewed or prewritten since.
 		if lock != nil && lock.StartTS == startTS && lock.Kind == mvcc.KindPessimistic &&
 			lock.ForUpdateTS <= forUpdateTS {
 			mvcc.DeleteLock(batch, key)

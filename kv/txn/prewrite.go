@@ -4,7 +4,6 @@ package txn
 
 import (
 	"errors"
-	"fmt"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/txn/mvcc"
@@ -76,88 +75,27 @@ type Prewritten struct {
 	aboveUnseen bool // a key has a record above the timestamps of the request: see Timestamps.Prewrite
 }
 
-// lockList collects Prewritten.Locked.
-type lockList struct {
-	locks []*KeyIsLockedError
-	bytes int
-}
-
-// add appends a lock unless the list is full, and returns the list.
-func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
-	if l.bytes < maxLockedBytes {
-		l.locks = append(l.locks, locked)
-		l.bytes += locked.size()
-	}
-	return l.locks
-}
-
-// Prewrite is the first phase of a commit (Percolator, figure 6). It returns a batch that locks the
-// keys of req.Mutations, and stores their new values. If one key is refused, no key is locked. Once
-// all keys of a transaction are prewritten, only a rollback can prevent the commit.
+// Prewrite is the first phase of a commit (Percolator, figure 6). It returns a batch that locks all
+// keys of req.Mutations and stores their new values, or it locks none. Once all keys of a
+// transaction are prewritten, only a rollback can prevent its commit.
 //
-// Prewrite has four steps: it checks the request, gives each key a verdict, decides from all
-// verdicts whether to go on, and locks the keys.
+// The request may arrive twice, or after the transaction has ended. A key that has the
+// transaction's own lock has no conflict. If the transaction is committed on any key, Prewrite
+// succeeds and writes nothing, whatever the other keys show. It may do so even if the read of
+// another key fails.
 //
-// # Step 1: check the request
+// A key is refused for these reasons, in their order of precedence:
+//   - [WriteConflictError] with SelfRolledBack.
+//   - [KeyIsLockedError], whatever the kind and the age of the other lock.
+//   - [WriteConflictError] with Optimistic, which names the key's newest record. As in TiKV, a
+//     record of any kind above req.StartTS conflicts.
+//   - [AlreadyExistError]: see [Op].
 //
-// If [PrewriteRequest.check] fails, return its error. Whenever Prewrite returns an error, its other
-// results are an empty Prewritten and a nil batch.
+// Locked keys are no error: Prewritten.Locked lists them. Any other refusal fails the request, with
+// the error of the first such key. For a pessimistic transaction, see [Check].
 //
-// # Step 2: give each key a verdict
-//
-// A verdict is a value of the type error that says why one key is refused, or nil if nothing is
-// wrong with the key. It is not yet the result of Prewrite.
-//
-// For each mutation, read the key's present lock and its write records. If the snapshot fails,
-// return its error. "This transaction" is the one that began at req.StartTS. The first case that
-// fits gives a provisional verdict:
-//  1. The key has a lock of this transaction: nil. A request can arrive twice.
-//  2. This transaction is committed on the key: CommittedError. The request is late.
-//  3. This transaction is rolled back on the key: WriteConflictError with the Reason
-//     SelfRolledBack. Set ConflictStartTS and ConflictCommitTS to req.StartTS.
-//  4. The key has a lock of another transaction: KeyIsLockedError. The kind and the age of that
-//     lock don't matter.
-//  5. The key has a write record of any kind, even a rollback, with CommitTS > req.StartTS:
-//     WriteConflictError with the Reason Optimistic. Set ConflictStartTS and ConflictCommitTS to
-//     the StartTS and the CommitTS of the key's newest record.
-//  6. The mutation is OpInsert or OpCheckNotExists, and the key has a value: AlreadyExistError. A
-//     key has a value if its newest put or delete is a put.
-//  7. Otherwise: nil.
-//
-// Then get the key's final verdict, even if the provisional verdict is nil:
-//  1. Make a new value of the type target, which step 4 will use to lock the key. Set its field
-//     Mutation to the mutation, and its field key to the encoded key.
-//  2. Call the given method [PrewriteRequest.review] with this target, the key's present lock and
-//     the provisional verdict. review returns the final verdict, and sets more fields of the
-//     target.
-//
-// # Step 3: decide whether to go on
-//
-// Look at the final verdicts of all keys together. The first case that fits applies:
-//  1. At least one verdict is a CommittedError: the whole request has succeeded before. Return the
-//     Prewritten that [PrewriteRequest.repeated] builds, a nil or empty batch, and no error.
-//  2. At least one verdict is neither nil nor a KeyIsLockedError. Return the first such verdict, in
-//     the order of req.Mutations, as the error of Prewrite.
-//  3. At least one verdict is a KeyIsLockedError. Collect all these verdicts with [lockList.add].
-//     Return the list in Prewritten.Locked, a nil or empty batch, and no error.
-//  4. All verdicts are nil. Go on to step 4.
-//
-// # Step 4: lock the keys
-//
-// A target needs a new lock, except in two cases. In these cases, leave the field target.lock zero:
-//   - The mutation is OpCheckNotExists.
-//   - review has set target.existing, because this transaction has prewritten the key before.
-//
-// If a target needs a new lock, set these fields of target.lock:
-//   - Copy Primary, StartTS, TTL, TxnSize and MinCommitTS from req.
-//   - Set Kind to KindPut for OpPut and OpInsert, KindDelete for OpDelete, and KindLock for OpLock.
-//   - With KindPut and a value of at most mvcc.MaxShortValue bytes, set ShortValue to the value. An
-//     empty value needs a ShortValue that is empty but not nil.
-//   - With KindPut and a longer value, leave ShortValue nil. Add the value to the batch with
-//     mvcc.PutValue.
-//
-// Last, pass the batch and all targets, with or without a new lock, to the given method putLocks,
-// which adds the locks to the batch. Return its results.
+// Invalid requests and errors from the snapshot fail it, too. An error leaves no result and no
+// batch.
 func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Batch, error) {
 	if err := req.check(); err != nil {
 		return Prewritten{}, nil, err
@@ -178,6 +116,7 @@ func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Ba
 			return req.repeated(committed.CommitTS), nil, nil
 		case errors.As(err, &locked):
 			result.Locked = locks.add(locked)
+		// The loop goes on after a failure: a later key may show that the transaction is committed.
 		case failure == nil:
 			failure = err
 		}
@@ -276,34 +215,4 @@ func (req *PrewriteRequest) unlessEnded(reader *mvcc.Reader, t target, err error
 			ConflictStartTS: req.StartTS, ConflictCommitTS: req.StartTS}
 	}
 	return err
-}
-
-// check returns an error for a request that no transaction can send.
-func (req *PrewriteRequest) check() error {
-	if err := checkStart(req.StartTS); err != nil {
-		return err
-	}
-	if req.MinCommitTS > MaxTimestamp || req.ForUpdateTS > MaxTimestamp {
-		return fmt.Errorf("%w: transaction %d has %d or %d",
-			ErrBadTimestamp, req.StartTS, req.MinCommitTS, req.ForUpdateTS)
-	}
-	if err := checkKey(req.Primary); err != nil {
-		return fmt.Errorf("the primary: %w", err)
-	}
-	for _, m := range req.Mutations {
-		if err := checkKey(m.Key); err != nil {
-			return err
-		}
-		if len(m.Value) > MaxValueSize {
-			return fmt.Errorf("%w: %d bytes, at most %d, of key %s",
-				ErrValueTooLarge, len(m.Value), MaxValueSize, quote(m.Key))
-		}
-		if m.Assertion > AssertNotExists {
-			return fmt.Errorf("%w: assertion %d on key %s", ErrBadMutation, m.Assertion, quote(m.Key))
-		}
-		if m.Op < OpPut || m.Op > OpCheckNotExists {
-			return fmt.Errorf("%w: operation %d on key %s", ErrBadMutation, m.Op, quote(m.Key))
-		}
-	}
-	return nil
 }

@@ -35,7 +35,8 @@ type target struct {
 // the error that refuses it. The arguments are:
 //   - t, the target. Its Mutation and key must be set. review sets the fields that putLocks needs.
 //   - held, the lock that the key has, or nil.
-//   - paperVerdict, the verdict by Percolator's rules. It may be nil.
+//   - paperVerdict, the verdict by Percolator's rules. It is nil, a refusal that Prewrite lists, or
+//     a CommittedError. Every key needs a review, whatever its verdict.
 //
 // For an optimistic transaction, a refusal in paperVerdict is final. For a pessimistic transaction,
 // review may replace the refusal by another error, or accept the key. An error of the snapshot in

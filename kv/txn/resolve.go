@@ -7,8 +7,6 @@
 package txn
 
 import (
-	"fmt"
-
 	"tinykv/kv/engine"
 	"tinykv/kv/txn/mvcc"
 )
@@ -88,21 +86,12 @@ func FindLocks(snap engine.Snapshot, start []byte, ended map[uint64]uint64) (key
 	return found.keys, next, nil
 }
 
-// Resolve returns a batch that commits or rolls back the locks on the given keys. A client calls
-// Resolve after it has learned how the transactions of these locks have ended.
+// Resolve returns a batch that commits or rolls back the locks that ended transactions have on
+// keys. ended maps the start timestamp of each such transaction to its commit timestamp, or to 0 if
+// it was rolled back. Several clients may resolve the same lock, so a key without such a lock stays
+// as it is.
 //
-// The map "ended" has that knowledge. It maps the start timestamp of a transaction to its commit
-// timestamp, or to 0 if the transaction was rolled back. Example: {10: 15, 20: 0} says that
-// transaction 10 has committed at 15, and that transaction 20 was rolled back.
-//
-// For each of the keys, the first case that fits applies:
-//  1. The key has no lock: skip the key. Perhaps another client has resolved the lock already.
-//  2. The map has no entry for lock.StartTS: skip the key. Its lock stays.
-//  3. ended[lock.StartTS] is 0: roll the lock back (rollbackKey).
-//  4. Otherwise commit the lock at the timestamp ended[lock.StartTS] (commitResolved).
-//
-// After an error there is no batch. Errors come from commitResolved, from rollbackKey and from the
-// snapshot.
+// Errors, which leave no batch: the errors of [Commit] and [Rollback].
 func Resolve(snap engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*engine.Batch, error) {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
@@ -128,22 +117,6 @@ func Resolve(snap engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*eng
 		}
 	}
 	return batch, nil
-}
-
-// commitResolved adds the commit of a key's lock to the batch, for a client that doesn't own the
-// lock.
-// Errors: ErrBadTimestamp, or an error from commitKey.
-func commitResolved(reader *mvcc.Reader, batch *engine.Batch, key []byte, lock *mvcc.Lock, commitTS uint64) error {
-	switch {
-	case commitTS <= lock.StartTS || commitTS > MaxTimestamp:
-		return fmt.Errorf("%w: transaction %d can't commit at %d", ErrBadTimestamp, lock.StartTS, commitTS)
-	case lock.Kind == mvcc.KindPessimistic:
-		// The transaction never prewrote this key, so only remove the lock. Don't write a record:
-		// another transaction may have a version of the key at exactly commitTS.
-		mvcc.DeleteLock(batch, mvcc.NewKey(key))
-		return nil
-	}
-	return commitKey(reader, batch, key, lock.StartTS, commitTS)
 }
 
 // ResolveKeys ends one transaction on keys that the client has named. A commitTS of 0 rolls it

@@ -52,21 +52,11 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 	return batch, nil
 }
 
-// rollbackKey adds the rollback of userKey to batch. "This transaction" is the one that began at
-// startTS. If reader fails, return its error.
+// rollbackKey adds to batch what [Rollback] does to userKey. Afterwards the key has nothing of the
+// transaction startTS but the record of its rollback ([recordRollback]). Other transactions are not
+// affected, and a repeated rollback adds nothing.
 //
-// In two cases this transaction has already ended on the key (Reader.Outcome), and batch stays
-// unchanged:
-//   - It is committed on the key: return CommittedError.
-//   - It is rolled back on the key: return nil.
-//
-// Otherwise take both of these steps, in batch:
-//   - If the key has a lock of this transaction, delete that lock. If that lock has the Kind
-//     KindPut and a nil ShortValue, also delete its long value, which is stored outside the lock. A
-//     lock of another transaction stays.
-//   - Add a record of the rollback with the given helper recordRollback, even if the key has no
-//     lock. The record stops a prewrite that arrives later. Tell the helper whether another
-//     transaction has a lock on the key.
+// Errors: [CommittedError]; errors from reader.
 func rollbackKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS uint64) error {
 	key := mvcc.NewKey(userKey)
 	lock, err := reader.Lock(key)
@@ -86,6 +76,7 @@ func rollbackKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, start
 	case outcome == mvcc.RolledBack:
 		return nil
 	}
+	// The prewrite may still be on its way, and only the record can stop it.
 	return recordRollback(reader, batch, key, startTS, lock != nil)
 }
 

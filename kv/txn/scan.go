@@ -28,18 +28,9 @@ type Iterator struct {
 	keyOnly bool
 }
 
-// NewIterator returns an Iterator over the range of keys that options describes. The iterator reads
-// the values at the timestamp read.TS, and ignores options.Limit. The first call of Next returns
-// the first pair of the range, in the direction of the scan.
-//
-// The iterator gets its keys from an mvcc.Scanner. The scanner's bounds differ from options.Start
-// and options.End in two ways:
-//   - The scanner takes encoded bounds (mvcc.NewBound).
-//   - The scanner takes a lower and an upper bound. In a forward scan, options.Start is the lower
-//     bound. In a reverse scan, options.Start is the upper bound.
-//
-// The caller must close the iterator first, and then the snapshot. NewIterator returns any error of
-// the snapshot.
+// NewIterator returns an Iterator over the range of options, as read sees it. It ignores
+// options.Limit. The caller must close the iterator before the snapshot. Errors come from the
+// snapshot.
 func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterator, error) {
 	lower := mvcc.NewBound(options.Start)
 	upper := mvcc.NewBound(options.End)
@@ -55,28 +46,11 @@ func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterato
 	return &Iterator{scanner: scanner, reader: mvcc.NewReader(snap), read: read, keyOnly: options.KeyOnly}, nil
 }
 
-// Next returns the next pair of the scan. It treats each key as the function [Get] does. Whenever
-// Next returns a pair, even a pair with an error, ok is true.
+// Next returns the next key for which [Get] would return a value or an error, with that value or
+// error. Pair.Key is the user's key. With KeyOnly, Pair.Value is nil. A stored key that doesn't
+// decode yields a pair with only an error.
 //
-// Take an entry from the iterator's scanner. If there is none, return ok = false. The range has
-// ended, or the scanner has failed. The caller gets the scanner's error from Close.
-//
-// Pair.Key is the user's key, so decode the entry's key. The first case that fits applies:
-//  1. The key doesn't decode: return a pair with that error in Pair.Err.
-//  2. The entry has a lock that blocks the read (blockedBy): valueOfLock decides, as described
-//     below.
-//  3. The entry has a value (Entry.Found): return the key and that value.
-//  4. Otherwise skip the entry.
-//
-// In case 2, call valueOfLock. It succeeds only if the client already knows that the lock's
-// transaction is committed.
-//   - If it returns an error, usually KeyIsLockedError, return the key, with that error in
-//     Pair.Err.
-//   - If it finds a value, return the key and that value.
-//   - If it finds no value, skip the entry: the transaction has deleted the key.
-//
-// After a skipped entry, take the next one. Before you return a pair, set Pair.Value to nil if the
-// scan's options have KeyOnly set.
+// ok is false at the end of the range, and after an error that [Iterator.Close] returns.
 func (it *Iterator) Next() (pair Pair, ok bool) {
 	for {
 		entry, ok := it.scanner.Next()
@@ -100,20 +74,11 @@ func (it *Iterator) Close() error {
 	return it.scanner.Close()
 }
 
-// Scan returns the pairs of the range that options describes, at most options.Limit pairs. Whenever
-// Scan returns an error, it returns no pairs. The steps are, in this order:
-//  1. Open an [Iterator] with the arguments of Scan (NewIterator). If that fails, return the error.
-//  2. Collect the iterator's pairs with the helper [result.add], until the range ends or you have
-//     options.Limit pairs. A locked key counts as a pair, with a KeyIsLockedError in Pair.Err. It
-//     doesn't end the scan, so that the client learns of many locks at once. If [result.add] fails,
-//     Scan fails with that error. This happens if the result becomes too large, or if Pair.Err is
-//     an error other than KeyIsLockedError.
-//  3. Call Iterator.Close, also after an error in step 2. If step 2 has failed, return that error.
-//     Otherwise return the error of Close. Don't ignore it: Next doesn't report a failure of the
-//     scanner, but Close does.
+// Scan returns the first options.Limit pairs of a range. A locked key counts as a pair, with a
+// [KeyIsLockedError]. It doesn't end the scan, so that the client learns of many locks in one
+// request.
 //
-// Example: the keys "a" and "d" have values, "b" is deleted, and "c" is locked. With Limit 2, Scan
-// returns "a" with its value, "c" with a KeyIsLockedError, and a nil error.
+// Errors, which leave no pairs: ErrResultTooLarge, engine.ErrCorrupt; errors from the snapshot.
 func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, err error) {
 	it, err := NewIterator(snap, options, read)
 	if err != nil {

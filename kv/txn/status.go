@@ -84,51 +84,17 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 	return status, batch, nil
 }
 
-// primaryStatus returns the status of the transaction that began at req.StartTS. Another client
-// asks for the status when it has met a lock of that transaction. The transaction's primary key,
-// req.Primary, decides. If reader fails, return its error.
+// primaryStatus is [CheckStatus] without the cases of async commits and pessimistic locks. lock is
+// the transaction's own lock on req.Primary, or nil. Once batch is written, no late request can
+// contradict the result. [Status], [Action] and [StatusRequest] define the results; a transaction
+// that had ended before gets NoAction.
 //
-// The argument lock is the transaction's lock on req.Primary, or nil if the transaction has none
-// there. It never belongs to another transaction. The caller, extendedStatus, handles what is
-// special about async commits and pessimistic locks. Exactly one of three sections applies: lock is
-// nil, has expired, or has not expired.
+// A reader gets MinCommitTSPushed whenever the live lock's MinCommitTS is above the read
+// afterwards, even if it was before. A writer never does. MinCommitTS changes only if necessary,
+// never from 0, and rises above req.CurrentTS only as far as necessary. Status.Lock includes the
+// change.
 //
-// # If lock is nil
-//
-// The first case that fits applies:
-//  1. The transaction is committed on req.Primary. Return a Status with the Action NoAction, and
-//     with the commit timestamp in CommitTS.
-//  2. The transaction is rolled back on req.Primary. Return a Status with only the Action NoAction.
-//     A Status with neither Lock nor CommitTS means "rolled back".
-//  3. req.RollbackIfNotExist is true. Roll the transaction back on req.Primary, in batch, so that a
-//     late prewrite will fail. Return a Status with only the Action LockNotExistRollback.
-//  4. Otherwise return a TxnNotFoundError. The prewrite can still arrive.
-//
-// # If lock has expired
-//
-// The function [expired] says whether lock has expired at req.CurrentTS. The transaction's client
-// then counts as dead. Roll the transaction back on req.Primary, in batch. Return a Status with
-// only the Action TTLExpireRollback.
-//
-// # If lock has not expired
-//
-// The transaction is alive, and the key stays locked. Return a Status with lock in its field Lock.
-//
-// If the client that asks is a reader, req.CallerStartTS is the timestamp of its read. The Action
-// MinCommitTSPushed tells a reader that it need not wait, because the transaction can only commit
-// above that timestamp. The first case that fits gives the Action:
-//  1. req.CallerStartTS is 0: NoAction. The client that asks is a writer.
-//  2. lock.MinCommitTS is 0: NoAction. The transaction's own client doesn't support a raised
-//     MinCommitTS.
-//  3. lock.MinCommitTS > req.CallerStartTS: MinCommitTSPushed. The value is high enough already, so
-//     don't change lock.
-//  4. Otherwise: MinCommitTSPushed. Raise lock.MinCommitTS to any value that is > req.CallerStartTS
-//     and <= max(req.CallerStartTS+1, req.CurrentTS). The upper limit is there because the
-//     transaction will need a commit timestamp >= lock.MinCommitTS. Add the changed lock to batch,
-//     and return the changed lock in Status.Lock.
-//
-// Example: with CallerStartTS 20 and CurrentTS 25, a lock.MinCommitTS of 11 is raised. Each new
-// value from 21 to 25 is correct.
+// Errors: [TxnNotFoundError]; errors from reader. See [expired] and [rollbackKey].
 func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {
 	switch {
 	case lock == nil:
@@ -137,6 +103,8 @@ func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, 
 		return Status{Action: TTLExpireRollback}, rollbackKey(reader, batch, req.Primary, req.StartTS)
 	}
 	if lock.MinCommitTS > 0 && lock.MinCommitTS <= req.CallerStartTS {
+		// CurrentTS lets other readers pass without a write of their own. A higher value would make
+		// the transaction wait for its commit timestamp.
 		lock.MinCommitTS = max(req.CallerStartTS+1, req.CurrentTS)
 		mvcc.PutLock(batch, mvcc.NewKey(req.Primary), *lock)
 	}

@@ -1122,9 +1122,7 @@ var stages = []Stage{
 		ID: "4c", Project: 4, Title: "Scan, status, rollback, resolve",
 		Handout: "labs/handouts/4c.md", TestDir: "labs/tests/4c",
 		Functions: []Function{
-			{"kv/txn/scan.go", "NewIterator"},
 			{"kv/txn/scan.go", "Iterator.Next"},
-			{"kv/txn/scan.go", "Scan"},
 			{"kv/txn/rollback.go", "rollbackKey"},
 			{"kv/txn/status.go", "primaryStatus"},
 			{"kv/txn/resolve.go", "Resolve"},

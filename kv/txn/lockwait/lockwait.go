@@ -53,42 +53,20 @@ type line struct {
 	free    bool   // the lock is released, and the first request was woken
 }
 
-// New returns an empty Queue, in which no request waits. You choose the fields of Queue, and New
-// initializes them.
+// New returns an empty Queue.
 func New() *Queue {
 	return &Queue{requests: map[uint64]Wait{}, keys: map[string]*line{}, transactions: map[uint64][]Wait{}}
 }
 
-// Add puts the request w into the queue, unless its wait would cause a deadlock. In w, the
-// transaction w.StartTS wants to lock w.Key, and must wait for the transaction w.LockedBy. The
-// queue identifies each transaction by its start timestamp. You may assume that
-// w.LockedBy != w.StartTS, and that no request in the queue has w.ID.
+// Add queues w until [Queue.Remove]. If the wait would close a cycle, Add returns a [DeadlockError]
+// with one such cycle instead, whose waits name the present holders. Either way w.LockedBy is the
+// holder of w.Key from now on, which ends a reservation for any other transaction.
 //
-// A key is "reserved" for a transaction if [Queue.Released] or [Queue.Remove] has chosen that
-// transaction to lock the key next. The "holder" of a key is the transaction that has the key's
-// lock or its reservation. The requests of all other transactions for the key wait for the holder.
-// A reservation stops only younger transactions, but the caller has checked that already.
+// w.ID must be new, and w.LockedBy must not be w.StartTS. If the key is reserved for w.LockedBy,
+// that transaction must be the older one.
 //
-// Add has three steps.
-//
-// Step 1: w.LockedBy becomes the holder of w.Key. So the earlier requests of other transactions for
-// w.Key now wait for w.LockedBy, too. If w.Key is reserved for w.LockedBy, the reservation stays.
-// If w.Key is reserved for any other transaction, the reservation ends.
-//
-// Step 2: search for a chain of waits from the transaction w.LockedBy to the transaction w.StartTS.
-// The chain can be one wait, or can lead through other transactions. From a transaction, follow
-// each of its requests to the present holder of the request's key. Don't use the request's old
-// LockedBy, because the holder can have changed. The search must not visit a transaction twice, and
-// must end even if the queue already has a cycle. Such a cycle can form without a call of Add, when
-// the holder of a key changes.
-//
-// Step 3: if there is no chain from w.LockedBy to w.StartTS, add w, and return nil. w stays in the
-// queue until Remove. Otherwise don't add w, but keep the new holder of w.Key and any other change
-// of step 1. Return a DeadlockError whose Cycle has the waits of one chain, and then w. In each of
-// these waits, set LockedBy to the present holder of its key.
-//
-// Example: transaction 10 waits for 20, and 20 waits for 30. A request with StartTS 30 and LockedBy
-// 10 gets a DeadlockError. The cycle has the waits of 10, 20 and 30, in this order.
+// The queue may already contain a cycle, because holders change. Add examines each transaction at
+// most once.
 func (q *Queue) Add(w Wait) error {
 	l := q.keys[string(w.Key)]
 	if l != nil && l.holder != w.LockedBy {
@@ -129,33 +107,17 @@ func (q *Queue) path(from, to uint64, visited map[uint64]bool) []Wait {
 	return nil
 }
 
-// Locked tells the queue that a transaction has locked key. startTS is the start timestamp of that
-// transaction. If the queue has no request for key, not even a woken one, nothing changes.
-// Otherwise:
-//   - That transaction becomes the key's holder, even if key was reserved for another transaction.
-//   - key is no longer reserved.
+// Locked tells the queue that the transaction startTS has locked key. That ends any reservation of
+// the key.
 func (q *Queue) Locked(key []byte, startTS uint64) {
 	if l := q.keys[string(key)]; l != nil {
 		l.holder, l.free = startTS, false
 	}
 }
 
-// Released tells the queue that key is no longer locked. Released chooses one of the queue's
-// requests for key, and returns the ID of that request. The caller then wakes the request. A
-// request that was woken before can be chosen again. If the queue has no request for key, ok is
-// false.
-//
-// Choose the request with the lowest StartTS, so that no transaction waits forever. Among requests
-// with the same StartTS, choose the lowest ID.
-//
-// Example: the requests (ID 1, StartTS 20), (ID 2, StartTS 10) and (ID 3, StartTS 10) wait for key.
-// Released returns 2.
-//
-// Afterwards:
-//   - The chosen request is still in the queue.
-//   - key is reserved for the transaction of the chosen request.
-//   - That transaction is the key's holder, so the requests of other transactions for key now wait
-//     for it.
+// Released tells the queue that key is no longer locked, and returns the ID of the request to wake,
+// if the key has any. It is the oldest transaction's request with the lowest ID, even if that was
+// woken before. The request stays in the queue, and the key is reserved for its transaction.
 func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
 	l := q.keys[string(key)]
 	if l == nil {
@@ -174,22 +136,9 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 	return 0
 }
 
-// Remove removes the request with this id from the queue. If a woken request leaves without locking
-// its key, Remove also chooses the next request to wake. Without this, the other requests would
-// wait for a key that no transaction has locked.
-//
-// If no request has this id, change nothing, and return ok = false. Otherwise remove the request.
-// Then the first case that fits applies to the request's key:
-//  1. The queue has no other request for the key. End the key's reservation, if it has one, and
-//     return ok = false.
-//  2. The key is reserved, and the removed request is the one that was chosen for this reservation.
-//     Choose the key's request with the lowest StartTS, and among equals the lowest ID. Reserve the
-//     key for the transaction of the new choice, as [Queue.Released] does. Leave the new choice in
-//     the queue, and return its ID and true.
-//  3. Otherwise change nothing else. Return ok = false.
-//
-// Example: the requests 1 and 2 wait for a key, and Released has chosen request 1. Remove(1)
-// returns 2 and true. But if Locked ends the reservation before Remove(1), ok is false.
+// Remove removes the request with this id, if there is one. A reservation lasts no longer than the
+// request that was woken for it. If the removal would leave requests waiting for a key without a
+// holder, Remove returns one to wake, as [Queue.Released] does.
 func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 	w, ok := q.requests[id]
 	if !ok {
@@ -214,13 +163,8 @@ func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 	return 0, false
 }
 
-// Waits returns the requests that wait for another transaction, in ascending order of ID.
-//
-// The holder of a key is the transaction that has the key's lock or its reservation now. For each
-// request in the queue, one of two cases applies:
-//   - The request's own transaction is the holder of its key: leave the request out.
-//   - Otherwise return it with LockedBy set to the holder. The holder can differ from the LockedBy
-//     that was passed to Add.
+// Waits returns the requests that wait for another transaction now, in ascending order of ID.
+// LockedBy names that transaction.
 func (q *Queue) Waits() (waits []Wait) {
 	for _, w := range q.requests {
 		w.LockedBy = q.keys[string(w.Key)].holder

@@ -50,27 +50,14 @@ func (k Key) User() ([]byte, error) {
 // for a value it is the start timestamp of its transaction. Newer versions have smaller keys.
 func (k Key) At(ts uint64) []byte { return k.appendAt(make([]byte, 0, len(k)+timestampSize), ts) }
 
-// appendAt builds the stored key for the version of k at the timestamp ts. A stored key is a key as
-// the engine has it. appendAt appends two things to b, and returns the extended slice:
-//  1. The bytes of k, which is encoded already.
-//  2. ts with all bits inverted (^ts), as 8 bytes in big-endian order.
-//
-// Example: for ts 1, appendAt appends k and then the bytes FF FF FF FF FF FF FF FE.
-//
-// In this format a higher timestamp gives a smaller stored key. So a seek to the stored key for ts
-// finds the newest version of k with a timestamp <= ts.
+// appendAt appends the stored key of the version of k at ts to b, and returns the extended slice.
+// The top of this file has the format.
 func (k Key) appendAt(b []byte, ts uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(b, k...), ^ts)
 }
 
-// splitVersion takes the stored key of a version, and returns its two parts: the encoded key k and
-// the timestamp ts. It is the reverse of Key.appendAt.
-//   - ts comes from the last 8 bytes of the argument. These bytes have the timestamp with all bits
-//     inverted.
-//   - k is the part of the argument before the timestamp. k shares its bytes with the argument, and
-//     is not a copy. splitVersion doesn't decode k, and doesn't check its encoding.
-//
-// The error is engine.ErrCorrupt if len(stored) <= 8.
+// splitVersion is the reverse of [Key.appendAt]. k shares its bytes with stored, and its encoding
+// is not checked. The error is engine.ErrCorrupt unless stored is longer than a timestamp.
 func splitVersion(stored []byte) (k Key, ts uint64, err error) {
 	end := len(stored) - timestampSize
 	if end <= 0 {

@@ -27,18 +27,10 @@ func (r *Reader) Close() {
 	}
 }
 
-// Get returns the value that key has at the timestamp ts. Get ignores locks. The newest put or
-// delete of key with CommitTS <= ts decides:
-//   - That record is a put: Get returns its value (Reader.Value), and found is true.
-//   - That record is a delete, or there is no such record: found is false.
+// Get returns the value that key has at ts, and whether it has one. It ignores locks. The value
+// belongs to the caller, and an empty value is not nil.
 //
-// Example: key has a put of "x" at 10 and a delete at 20. Get finds "x" for 10 <= ts < 20, and
-// nothing for any other ts.
-//
-// For an empty value, found is true, and the returned slice is empty but not nil. The caller is
-// allowed to keep and change the value.
-//
-// Get returns engine.ErrCorrupt for damaged records, and any error of the snapshot.
+// Errors: engine.ErrCorrupt for a corrupt record or a missing value; errors from the snapshot.
 func (r *Reader) Get(key Key, ts uint64) (value []byte, found bool, err error) {
 	version, found, err := r.Change(key, ts)
 	if err != nil || !found || version.Kind == KindDelete {
@@ -48,19 +40,11 @@ func (r *Reader) Get(key Key, ts uint64) (value []byte, found bool, err error) {
 	return value, err == nil, err
 }
 
-// Newest returns the newest write record of key with CommitTS <= ts. The record can be of any kind,
-// even a rollback. If key has no such record, found is false.
+// Newest returns the newest write record of key at or below ts, of any kind. Its cost does not
+// depend on the number of versions. It moves the reader's shared iterator ([Reader.iterator],
+// [decodeVersion]).
 //
-// Example: key has records at 10, 20 and 30. For ts 25, Newest returns the record at 20. For ts 5,
-// found is false.
-//
-// Don't open a new iterator: all reads share the one that [Reader.iterator] returns. That iterator
-// covers the write records of all keys. The given helper decodeVersion returns the record at the
-// iterator's position. The number of the iterator's moves must not depend on the number of versions
-// of key.
-//
-// Newest returns engine.ErrCorrupt for a record that doesn't decode. It also returns any error of
-// the snapshot or of the iterator.
+// Errors: engine.ErrCorrupt; errors from the snapshot and its iterator.
 func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err error) {
 	it, err := r.iterator()
 	if err != nil {
@@ -73,19 +57,9 @@ func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err er
 	return version, err == nil, err
 }
 
-// Change returns the newest write record of key that is a put or a delete, and has CommitTS <= ts.
-// If key has no such record, found is false.
-//
-// Records of the kinds KindLock and KindRollback change no value, so Change skips them. A key can
-// have thousands of these records, so don't visit them one by one. When you find one, call its
-// method [Version.before], which returns a timestamp and a bool:
-//   - If the bool is true, continue the search at the returned timestamp.
-//   - If the bool is false, key has no older put or delete.
-//
-// Example: key has a put at 10, and rollbacks at 20 and 30. For ts 35, Change returns the put at
-// 10.
-//
-// Change returns engine.ErrCorrupt for a record that doesn't decode, and any error of the snapshot.
+// Change returns the newest put or delete of key at or below ts, and never a record of another
+// kind. It does not visit the records that a [LastChange] lets it skip. It has the errors of
+// [Reader.Newest].
 func (r *Reader) Change(key Key, ts uint64) (version Version, found bool, err error) {
 	for {
 		version, found, err = r.Newest(key, ts)
@@ -168,27 +142,11 @@ const (
 	RolledBack                // the transaction can't write the key
 )
 
-// Outcome returns how the transaction that began at startTS has ended on key. It searches the write
-// records of key for one that tells this. The result commitTS is 0 unless the outcome is Committed.
+// Outcome returns how the transaction that began at startTS has ended on key, according to the
+// key's [Write] records. commitTS is 0 unless the outcome is Committed. startTS must not be 0.
 //
-// Visit only records with CommitTS >= startTS, the oldest first. A key can have very many records,
-// and the record that decides is usually close to startTS. Example: key has records at 5, 12, 15
-// and 40. The transaction began at 10 and committed at 15. Outcome visits the records at 12 and 15,
-// and must not visit the records at 5 and 40.
-//
-// If the snapshot or the iterator fails, return its error. For each record that you visit, the
-// first case that fits applies:
-//  1. The record doesn't decode: return engine.ErrCorrupt.
-//  2. The record has CommitTS == startTS, and is a rollback: return RolledBack. A rollback is
-//     stored at the start timestamp of its transaction.
-//  3. The record has CommitTS == startTS, and has the flag Write.OverlappedRollback: return
-//     RolledBack. A key can have only one record at each timestamp. Another transaction has
-//     committed at exactly startTS, so the rollback is stored as a flag in that record.
-//  4. The record has StartTS == startTS: return Committed, and the record's CommitTS.
-//  5. Otherwise visit the next newer record of key.
-//
-// If key has no more records to visit, return Unknown. The transaction can still have a lock on
-// key.
+// The cost depends only on the number of records between the transaction's start and its end, if it
+// has one. Outcome has the errors of [Reader.Newest].
 func (r *Reader) Outcome(key Key, startTS uint64) (outcome Outcome, commitTS uint64, err error) {
 	it, err := r.iterator()
 	if err != nil {

@@ -48,7 +48,8 @@ const MaxShortValue = 255
 
 // LastChange says where the newest put or delete below a record is. Readers use it to skip records
 // that change nothing: a key that many transactions lock or fail to write gets thousands of them.
-// The zero value means "unknown", and then readers step through the records.
+// The zero value means "unknown", and then readers step through the records. Garbage collection may
+// have removed the version that a LastChange names.
 type LastChange struct {
 	CommitTS uint64 // 0, with Records > 0: there is no put or delete below the record
 	Records  uint64 // about how many records away the change is; 0: the LastChange is unknown

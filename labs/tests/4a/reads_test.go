@@ -77,6 +77,13 @@ func TestLocksAndRollbacksAreInvisible(t *testing.T) {
 	h.requireValue("a", 25, []byte("old"))
 	h.rollback("b", 20)
 	h.requireValue("b", 40, nil)
+
+	h.Logf("c: garbage collection has removed a delete at 12")
+	h.rollback("c", 5)
+	removed := mvcc.LastChange{CommitTS: 12, Records: 1}
+	h.write("c", 26, mvcc.Write{Kind: mvcc.KindLock, StartTS: 25, LastChange: removed})
+	h.Logf("Change(c, 40)")
+	h.requireVersion("nothing")(h.read().Change(mvcc.NewKey([]byte("c")), 40))
 }
 
 func TestNewestRecordIsOfAnyKind(t *testing.T) {

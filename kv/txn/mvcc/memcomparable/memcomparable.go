@@ -35,15 +35,7 @@ const (
 // ErrInvalid is the error of Decode for bytes that Encode never returns.
 var ErrInvalid = errors.New("not a memcomparable key")
 
-// Encode returns the encoding of key, in new memory. The top of this file has examples. The format:
-//   - The key is cut into groups of 8 bytes.
-//   - The last group has 0 to 7 bytes of the key. Zero bytes, the padding, fill it up to 8 bytes.
-//     So if len(key) is a multiple of 8, the last group has only padding.
-//   - One marker byte follows each group. The marker is 0xFF minus the number of padding bytes in
-//     the group.
-//
-// So the encoding has len(key)/8+1 groups. Example: a key of 0 to 7 bytes has one group (9 bytes
-// with the marker). A key of 8 bytes has two groups (18 bytes).
+// Encode returns the encoding of key, in new memory. The package's comment has the format.
 func Encode(key []byte) []byte {
 	encoded := make([]byte, 0, (len(key)/groupSize+1)*(groupSize+1))
 	for {
@@ -59,16 +51,9 @@ func Encode(key []byte) []byte {
 	}
 }
 
-// Decode is the reverse of Encode. The input begins with an encoded key, and other bytes can
-// follow. The encoded key ends with the first marker that is not 0xFF.
-//
-// Decode returns the decoded key, in new memory. The result named "rest" has the bytes that follow
-// the encoded key. So Decode(Encode(k) + suffix) returns k and suffix.
-//
-// The error is ErrInvalid in each of these cases:
-//   - The input ends before the marker of the key's last group.
-//   - A marker is below 0xF7. Such a marker would mean more than 8 bytes of padding.
-//   - A byte of padding is not zero.
+// Decode is the reverse of [Encode]. It returns the key whose encoding begins the input, in new
+// memory, and the bytes that follow that encoding. The error is [ErrInvalid] if the input does not
+// begin with the encoding of any key.
 func Decode(encoded []byte) (key, rest []byte, err error) {
 	key = make([]byte, 0, len(encoded))
 	for rest = encoded; len(rest) > groupSize; {
