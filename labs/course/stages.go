@@ -820,7 +820,6 @@ var stages = []Stage{
 			{"kv/raftstore/store/lifecycle.go", "Store.targetPeer"},
 			{"kv/raftstore/replica/member.go", "Replica.ReadyToDestroy"},
 			{"kv/raftstore/replica/member.go", "Replica.Destroy"},
-			{"kv/raftstore/store/lifecycle.go", "Store.gcLogs"},
 			{"kv/raftstore/replica/leaderless.go", "Replica.RemovedFrom"},
 		},
 		Tests: []Test{

@@ -14,87 +14,23 @@ import (
 // alone. Without it, replicas would follow each small change of their sizes.
 const tolerance = 0.02
 
-// check looks for something to repair or to improve in the region r. It returns the operator that r
-// needs most, or nil. Operators must not undo each other: if nothing else changes in the cluster, a
-// time must come when no region needs an operator.
+// check returns the operator that the region r needs most, or nil. Operators never undo each other:
+// a cluster that doesn't change comes to rest. There is none unless r's leader has reported (r.Term
+// is not 0) and its store responds.
 //
-// The receiver, named "all", has what the balancer knows about the stores. The argument settled is
-// false for a minute after an administrator has changed r by hand.
+// The needs, from the most urgent one; a need that can't be met now holds back the later ones:
+//   - No learner remains. It becomes a voter, unless its store is lost.
+//   - r has neither more than all.replicas replicas, nor too few ([stores.lacksReplica]).
+//   - No possible move of one replica improves the placement.
+//   - No transfer of the leadership evens out the stores' numbers of leaders, beyond [tolerance].
 //
-// # Terms
+// A placement is judged by its replicas on lost stores, then by their closeness ([shared]), and
+// last by the stores' loads ([staysFuller]). Each addition, removal and move is the best one in
+// this order; for a move, the difference of the two loads counts. Load alone moves nothing off a
+// store that doesn't respond. New replicas go only to all.accepting, within all.addLimit.
 //
-// The "load" of a store says how full the store is.
-//
-// The "closeness" of a store says how much its location (zone and rack) has in common with the
-// locations of r's replicas. The function [shared] computes it. A lower closeness is safer. Compute
-// it only with the replicas that will stay: leave out a replica that you plan to remove or to move.
-//
-// A "destination" is a store that can get a new replica of r. All these conditions hold for a
-// destination:
-//   - The store is in all.accepting.
-//   - The store has no replica of r.
-//   - The store is receiving few replicas now: its field adding is < all.addLimit.
-//
-// # The order of the needs
-//
-// First return nil if r's leader has sent no heartbeat yet (r.Term is 0), or if the leader's store
-// doesn't respond. Only a leader can execute an operator.
-//
-// Otherwise test the five needs below, in order. The first need that r has decides the result, even
-// if that result is nil. [stores.operator] builds each operator that adds, promotes, removes or
-// moves a replica.
-//
-// # Need 1: r has a learner
-//
-// The learner is left from an unfinished operator. If the learner's store is lost, remove the
-// learner. Otherwise promote the learner: pass its store to [stores.operator] as the store that
-// gets a voter. Do so even if settled is false.
-//
-// # Need 2: r has more than all.replicas replicas
-//
-// If settled is false, return nil, even if a replica is on a lost store. Otherwise remove the
-// replica on the worst store. To compare two stores, use the first rule in which they differ:
-//  1. A lost store is worse than a store that is not lost.
-//  2. The store with the higher closeness to the other replicas is worse.
-//  3. The store with the higher load is worse.
-//
-// # Need 3: r lacks a replica
-//
-// The method lacksReplica says whether r has this need. If there is no destination, return nil.
-// Otherwise add a replica on the destination with the lowest closeness, even if settled is false.
-// Among destinations with the same closeness, choose the one with the lowest load.
-//
-// # Need 4: a replica of r can move to a better store
-//
-// A move takes one replica from its old store to one destination. Every pair of a replica and a
-// destination is a possible move. For both stores, compute the closeness to the replicas that don't
-// move. A move is allowed only in these three cases:
-//   - The old store is lost.
-//   - The destination has a lower closeness than the old store.
-//   - Both stores have the same closeness, the old store responds, and the old store is fuller than
-//     the destination even after the move (staysFuller).
-//
-// r has this need only if at least one move is allowed. Then find the best of the allowed moves. To
-// compare two moves, use the first rule in which they differ:
-//  1. A move away from a lost store is better.
-//  2. The move with the greater difference (closeness of the old store - closeness of the
-//     destination) is better.
-//  3. The move with the greater difference (load of the old store - load of the destination) is
-//     better.
-//
-// Make the best move if settled is true, or if the move's old store is lost. Otherwise return nil.
-//
-// # Need 5: the leader's store leads too many regions
-//
-// If settled is false, return nil. Otherwise take the stores of the followers that are ready to
-// lead, as [stores.operator] defines it. Choose the store that leads the fewest regions. After a
-// transfer of the leadership, the present leader's store would lead x regions, and the chosen store
-// would lead y regions. If x > (1+tolerance)*y, return an operator with the single step
-// TransferLeader. The constant tolerance is 0.02. If x is not that large, or no follower is ready,
-// return nil.
-//
-// Example: the two stores lead 10 and 4 regions now. Then x is 9 and y is 5, so the leadership is
-// transferred. With 6 and 4 regions, x and y are both 5, and the result is nil.
+// settled is false after an administrator has changed r. Then check only deals with a learner, adds
+// a missing replica, or moves one off a lost store.
 func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 	if r.Term == 0 || !all.get(r.Leader.StoreID).responds {
 		return nil // there is no leader to execute it
@@ -153,27 +89,14 @@ func (all *stores) lacksReplica(peers []*store) bool {
 	return len(peers) < largestOdd
 }
 
-// operator builds an Operator, a list of steps, that adds, promotes, removes or moves one replica
-// of the region r. Set its fields RegionID and Reason. The argument reason is free text for the
-// log. Then fill its field Steps in three parts, in this order.
+// operator returns the [Operator] after which the region r has a voter on target and no replica on
+// source. Either store may be nil, and target may already have a learner: a [Step] that is done
+// already is skipped. reason is free text for the log.
 //
-// Part 1 adds a replica. The argument target is the store that gets a voter, or nil. If
-// target != nil, append AddLearner and then Promote for the target store, even if that store
-// already has a learner. The operator later skips a step that is done already. A new replica begins
-// as a learner, so that a majority of the voters always has the data.
-//
-// Part 2 moves the leadership, because a leader can't remove itself. The argument source is the
-// store that loses its replica, or nil. This part is needed only if source != nil and r's leader is
-// on the source store. The following stores can take over the leadership:
-//   - The target store, if target != nil.
-//   - The store of each follower that is ready to lead. A follower is ready if its store responds,
-//     its store is not lost, and its peer id is in neither r.Pending nor r.Down. You need not check
-//     whether a follower is a learner.
-//
-// Among these stores, choose the one that leads the fewest regions, and append TransferLeader for
-// it. If no store can take over, return nil.
-//
-// Part 3 removes a replica. If source != nil, append Remove for the source store.
+// No step gives a vote to a replica without data, or reduces the voters earlier than necessary. The
+// leadership moves only if it must, and then to the store with the fewest leaders that can take
+// over; target counts, too. A follower can take over if its store responds and is not lost, and r
+// reports it neither as Pending nor as Down. If no store can, the result is nil.
 func (all *stores) operator(r *cluster.RegionInfo, reason string, source, target *store) *Operator {
 	o := &Operator{RegionID: r.Region.ID, Reason: reason}
 	if target != nil {

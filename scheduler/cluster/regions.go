@@ -21,33 +21,18 @@ type regions struct {
 
 func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads: map[uint64]Load{}} }
 
-// update applies one heartbeat, the argument info, to rs, and returns what has changed. rs is the
-// view: all that the scheduler knows about the regions. Heartbeats can arrive in any order, and the
-// view must never go back to an older state. So update first checks info, and changes the view only
-// if there is no error.
+// update applies a heartbeat to all three indexes, and returns what has changed. Heartbeats arrive
+// in any order, but the view never goes back to an older state of a region or a key. An accepted
+// heartbeat replaces the region's record and all regions that it overlaps. A region that is new to
+// the view counts as a change of Meta and Leader. Removed is in key order.
 //
-// Look up the old record: the RegionInfo that the view has for info's region id. A new region has
-// none. If there is an old record, return the error of the first case that fits:
-//  1. info has a lower Version or a lower ConfVer than the old record: ErrStale.
-//  2. info has the same epoch as the old record, and a lower Term: ErrStale.
-//  3. info has the same Version as the old record, but another range: ErrInvalid.
-//  4. info has the same ConfVer as the old record, but another set of peers: ErrInvalid. The order
-//     of the peers doesn't matter.
+// An error changes nothing. In their order of precedence, the errors are:
+//   - ErrStale if info is older than the record of its region.
+//   - ErrInvalid if its range or its set of peers differs from that record, and the epoch doesn't
+//     account for it.
+//   - ErrStale unless info is newer than each other region that it overlaps.
 //
-// Next find the overlapped regions: the regions with another id that overlap info's range. If one
-// of them has a Version >= info's Version, return ErrStale.
-//
-// Otherwise set the fields of the result:
-//   - Meta is true if there is no old record, or if info has another epoch than the old record.
-//   - Leader is true if there is no old record, or if info has another leader than the old record.
-//   - Removed has the ids of the overlapped regions, in the order of their keys.
-//
-// Last, replace the old record and the overlapped regions by info, in three places:
-//   - In rs.byID.
-//   - In rs.ordered. If info has the same range as the old record, overwrite that element in place.
-//     Most heartbeats are of this kind, and a deletion and an insertion would be slow.
-//   - In rs.loads: subtract what is replaced, and add info. Every peer, even a learner, counts for
-//     the Load of its store.
+// Most heartbeats keep their range, and should not take time linear in the number of regions.
 func (rs *regions) update(info RegionInfo) (HeartbeatResult, error) {
 	r := info.Region
 	old := rs.byID[r.ID]
@@ -175,10 +160,7 @@ func (rs *regions) coverAllKeys() bool {
 	return len(rs.ordered) > 0 && len(end) == 0
 }
 
-// byKey returns the region that contains key, or false if the view has no such region.
-//
-// byKey runs each time that a client asks for a region. So byKey must use a binary search, and not
-// visit every region.
+// byKey returns the region that contains key, if the view has one. It takes logarithmic time.
 func (rs *regions) byKey(key []byte) (RegionInfo, bool) {
 	if i, ok := rs.position(key); ok {
 		return *rs.ordered[i], true
@@ -186,17 +168,8 @@ func (rs *regions) byKey(key []byte) (RegionInfo, bool) {
 	return RegionInfo{}, false
 }
 
-// previous returns the left neighbour of the region that contains key. The left neighbour is the
-// region whose End is the Start of key's region. A region with an empty Start is the first region,
-// and has no left neighbour.
-//
-// previous returns false in two cases:
-//   - The view has no region that contains key.
-//   - The view has no left neighbour of that region.
-//
-// Example: the view has [a, c), [c, f) and [m, z). For the key d the result is [a, c). For the key
-// g the result is false, because no region contains g. For the key n the result is false too,
-// because no region ends at m.
+// previous returns the left neighbour of the region that contains key: the region that ends where
+// that one starts. The result is false unless the view has both regions.
 func (rs *regions) previous(key []byte) (RegionInfo, bool) {
 	i, ok := rs.position(key)
 	if !ok || i == 0 {
@@ -224,13 +197,8 @@ func (rs *regions) firstEndingAfter(key []byte) int {
 	})
 }
 
-// scan returns the regions that overlap keyRange, in the order of their keys. If the view knows no
-// region for a part of the range, scan continues after that gap.
-//
-// The result has at most limit regions: the first ones. If limit <= 0, the result is empty.
-//
-// Example: the view has [a, c), [c, f) and [m, z). For the range [d, p) and limit 5, the result is
-// [c, f) and [m, z).
+// scan returns the first limit regions that overlap keyRange, in key order, and none if limit <= 0.
+// A gap in the view doesn't end the scan.
 func (rs *regions) scan(keyRange region.Range, limit int) []RegionInfo {
 	var found []RegionInfo
 	first := rs.firstEndingAfter(keyRange.Start)

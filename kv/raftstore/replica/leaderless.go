@@ -71,18 +71,10 @@ func (r *Replica) Leaderless() bool {
 }
 
 // RemovedFrom reports whether a description of this peer's region proves that this peer was
-// removed. The description can be older or newer than r.region. An older description proves
-// nothing: it can be from the time before this peer was added.
-//
-// A peer without data has no ConfVer in r.region. So it remembers, in r.silence.confVer, the
-// highest ConfVer in the messages that it has received while it had no data.
-//
-// Whether or not this peer has data now, the result is true if all three conditions hold, and false
-// otherwise:
-//   - description.Peers doesn't contain this peer.
-//   - description.Epoch.ConfVer > r.region.Epoch.ConfVer.
-//   - description.Epoch.ConfVer > r.silence.confVer.
+// removed. The description can be of any age. The result is never true for a member, even for one
+// that has no data yet and knows its region only from messages ([silence]).
 func (r *Replica) RemovedFrom(description region.Region) bool {
+	// An older description proves nothing: it can be from before this peer was added.
 	return description.Epoch.ConfVer > max(r.region.Epoch.ConfVer, r.silence.confVer) &&
 		!slices.Contains(description.Peers, r.peer)
 }

@@ -109,34 +109,18 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 	return r.node.TransferLeader(to)
 }
 
-// applyConfChange applies the entry e, which changes the region's members. Afterwards raft and
-// a.region have the same members, on every replica. There are two return values: result is the
-// answer for the proposer, and err stops the store if it is not nil.
+// applyConfChange applies the membership change e ([decodeConfChange]). Afterwards raft, a.conf and
+// a.region have the same members, and a.peer knows if it was removed ([Replica.detectRemoval]). No
+// crash separates the new [Record] from the applied position. Copies of the old region don't
+// change.
 //
-// First decode e.Data with decodeConfChange. If that fails, return its error as err. In all other
-// cases err is nil. decodeConfChange returns two values:
-//   - Raft's ConfChange. Its list Changes has one or two elements, or is empty. It is empty if raft
-//     itself has proposed the entry, to end a joint configuration.
-//   - A memberChange. It has the peer to add, change or remove, and the epoch that the region had
-//     at the time of the proposal.
+// ConfVer grows by one, unless Changes is empty: such an entry has no epoch, and only ends a joint
+// configuration. Region.Peers lists voters and learners in any order, and only Changes[0] affects
+// it.
 //
-// Then do these steps in order:
-//  1. If Changes is not empty, compare the ConfVer in the memberChange with a.region's ConfVer. If
-//     they differ, the members have changed since the proposal. Then change nothing, and let result
-//     be an EpochNotMatchError that contains a.region. Skip the other steps.
-//  2. Pass the ConfChange to a.replica.node.ApplyConfChange. If raft refuses it, change nothing,
-//     and return raft's error as result. Otherwise set a.conf to raft's new configuration.
-//  3. If Changes is empty, leave a.region as it is, and skip steps 4 and 5.
-//  4. Add one to a.region's ConfVer.
-//  5. Build a new slice for a.region.Peers, because copies of the region share the old one. Let p
-//     be the peer of the memberChange. Copy all peers except p. Then append p, unless Changes[0]
-//     removes p. So p is never in the list twice. Ignore Changes[1]: that change only turns a voter
-//     into a learner, and Peers lists voters and learners alike.
-//  6. Write the Record of this store's peer, a.peer, with a.conf and a.region as they are now. Use
-//     the batch that also gets the applied position (batchFor), so that a crash can't separate the
-//     Record from the position.
-//  7. If a.peer is no longer a member, mark it as removed ([Replica.detectRemoval]).
-//  8. Return nil for both result and err.
+// result is the proposer's answer. If the members have changed since the proposal, it is an
+// EpochNotMatchError with a.region. If raft refuses the change, it is raft's error. Neither case
+// changes anything. err stops the store, and is only for an entry that doesn't decode.
 func (a *applier) applyConfChange(e *raft.Entry) (result, err error) {
 	cc, change, err := decodeConfChange(e.Data)
 	if err != nil {
@@ -218,13 +202,8 @@ func (r *Replica) tickRemoval() {
 // removalElections is the number of election timeouts for which a removed peer keeps voting.
 const removalElections = 4
 
-// ReadyToDestroy reports whether the store is allowed to destroy this peer. The result is true if
-// all these conditions hold:
-//   - The peer was removed: r.removed is not nil.
-//   - r.removed.ticks > removalElections * ElectionTicks. r.removed.ticks counts the ticks since
-//     the removal, and removalElections is a constant. For that long, the other peers can still
-//     need this peer's vote.
-//   - The peer is not installing a snapshot. An installation would write data after the deletion.
+// ReadyToDestroy reports whether the store may destroy this peer: its [removal] is more than
+// [removalElections] election timeouts old, and no background job can still write its data.
 func (r *Replica) ReadyToDestroy() bool {
 	return r.removed != nil && r.removed.ticks > removalElections*r.cfg.Raft.ElectionTicks && !r.installing()
 }
@@ -241,25 +220,16 @@ func (r *Replica) Removed() bool { return r.removed != nil }
 // removedReason is the reason given to requests that are pending when the peer is destroyed.
 const removedReason = "the peer was removed from its region"
 
-// Destroy deletes this peer from the store. It doesn't write to the disk itself, but adds the work
-// to w. Afterwards no request waits for the peer. Once that work is durable, a restart doesn't
-// start the peer again.
+// Destroy adds the end of this peer to w. The peer may have no data yet. Afterwards no request
+// waits for it ([removedReason]), it has no received snapshots, and its last [View] has only
+// Region, Peer and Removed.
 //
-// End the peer's activity:
-//   - Answer all pending requests with an error (FailPending, with removedReason as the reason).
-//   - Discard the received snapshots (discardSnapshots).
-//   - Tell readers that the peer is gone: append a View to w.Views. Set only its fields Region,
-//     Peer and Removed.
+// All that remains of the peer in the data store is a tombstone: a [Record] with the peer and its
+// whole region, from which the source of a merge can learn what became of its target. A crash
+// leaves either that or the intact peer. Other regions lose nothing. The store removes the log
+// later.
 //
-// Make these three changes to the data store, all in one batch of w.Data:
-//   - If the peer is Initialized, delete the data in its region's range ([Replica.deleteRange]).
-//     Otherwise delete no range: the peer has no data yet. Its range has no start and no end, so a
-//     deletion would destroy the data of other regions.
-//   - Delete the peer's applied position (appliedKey in engine.Meta).
-//   - Write the peer's Record with Tombstone set.
-//
-// Don't delete the peer's log. If the store crashes before the batch is durable, the peer starts
-// again and needs its log.
+// See [Replica.FailPending], [Replica.discardSnapshots] and [Replica.deleteRange].
 func (r *Replica) Destroy(w *Work) {
 	r.FailPending(removedReason, w)
 	r.discardSnapshots(w)

@@ -87,26 +87,13 @@ type mergeProgress struct {
 	ended         bool             // the target has taken over this region
 }
 
-// Merge proposes to merge this region, the source, into a neighbouring region, the target. The
-// argument id identifies the client's request. If Merge returns an error, nothing was proposed, and
-// the client gets that error.
+// Merge proposes to merge this region, the source, into its neighbour target. This peer must lead.
+// The request id gets its answer when the merge has ended on this store. From the proposal on,
+// readers have no lease ([Replica.splitPending]).
 //
-// You may assume that this peer is the leader.
-//
-// Take these steps in order:
-//  1. If checkMerge finds the merge impossible, return its error.
-//  2. Every peer of the source, voter or learner, must have this leader's whole log on its disk.
-//     That includes the leader itself. If a peer doesn't, return a BusyError. raft.Status has the
-//     progress of each peer. After the merge, the source would have no leader that could send the
-//     missing entries.
-//  3. Encode a command.PrepareMerge with the present epochs of both regions. If that fails, return
-//     the error.
-//  4. Propose the encoded command to raft (RawNode.Propose).
-//  5. Pass id and the result of Propose, even if it is an error, to [Replica.trackProposal]. If
-//     trackProposal returns an error, return it. Otherwise the request now waits, and gets its
-//     answer when the merge has ended on this store.
-//  6. Set r.split to the position (index and term) of the new entry, which is the log's last entry.
-//     Splits and merges share that field. From now on, readers get no lease. Return nil.
+// After an error nothing was proposed. Errors: the error of [checkMerge]; then a BusyError, while
+// some store could not finish the merge without a leader of the source ([raft.Status]); errors from
+// encoding the command and from [Replica.trackProposal].
 func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if err := checkMerge(&r.region, target); err != nil {
 		return err
@@ -160,27 +147,13 @@ func (r *Replica) allHaveLog() bool {
 	})
 }
 
-// applyPrepareMerge applies the PrepareMerge c in the source, a.region. The command freezes the
-// source: its data no longer changes, and it serves no client. The argument position has the index
-// and the term of the entry that contains c.
+// applyPrepareMerge applies c, the entry at position, in the source. If c is out of date or the
+// configuration is joint, nothing changes, and the proposer gets an EpochNotMatchError with
+// a.region.
 //
-// In two cases change nothing, and return an EpochNotMatchError with a.region, as the answer for
-// the proposer:
-//   - c.Epoch differs from a.region.Epoch.
-//   - The configuration a.conf is joint.
-//
-// Otherwise freeze the source, and return nil:
-//   - Raise a.region.Epoch with frozenEpoch.
-//   - Set a.merging. Its fields Target and TargetEpoch come from c, and Prepared is the argument
-//     position.
-//   - Write the peer's Record with the new a.region and a.merging (PutRecord, batchFor), so that
-//     the region is still frozen after a restart.
-//   - Fail the pending reads with the error of CheckMerging. CheckMerging returns that error only
-//     after you have set a.merging.
-//   - If a.replica.proposals has the request that proposed this entry, move that request to
-//     a.replica.merge.requests. There the request waits until the merge ends.
-//   - Tell the followers at once that the entry is committed (BroadcastCommit). The target's leader
-//     can be on a follower's store, and learns of the merge from that follower.
+// Otherwise the source is frozen, also after a restart ([Merging], [frozenEpoch]). No read succeeds
+// any more ([appliedState.CheckMerging]). The request for the merge stays unanswered until the
+// merge ends ([mergeProgress]). The other stores need no tick to freeze, too.
 func (a *applier) applyPrepareMerge(c *command.PrepareMerge, position raftlog.Position) error {
 	if c.Epoch != a.region.Epoch || len(a.conf.VotersOutgoing) > 0 {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
@@ -190,6 +163,7 @@ func (a *applier) applyPrepareMerge(c *command.PrepareMerge, position raftlog.Po
 	a.replica.merge.requests.add(a.replica.proposals.take(position))
 	a.replica.reads.failAll(a.CheckMerging(), a.w)
 	PutRecord(a.batchFor(0), &Record{Peer: a.peer, Region: a.region, ConfState: a.conf, Merging: a.merging})
+	// The target's leader may be on a follower's store, and learns of the merge from that follower.
 	a.replica.node.BroadcastCommit()
 	return nil
 }
@@ -203,43 +177,20 @@ func (s *appliedState) CheckMerging() error {
 	return &region.BusyError{Reason: fmt.Sprintf("it is being merged into region %d", s.merging.Target)}
 }
 
-// applyCommitMerge applies the CommitMerge c in the target, a.region. The target takes over the
-// keys of the source, the region with the id c.Source. No data is copied or deleted. There are two
-// return values: result is the answer for the proposer, and err stops the store if it is not nil.
+// applyCommitMerge applies c in the target. result is the proposer's answer, and err stops the
+// store. If c is out of date, nothing changes, and result is an EpochNotMatchError with a.region. A
+// removed peer changes nothing either, and has no error.
 //
-// Begin with these steps, in order:
-//  1. If c.Epoch differs from a.region.Epoch, change nothing. As result, return an
-//     EpochNotMatchError that contains a.region. As err, return nil. The source relies on this rule
-//     to know when a rollback is safe.
-//  2. If the target's peer, a.peer, is no longer a member of the target (isMember), change nothing.
-//     Return nil for both values, although nothing was merged on this store.
-//  3. Get the source's peer on this store from Config.Peer. You may assume that it exists, and that
-//     readyToMerge is true for it.
-//  4. Freeze the source's peer, because it perhaps never gets its PrepareMerge. Call its
-//     [appliedState.freeze] with c.Index, the index of the PrepareMerge. If freeze fails, return
-//     its error as err.
-//  5. Only now read the source's region, because freeze can raise its epoch. Pass the source's
-//     region and a.region to checkMerge. If checkMerge fails, return an err that wraps ErrCorrupt.
+// Otherwise the source's peer exists (Config.Peer) and is [Replica.readyToMerge], but may never get
+// its PrepareMerge ([appliedState.freeze]). All stores get the same result nevertheless. a.region
+// has the keys of both regions, and the lowest Version that replaces both. Its Merged has the last
+// [maxMerged] of these ids: the source's list, the target's list, the source. Copies of the old
+// regions don't change.
 //
-// Then change three fields of a.region, so that it becomes the merged region:
-//   - Let the range cover the keys of both regions. The source can be on either side of the target.
-//   - Set the Version to max(the target's Version, the source's Version) + 1. So the merged region
-//     replaces both regions in every cache.
-//   - Set Merged, the ids of the regions that were merged into this one, to a new slice. Don't
-//     modify the old slices, because copies of the regions share them. The new slice has the
-//     source's Merged, then the target's Merged, then the source's id. For example, the source 7
-//     with [3] and a target with [5] give [3, 5, 7]. If there are more than maxMerged ids, keep
-//     only the last maxMerged.
+// The source's peer ends ([Replica.endMerged]). Apart from its data it leaves only a tombstone with
+// its frozen region. A restart finds the whole merge or nothing of it.
 //
-// Next make these three changes in one batch, so that a restart finds the whole merge or nothing of
-// it:
-//   - Write the record of the target's peer, with the merged region.
-//   - Write the record of the source's peer, with its region as it is after freeze, and with
-//     Tombstone set.
-//   - Delete the source's applied position (appliedKey).
-//
-// Last, end the source's peer (endMerged). Pass the position of its PrepareMerge, which is c.Index
-// and c.Term. Return nil for both values.
+// err wraps ErrCorrupt if freeze or [checkMerge] fails.
 func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}, nil
@@ -263,22 +214,18 @@ func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	return nil, nil
 }
 
-// readyToMerge reports whether this peer, the source of a merge, has applied all entries before its
-// PrepareMerge. The argument index is the index of the PrepareMerge. The target's peer on this
-// store calls readyToMerge again and again until the result is true.
+// readyToMerge reports whether this peer, the source of a merge, has its final data. A committed
+// CommitMerge names index as the index of the PrepareMerge. The target's peer asks again and again,
+// and the result must become true even if the source never has a leader again
+// ([raft.RawNode.CommitTo]).
 //
-// If the peer is not Initialized, or is installing a snapshot, change nothing, and return false.
-//
-// Otherwise you may assume that the entries up to index-1 are in this peer's log and are committed:
-// the target's CommitMerge proves both. Don't rely on the entry at index itself. On this peer that
-// entry can be missing, or can be something other than the PrepareMerge.
-//
-// Tell raft that the entries up to index-1 are committed (CommitTo), because the source perhaps has
-// no leader that could tell it. Then report whether the applied index is at least index-1.
+// A peer that has no data, or is installing a snapshot, is not ready and doesn't change.
 func (r *Replica) readyToMerge(index uint64) bool {
 	if r.installing() || !r.Initialized() {
 		return false
 	}
+	// All peers had the entries before the PrepareMerge when it was proposed. The entry at index
+	// itself may be missing here, or be another one.
 	r.node.CommitTo(index - 1)
 	return r.applied.Index >= index-1
 }
@@ -340,20 +287,11 @@ func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *W
 // written this peer's tombstone.
 func (r *Replica) Ended() bool { return r.merge.ended }
 
-// applyRollbackMerge applies the RollbackMerge c in the source. The command cancels a merge.
-// c.Index and c.Term are the position of the PrepareMerge that began that merge.
+// applyRollbackMerge cancels the merge whose PrepareMerge c names, if the source is still frozen
+// for that merge. c can be late or a duplicate.
 //
-// In two cases nothing changes:
-//   - The region is not frozen: a.merging is nil.
-//   - a.merging.Prepared differs from the position (c.Index, c.Term). Then c belongs to another
-//     merge. A late rollback must not cancel a newer merge.
-//
-// Otherwise cancel the merge:
-//   - Set a.merging to nil, and add one to the Version of a.region.
-//   - Write the peer's Record with both changes (PutRecord, batchFor), so that they survive a
-//     restart.
-//   - Answer the requests in a.replica.merge.requests with an EpochNotMatchError that names the new
-//     a.region.
+// The source then serves again, also after a restart, with a Version that is higher by one. The
+// requests for the merge get an EpochNotMatchError with the new a.region.
 func (a *applier) applyRollbackMerge(c *command.RollbackMerge) {
 	if m := a.merging; m == nil || m.Prepared != (raftlog.Position{Index: c.Index, Term: c.Term}) {
 		return

@@ -42,24 +42,11 @@ type NewRegion struct {
 	Campaign bool   // this store led the region that was split, so the new peer campaigns at once
 }
 
-// Split proposes to split this peer's region. The argument id identifies the client's request. If
-// Split returns an error, nothing was proposed, and the client gets that error.
+// Split proposes to split this peer's region, which it must lead. The request id gets its answer
+// when this peer applies the split. Until then readers have no lease ([Replica.splitPending]).
 //
-// You may assume that this peer is the leader.
-//
-// Take these steps in order:
-//  1. Check newRegions with checkSplit. If the split is impossible, return ErrBadSplit.
-//  2. Encode a command.Split with newRegions and the present epoch of this peer's region. If it is
-//     too large to encode, return ErrBadSplit too.
-//  3. Propose the encoded command to raft (RawNode.Propose).
-//  4. Pass id and the result of Propose, even if it is an error, to [Replica.trackProposal]. If
-//     trackProposal returns an error, return it. Otherwise the request now waits, and gets its
-//     answer when this peer applies the split.
-//  5. Set r.split to the position (index and term) of the new entry, and return nil.
-//
-// Until this peer has applied the split, clients can't read with the lease. The helper splitPending
-// checks r.split for that. A lease would be unsafe, because other stores can apply the split
-// earlier, and accept writes for the new regions.
+// After an error nothing was proposed. Errors: ErrBadSplit, from [checkSplit] or for a command that
+// is too large to encode; errors from [Replica.trackProposal].
 func (r *Replica) Split(id uint64, newRegions []command.NewRegion) error {
 	if err := checkSplit(&r.region, newRegions); err != nil {
 		return err
@@ -126,30 +113,12 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 	return nil
 }
 
-// SplitRegion splits oldRegion, and returns all resulting regions in the order of their keys. Each
-// element of newRegions describes one new region: its ID, its first key Start, and the ids of its
-// peers.
+// SplitRegion returns the regions that a split leaves, in the order of their keys. The split must
+// pass [checkSplit]. The arguments are not modified.
 //
-// You may assume that the split passes checkSplit. Change none of the arguments. In particular,
-// don't modify the slice oldRegion.Peers, which other copies of the region share.
-//
-// All resulting regions have the same epoch. Its higher Version tells clients and the scheduler
-// that these regions are newer than oldRegion:
-//
-//	ConfVer = oldRegion.Epoch.ConfVer
-//	Version = oldRegion.Epoch.Version + len(newRegions)
-//
-// The first region of the result is a copy of oldRegion that has this epoch and ends at
-// newRegions[0].Start. Nothing else differs from oldRegion.
-//
-// One new region follows for each element newRegions[i]:
-//   - It ends where the next region starts. The last region ends where oldRegion ends. So each key
-//     of oldRegion is in exactly one region.
-//   - It has one peer for each peer of oldRegion. Peers[n] has the id newRegions[i].PeerIDs[n], and
-//     is on the same store as oldRegion.Peers[n].
-//
-// Example: [a, z) with Version 4 is split at g and p. The result is [a, g), [g, p) and [p, z), all
-// with Version 6.
+// The first region is oldRegion, of which only the end and the epoch change. All regions have the
+// same epoch, whose Version has grown by len(newRegions). The peers of a new region correspond by
+// position to its PeerIDs and to oldRegion.Peers.
 func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []region.Region {
 	all := make([]region.Region, 0, 1+len(newRegions))
 	remaining := oldRegion
@@ -167,50 +136,20 @@ func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []regi
 	return all
 }
 
-// applySplit applies the split c. The old region, a.region, becomes smaller, and one or more new
-// regions get the rest of its keys. No data moves. Every replica applies the split at the same
-// index. The returned error is the answer for the proposer. The work has four parts, in this order.
+// applySplit applies the split c, and returns the proposer's answer. A split that no longer fits
+// the region changes nothing, and gets an EpochNotMatchError with a.region. Neither does an
+// impossible split ([checkSplit]) change anything.
 //
-// Part 1: check the split. If one of these cases fits, change nothing, and return the error of the
-// first one:
-//  1. c.Epoch differs from a.region.Epoch. The error is an EpochNotMatchError whose list of regions
-//     has one element, a.region.
-//  2. The split is impossible: checkSplit returns an error.
+// Afterwards a.region is the remainder, and a.w.Created has this store's peer of each new region.
+// Each new peer has the role of the old peer on its store, in a valid [raft.ConfState], and has
+// applied [InitialPosition]. A restart finds the whole split or nothing of it, however large its
+// records are.
 //
-// Part 2: compute the smaller region and the new regions (SplitRegion). Begin to collect the
-// split's writes and deletions in an engine.Batch of your own. The first write is the record of
-// a.peer with the smaller region (PutRecord).
+// A new region gets no peer here if a.peer was removed, or if Config.Superseded says so. Then this
+// store gives up that region's keys ([Replica.deleteRange]), and leaves any record of it alone.
 //
-// Part 3: go through the new regions. For each one, the first case that fits applies:
-//  1. a.peer was removed: it is not among a.region.Peers. So the new region has no peer on this
-//     store. Collect the deletion of the data in the new region's range ([Replica.deleteRange]).
-//     Don't write or delete that region's record.
-//  2. Config.Superseded reports true for the new region and its peer on this store. This store
-//     applies the split late, so the split must not create that peer again. Collect the deletion of
-//     the data in the new region's range, and don't write or delete that region's record. The
-//     deletion harms no other peer, because this store accepts no snapshot that overlaps a.region.
-//  3. Otherwise prepare the new region's peer on this store. This is the usual case.
-//
-// In case 3, prepare the new peer with these steps:
-//  1. Make the new peer's ConfState from a.conf: in each list, replace the id of each old peer by
-//     the id of the new region's peer on the same store. So voters stay voters, learners stay
-//     learners, and a joint configuration stays joint. Example: the old peers 11, 12 and 13 are on
-//     the same stores as the peers 21, 22 and 23. The voters 11 and 12 become the voters 21 and 22,
-//     and the learner 13 becomes the learner 23.
-//  2. Collect two writes: the new peer's record with that ConfState (PutRecord), and
-//     InitialPosition as its applied position (PutApplied).
-//  3. Add an element with that record to a.w.Created, so that the store creates the peer's log and
-//     runs the peer. Set the element's field Campaign if a.peer is the leader of the old region.
-//
-// Part 4: finish the split, with these steps:
-//  1. Ask batchFor for a batch with enough room for all collected writes and deletions, and put
-//     them into it. So a restart finds the whole split or nothing of it.
-//  2. Set a.region to the smaller region, so that the next entry applies to the smaller region.
-//  3. Fail the pending reads (a.replica.reads), because their keys are perhaps in a new region now.
-//     Their error is an EpochNotMatchError with only the smaller region. Given code in the store
-//     adds the neighbouring regions to each EpochNotMatchError.
-//  4. Tell the followers at once that the split is committed (BroadcastCommit). A new region can
-//     elect a leader only when a quorum of its peers exists.
+// No pending read is answered from the old range: it gets an EpochNotMatchError with the remainder.
+// The other stores need no tick to apply the split, too ([raft.RawNode.BroadcastCommit]).
 func (a *applier) applySplit(c *command.Split) error {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
@@ -225,6 +164,7 @@ func (a *applier) applySplit(c *command.Split) error {
 	// In each new region, this store's peer is Peers[own], as in the old region. own is -1 if
 	// a.peer was removed.
 	for _, created := range all[1:] {
+		// The deletion harms no other peer: this store accepts no snapshot that overlaps a.region.
 		if own < 0 || a.replica.cfg.Superseded(created.ID, created.Peers[own].ID) {
 			a.replica.deleteRange(a.w, &records, created.Range)
 			continue
@@ -238,6 +178,7 @@ func (a *applier) applySplit(c *command.Split) error {
 	a.batchFor(records.Size()).Append(&records)
 	a.region = all[0]
 	a.replica.reads.failAll(&region.EpochNotMatchError{Current: []region.Region{a.region}}, a.w)
+	// A new region can elect a leader only when a quorum of its peers exists.
 	a.replica.node.BroadcastCommit()
 	return nil
 }

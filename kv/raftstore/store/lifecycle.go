@@ -17,36 +17,18 @@ import (
 	"tinykv/raft"
 )
 
-// targetPeer returns the peer on this store that handles msg, and creates that peer if necessary. A
-// removed peer is never created again, because that peer could vote a second time in a term. If
-// targetPeer returns a [refusal] as its error, the store drops the message. That is safe, because
-// raft repeats what it still needs.
+// targetPeer returns the peer on this store that handles msg, and creates it if necessary. An
+// existing peer of the region gets the message even if msg.To has another id, unless the message
+// proves that peer's removal: then the peer goes ([Store.removeStale]). A removed peer never
+// returns, and a new peer never finds another peer's log ([slot.occupied]).
 //
-// First call checkAddress, and return its error if there is one. The rest depends on whether the
-// region msg.RegionID has a peer on this store.
+// Only an [isInitialMessage] can create or replace a peer. Later peers have higher ids, but a
+// higher id alone is no proof, unless the old peer already knows of its removal.
 //
-// If the region has a peer here, you usually return that peer. The exception is a message for a
-// newer peer, which proves that the existing peer was removed. msg is such a proof if all these
-// conditions hold:
-//   - msg can create a peer (isInitialMessage).
-//   - msg.To.ID is higher than the id of the existing peer.
-//   - The existing peer is out of date. That means that it is marked as removed, or that
-//     msg.Epoch.ConfVer is higher than the ConfVer in the existing peer's Region.
-//
-// With this proof, remove the existing peer (removeStale), and return a refusal with the reason
-// StalePeer. A later message creates the newer peer, when the old peer's log is gone. Without the
-// proof, return the existing peer, even if msg.To.ID is not its id. The peer checks the id later.
-//
-// If the region has no peer here, look at the region's slot. A slot is what the store remembers
-// about a region (state.go). The first case that fits applies:
-//  1. The store still has the log of a destroyed peer (slot.occupied). Return a refusal with the
-//     reason StalePeer.
-//  2. The receiver of msg was removed: msg.To.ID <= slot.removed. Return a refusal with the reason
-//     StalePeer.
-//  3. msg can't create a peer (isInitialMessage). Return a refusal with the reason UnknownRegion.
-//  4. The store has no room for the peer: checkRoom returns an error. Return that error.
-//  5. Otherwise create the peer msg.To (replica.New). If replica.New fails, return its error. If it
-//     succeeds, add the peer to the store ([Store.add]), and return the peer.
+// The store drops a message that gets a [refusal]. The reason is StalePeer if the receiver was
+// removed or its predecessor is not gone yet, and UnknownRegion if msg can't create a peer. Other
+// errors come from [Store.checkAddress], which every message must pass, [Store.checkRoom] and
+// [replica.New].
 func (s *Store) targetPeer(msg *replica.Message) (*peer, error) {
 	if err := s.checkAddress(msg); err != nil {
 		return nil, err
@@ -180,13 +162,8 @@ func (s *Store) destroyPeer(p *peer, w *replica.Work) {
 	s.setState(sl, destroyed)
 }
 
-// gcLogs removes the logs of destroyed peers. Every turn calls gcLogs.
-//
-// A slot is what the store remembers about one region, and state.go describes the states of a slot.
-// In the state tombstone, the peer is destroyed and its tombstone is durable, so no restart needs
-// its log. For each slot in that state:
-//   - Add the removal of the region's log to w.Log.
-//   - Move the slot to the state logRemoved.
+// gcLogs removes the logs of the destroyed peers whose tombstones are durable. No restart can need
+// these logs any more.
 func (s *Store) gcLogs(w *replica.Work) {
 	for _, sl := range s.inState(tombstone) {
 		w.Log.Remove(sl.regionID)

@@ -86,39 +86,16 @@ func (s *Store) advanceMergeIfSafe(p *peer) error {
 	return s.advanceMerge(p)
 }
 
-// advanceMerge takes the next step of a merge: commit the merge, roll it back, or wait. p is this
-// store's peer of the source. The store calls advanceMerge after each turn of p.
+// advanceMerge runs after each turn of p, this store's peer of a frozen source. It asks for the
+// commit of the merge if the target's peer here can still commit it. It asks for the rollback if
+// this store can prove that the merge has not happened and never will. p gives up its leadership
+// only if this store can never learn the outcome.
 //
-// You may assume that p is frozen. Below, m is p.Merging(). m.Target is the id of the target, and
-// m.TargetEpoch is the epoch that the target had when the merge was proposed.
+// The target's peer may lag, hibernate or be gone. A proposal waits for no tick ([Store.wake],
+// [Store.enqueueReady]). Errors come from [Store.lastRegion].
 //
-// Two functions tell what this store knows about the target:
-//   - [Store.peer] returns the target's peer on this store, or nil.
-//   - lastRegion returns the last known state of the target, even if its peer is gone. If
-//     lastRegion fails, return its error.
-//
-// Below, "the target has changed" means that m.TargetEpoch is older than the epoch of the last
-// known state (Epoch.OlderThan). If this store has never had the target, the target has not
-// changed.
-//
-// The first case that fits applies:
-//  1. The target has a peer on this store, and that peer's epoch is m.TargetEpoch. Commit the
-//     merge, as described below.
-//  2. The target has changed, and the list Merged of its last known state contains the source's id.
-//     The merge has already happened. Do nothing.
-//  3. The target has changed, and Merged doesn't contain the source's id. The merge can never be
-//     committed. Let p roll the merge back (Replica.RollbackMerge).
-//  4. The target has no peer on this store. Only another store can decide about the merge. Let p
-//     give its leadership to a peer on another store (Replica.PassLeadership).
-//  5. Otherwise the target's peer on this store lags. Do nothing.
-//
-// To commit the merge, do three things with the target's peer:
-//  1. Wake the peer ([Store.wake]), because it is perhaps hibernating (stage 5e).
-//  2. Ask the peer to commit the merge (Replica.CommitMerge).
-//  3. Queue the peer for a turn (enqueueReady).
-//
-// You don't have to check which peer leads. You may assume that CommitMerge, RollbackMerge and
-// PassLeadership do nothing on a follower, and that a repeated call does no harm.
+// See [replica.Replica.CommitMerge], [replica.Replica.RollbackMerge] and
+// [replica.Replica.PassLeadership]. They do nothing on a follower, and may be repeated.
 func (s *Store) advanceMerge(p *peer) error {
 	m := p.Merging()
 	target := s.peer(m.Target)

@@ -91,29 +91,15 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 	return view
 }
 
-// createLog prepares the log of the new region regionID, and returns the term that this store has
-// for that region. In this turn, the store has applied the split that creates the region.
+// createLog makes sure, through w, that the region regionID has a log, which is durable before the
+// region's record. A split has created the region in this turn. A new log starts at
+// [replica.InitialPosition], which is committed.
 //
-// Let state be what Config.Log has stored for the region. If reading it fails, return the error. If
-// nothing is stored, all fields of state are zero.
+// The store may be applying the split again after a crash. Or messages may have created a peer
+// without data, which is perhaps still running. The region keeps every term, vote and entry that it
+// had here. createLog returns that term, or 0, and any error of Config.Log.
 //
-// The peer can already have a term and a vote, and must keep both. This happens if other stores
-// have applied the split earlier, and their messages have created the peer here. Let hard be the
-// peer's hard state, which has the term and the vote:
-//   - If the peer is running ([Store.peer] finds it), hard is the result of Replica.HardState. The
-//     values on disk can be older.
-//   - Otherwise hard is state.Hard, whose term and vote can be 0.
-//
-// state.Last, the position of the log's last entry, decides whether to write anything:
-//   - state.Last is not zero. The store is applying the split a second time, after a crash, and has
-//     created the log the first time. Write nothing, because other peers rely on that log.
-//   - state.Last is zero. The log doesn't exist yet, even if a term and a vote are stored. Add the
-//     creation of the log to w.Log (Batch.Create). The log starts at replica.InitialPosition. Its
-//     hard state has hard.Term, hard.Vote, and the commit index replica.InitialPosition.Index. Also
-//     set w.Durability to engine.Synced, so that a crash can't leave the region's record without a
-//     log.
-//
-// In both cases, return hard.Term.
+// See [raftlog.State], [raftlog.Batch.Create] and [replica.Replica.HardState].
 func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err error) {
 	state, _, err := s.cfg.Log.State(regionID)
 	if err != nil {
@@ -146,20 +132,12 @@ func (s *Store) runCreated() {
 	}
 }
 
-// runPeer starts this store's peer of the new region c. In the previous turn, the store has applied
-// the split that creates this region.
+// runPeer starts this store's peer of the new region c, whose record and log are written. The
+// region's first election waits for no timeout: see c.Campaign and [Store.keepEarlyVote].
+// Afterwards s.earlyVotes has only the messages of other regions.
 //
-// You may assume that the region's record and log are written.
-//
-// Open the peer with replica.Open, as the store does after a restart. Pass s.shared, c.Record, and
-// replica.InitialPosition as the applied position. If Open fails, return its error. Then add the
-// peer to the store with [Store.add].
-//
-// Clients wait for the region, so its election must not wait for a timeout:
-//   - If c.Campaign is set, let the peer campaign (Replica.Campaign).
-//   - s.earlyVotes has vote requests that arrived before their peers existed (keepEarlyVote). Pass
-//     each request for this region to the peer (Replica.Step), and remove that request from
-//     s.earlyVotes. If Step returns an error, only pass the error to countRefusal, and go on.
+// Errors come from [replica.Open]. A message that the peer refuses is only counted
+// ([Store.countRefusal]). See also [Store.add].
 func (s *Store) runPeer(c *replica.NewRegion) error {
 	r, err := replica.Open(&s.shared, c.Record, replica.InitialPosition)
 	if err != nil {
@@ -187,17 +165,9 @@ func (s *Store) checkWaiting() error {
 // maxEarlyVotes bounds the vote requests that are kept for regions whose split is pending.
 const maxEarlyVotes = 16
 
-// keepEarlyVote keeps a vote request for a peer that doesn't run yet, because a split must first
-// create that peer. The peer gets the request when it starts.
-//
-// You may assume that the store has refused msg because a split is pending.
-//
-// There are two cases:
-//   - msg.Raft is neither a MsgVote nor a MsgPreVote. Change nothing, because a leader repeats its
-//     messages soon.
-//   - Otherwise keep msg, because a candidate would repeat its request only after an election
-//     timeout. s.earlyVotes holds at most maxEarlyVotes requests, for all regions together. If that
-//     list is full, drop its oldest request. Then add msg to the list.
+// keepEarlyVote gets each message that the store has refused because a split is pending. It keeps
+// the message in s.earlyVotes only if the sender would otherwise wait for an election timeout. That
+// list has the newest [maxEarlyVotes] messages of all regions.
 func (s *Store) keepEarlyVote(msg *replica.Message) {
 	if msg.Raft.Type != raft.MsgVote && msg.Raft.Type != raft.MsgPreVote {
 		return

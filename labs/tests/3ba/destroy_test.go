@@ -86,6 +86,9 @@ func TestDestroyedPeerLeavesNothing(t *testing.T) {
 				s.Applied(id).Index)
 			c.Check(record(s, id).Tombstone && record(s, id).Peer == storetest.Peer(id, 3),
 				fmt.Sprintf("the record of region %d is a tombstone of its peer", id), "%+v", record(s, id))
+			last, kept := leader.View(id).Region, record(s, id).Region
+			c.Check(kept.Epoch == last.Epoch && kept.Range.Equal(last.Range) && members(kept) == members(last),
+				fmt.Sprintf("the tombstone keeps the region %+v", last), "%+v", kept)
 			c.Check(s.View(id).Removed, "the last view says that the peer was removed", "%+v", s.View(id))
 		}
 		c.Check(leader.Pairs() == "default: a=1 b=1 c=1", "the leader keeps all data", "%s", leader.Pairs())

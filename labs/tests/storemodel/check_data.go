@@ -171,7 +171,11 @@ func (n *node) checkRecord(id uint64, old record) *regionmodel.State {
 	if !slices.Contains(s.Peers, r.Peer) && len(s.Merged) > len(r.Region.Merged) {
 		return nil // a removed peer applies no merge
 	}
-	n.require(n.model.Region(id).CheckRecord(r.applied, &r.Record), "2cc.10 3ba.2 3bb.2 3bc.5 5d.2")
+	rules := "2cc.10 3ba.2 3bb.2 3bc.5 5d.2"
+	if s.IsRegion(&r.Region) && !s.HasConf(&r.ConfState) { // the keys are right, but not the roles
+		rules = "2cc.10 3ba.2 3bb.9 3bc.5 5d.2"
+	}
+	n.require(n.model.Region(id).CheckRecord(r.applied, &r.Record), rules)
 	return s
 }
 
