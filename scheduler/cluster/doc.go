@@ -14,13 +14,6 @@
 // For each key, the versions of the regions that contained it strictly increase: a split gives both
 // parts the old version plus one, a merge gives the result the greater of both versions plus one.
 // So if two different regions claim the same key, the one with the smaller version is outdated.
-// This gives the rule for heartbeats:
-//
-//	A heartbeat is stale if the view has any of these:
-//	  - a newer epoch of that region: a greater Version, or a greater ConfVer
-//	  - the same epoch of that region, with a greater term
-//	  - another region that overlaps the heartbeat's range, and has the same or a greater version
-//	Otherwise the heartbeat replaces the region, and all regions that it overlaps.
 //
 // Invariants:
 //

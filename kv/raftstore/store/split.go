@@ -97,7 +97,8 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 //
 // The store may be applying the split again after a crash. Or messages may have created a peer
 // without data, which is perhaps still running. The region keeps every term, vote and entry that it
-// had here. createLog returns that term, or 0, and any error of Config.Log.
+// had here. If it had no term, its term is 0. createLog returns the term, and any error of
+// Config.Log.
 //
 // See [raftlog.State], [raftlog.Batch.Create] and [replica.Replica.HardState].
 func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err error) {

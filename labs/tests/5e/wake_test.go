@@ -56,6 +56,11 @@ func TestMessagesWakePeer(t *testing.T) {
 		deliver(c, storetest.Message(3, tt.to, tt.m))
 		checkAwake(c.Store(tt.to), 0, "it didn't expect this message")
 	}
+
+	// The sender has missed an election, and only the leader's heartbeats can tell it the term.
+	c, leader := idle(t, wakes, 1)
+	deliver(c, storetest.Message(3, 1, raft.Message{Type: raft.MsgVote, Term: leader.View().Term - 1}))
+	checkAwake(leader, 0, "a member is still in an earlier term")
 }
 
 // A read wakes a leader that has just begun to hibernate. Its lease must end at the same time as
