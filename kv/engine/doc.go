@@ -6,7 +6,7 @@
 //	                     ┌──────────┐                 ┌─────┴────┐
 //	                     │  Engine  │ ──────────────► │ Snapshot │ ─► Iterator
 //	                     └──────────┘                 └──────────┘
-//	  pebble/   the default of servers        badger/  exercise 1a        mem/  a simulated disk
+//	  pebble/   the default of servers        badger/  a small one        mem/  a simulated disk
 //
 // Invariants, which enginetest checks for all three engines:
 //

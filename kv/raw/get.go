@@ -22,22 +22,10 @@ func Get(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (value []by
 	return value, found, err
 }
 
-// BatchGet returns the pair of each key in the argument keys, in the same order.
-//   - A key is skipped if it has no pair, or if its pair has expired. The argument now is the
-//     present time, in seconds.
-//   - A key that is listed twice is returned twice.
+// BatchGet returns the pairs of those keys that [Get] finds, in the order of keys. A key that is
+// listed twice is returned twice.
 //
-// The total size of the returned pairs has a limit. Collect the pairs with [result.add], which
-// checks that limit.
-//
-// Example: a and c have pairs, and b has none. For the keys c, b, a, c the result has the pairs of
-// c, a and c.
-//
-// After an error there is no result. The errors are:
-//   - ErrEmptyKey or ErrKeyTooLarge if any key is invalid.
-//   - ErrResultTooLarge.
-//   - engine.ErrCorrupt if a stored value doesn't decode.
-//   - Any error of the snapshot. But engine.ErrNotFound only means that a key has no pair.
+// Errors, which leave no result: the errors of Get for any key; ErrResultTooLarge ([result.add]).
 func BatchGet(snap engine.Snapshot, cf engine.CF, keys [][]byte, now uint64) ([]Pair, error) {
 	var found result
 	for _, key := range keys {
@@ -65,22 +53,8 @@ func TTL(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (ttl uint64
 	return expiresAt - now, true, nil
 }
 
-// lookup reads the pair of key in the column family cf. The argument now is the present time, in
-// seconds.
-//
-// The snapshot stores the value together with its expiry time, and decodeValue separates the two.
-// The expiry time is the time at which the pair expires, in seconds. For a pair that never expires,
-// the expiry time is the constant noExpiry.
-//
-// The first case that fits applies:
-//  1. key is invalid (checkKey): the error is ErrEmptyKey or ErrKeyTooLarge. lookup reads nothing.
-//  2. key has no pair, so the snapshot returns engine.ErrNotFound: found is false, and err is nil.
-//  3. The snapshot returns another error: lookup returns that error.
-//  4. The stored bytes don't decode: the error is engine.ErrCorrupt.
-//  5. The pair has an expiry time other than noExpiry, and that time is <= now. The pair has
-//     expired: found is false, and err is nil.
-//  6. Otherwise lookup returns the value and the expiry time, and found is true. The caller is
-//     allowed to keep and change the value.
+// lookup is [Get], and also returns the pair's expiry time. now is the present time, in seconds. A
+// stored value that doesn't decode is engine.ErrCorrupt.
 func lookup(snap engine.Snapshot, cf engine.CF, key []byte, now uint64,
 ) (value []byte, expiresAt uint64, found bool, err error) {
 	if err := checkKey(key); err != nil {

@@ -19,19 +19,10 @@ func Put(cf engine.CF, key, value []byte, ttl, now uint64) (*engine.Batch, error
 	return batch, nil
 }
 
-// BatchPut returns one batch that has a put for each of the pairs. After an error there is no
-// batch. The argument now is the present time, in seconds.
+// BatchPut returns one batch that puts all pairs. If two have the same key, the later one wins.
+// ttls has no time to live, one for all pairs, or one for each ([ttlOf]).
 //
-// First check the length of ttls, which gives each pair its time to live (TTL). Return ErrBadTTL
-// unless the length is one of these:
-//   - 0: no pair expires.
-//   - 1: ttls[0] is for all pairs.
-//   - len(pairs): ttls[i] is for pairs[i].
-//
-// Then add the puts. Duplicate keys are allowed, and the later pair must win. The given helper
-// ttlOf returns the TTL of one pair, without checking the length of ttls. If the key, the value or
-// the TTL of any pair is invalid, return the error: ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge
-// or ErrBadTTL.
+// Errors, which leave no batch: ErrBadTTL for any other number of ttls; the errors of [Put].
 func BatchPut(cf engine.CF, pairs []Pair, ttls []uint64, now uint64) (*engine.Batch, error) {
 	if len(ttls) > 1 && len(ttls) != len(pairs) {
 		return nil, fmt.Errorf("%w: %d of them for %d pairs, give none, one, or one for each",
@@ -58,15 +49,7 @@ func ttlOf(i int, ttls []uint64) uint64 {
 	}
 }
 
-// addPut adds one put to batch. The put sets key to value in the column family cf. ttl is the
-// pair's time to live, and now is the present time, both in seconds.
-//  1. Check key and value with checkPair. Its errors are ErrEmptyKey, ErrKeyTooLarge and
-//     ErrValueTooLarge.
-//  2. Compute the time at which the pair expires, with the function [expiry]. Its error is
-//     ErrBadTTL.
-//  3. Add the put. The bytes to store are the value together with the time of step 2 (encodeValue).
-//
-// If a step fails, addPut returns its error, and batch is unchanged.
+// addPut is like [Put], but adds the put to batch. After an error, batch is unchanged.
 func addPut(batch *engine.Batch, cf engine.CF, key, value []byte, ttl, now uint64) error {
 	if err := checkPair(key, value); err != nil {
 		return err

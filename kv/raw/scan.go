@@ -23,16 +23,8 @@ type ScanOptions struct {
 	Reverse    bool
 }
 
-// bounds returns the range of the scan as a lower and an upper bound: lower <= key < upper.
-//   - A forward scan covers o.Start <= key < o.End.
-//   - A reverse scan covers o.End <= key < o.Start.
-//
-// An empty o.Start or o.End stays empty, and means no limit.
-//
-// Examples:
-//
-//	forward, Start "a", End "m":  lower "a", upper "m"
-//	reverse, Start "m", End "a":  lower "a", upper "m"
+// bounds returns the range of the scan as lower <= key < upper, whatever its direction. An empty
+// bound stays empty, and means no limit.
 func (o ScanOptions) bounds() (lower, upper []byte) {
 	if o.Reverse {
 		return o.End, o.Start
@@ -40,26 +32,11 @@ func (o ScanOptions) bounds() (lower, upper []byte) {
 	return o.Start, o.End
 }
 
-// Scan returns the pairs of the range that options describes, in the direction of the scan. It
-// first checks options, and then collects the pairs. After an error there is no result.
+// Scan returns the first options.Limit pairs of a range that have not expired, in the direction of
+// the scan. It reads no further than it must. The pairs belong to the caller.
 //
-// Get the lower and the upper bound of the range (ScanOptions.bounds). Return an error in each of
-// these cases:
-//   - A bound is longer than MaxBoundSize: ErrKeyTooLarge.
-//   - The lower bound is above the upper bound: ErrInvertedRange. An empty upper bound means that
-//     the range has no upper end, and is always valid.
-//   - options.Limit > MaxScanLimit: ErrBadLimit.
-//
-// Then collect the first options.Limit pairs of the range, or all pairs if the range has fewer.
-// With options.Limit 0, collect none. All these rules apply:
-//   - Skip a pair that has expired, and don't count it. The argument now is the present time, in
-//     seconds.
-//   - Copy each key and each value. With options.KeyOnly, use nil for every value.
-//   - Add each pair with [result.add], which checks the total size of the pairs. Return its error,
-//     ErrResultTooLarge.
-//   - After the last pair that options.Limit allows, don't move the snapshot's iterator to another
-//     pair.
-//   - Return any error of the snapshot, and engine.ErrCorrupt if a stored value doesn't decode.
+// Errors, which leave no result: ErrKeyTooLarge, ErrInvertedRange, ErrBadLimit, ErrResultTooLarge,
+// engine.ErrCorrupt; errors from the snapshot.
 func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) ([]Pair, error) {
 	lower, upper := options.bounds()
 	if err := checkRange(lower, upper); err != nil {
@@ -88,22 +65,10 @@ func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) (
 	return found.pairs, nil
 }
 
-// walk calls the function visit for each pair of cf with lower <= key < upper. An empty bound means
-// no limit. walk reads the pairs with an iterator of snap.
-//   - The keys come in ascending order, or in descending order if reverse is true.
-//   - A stored value also contains the pair's expiry time, and decodeValue separates the two. visit
-//     gets the key and the decoded value.
-//   - A pair that has expired is skipped. The argument now is the present time, in seconds.
-//   - The walk ends early if visit returns more = false, or an error.
+// walk calls visit for each pair of cf with lower <= key < upper that has not expired, until visit
+// returns false or an error. An empty bound means no limit. visit must not keep its arguments.
 //
-// You may assume that visit doesn't keep the slices key and value after the call.
-//
-// walk closes its iterator before it returns, also after an error. The errors are:
-//   - Any error of visit or of the snapshot.
-//   - The error of the iterator. A failed iterator looks like an iterator at the end of the range.
-//     So check its error when the iterator has no more pairs. Both its Err and its Close return
-//     that error.
-//   - engine.ErrCorrupt if a stored value doesn't decode.
+// Errors: engine.ErrCorrupt; errors from visit, the snapshot and its iterator.
 func walk(snap engine.Snapshot, cf engine.CF, lower, upper []byte, reverse bool, now uint64,
 	visit func(key, value []byte) (more bool, err error)) (err error) {
 	it, err := snap.Iterator(cf, engine.IterOptions{Lower: lower, Upper: upper})

@@ -21,16 +21,10 @@ type writer func(cf engine.CF) (*engine.Batch, error)
 // nothing.
 type evaluator func(snap engine.Snapshot, cf engine.CF) (*engine.Batch, error)
 
-// read runs a request that only reads. The function f does the reading. rc is the Context field of
-// the request, which s.storage needs.
-//  1. Find the column family that has the name cfName (engine.ParseCF).
-//  2. Take one snapshot of s.storage.
-//  3. Wrap the snapshot with the helper [limited]. The wrapper stops a long scan when ctx is done.
-//  4. Call f with the wrapped snapshot and the column family.
-//  5. Close the snapshot, even if f has failed. Ignore the error of Close, because f has finished
-//     reading.
+// read runs a request that only reads: f gets one snapshot, which is [limited] by ctx and closed
+// afterwards. rc is the request's Context, for the storage.
 //
-// If ParseCF, the taking of the snapshot or f fails, read returns that error.
+// Errors: engine.ErrUnknownCF; errors from the storage and from f.
 func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f reader) error {
 	cf, err := engine.ParseCF(cfName)
 	if err != nil {
@@ -44,16 +38,11 @@ func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f
 	return f(limited(ctx, snap), cf)
 }
 
-// write runs a request that only writes. The function f builds the request's batch. rc is the
-// Context field of the request, which s.storage needs.
-//  1. Find the column family that has the name cfName (engine.ParseCF).
-//  2. Call f with that column family, to get the batch.
-//  3. Take shared latches on the batch's keys (latchShared).
-//  4. Store the batch, with one Write of s.storage.
-//  5. Release the latches after the Write has returned, even if the Write has failed.
+// write runs a request that only writes: it stores the batch of f atomically, and never in the
+// middle of a [Server.readModifyWrite] of the same keys. rc is the request's Context, for the
+// storage.
 //
-// write returns engine.ErrUnknownCF for an unknown cfName, and any error of f or of the storage. If
-// ctx ends while write waits for the latches, write returns the error of latchShared.
+// Errors: engine.ErrUnknownCF; errors from f, [Server.latchShared] and the storage.
 func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, f writer) error {
 	cf, err := engine.ParseCF(cfName)
 	if err != nil {
@@ -71,23 +60,10 @@ func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, 
 	return s.storage.Write(ctx, rc, batch)
 }
 
-// readModifyWrite runs a request that reads and then writes, as one atomic step. The function f
-// reads, and builds the batch. The argument keys lists the keys that other requests must not write
-// in the meantime. rc is the Context field of the request, which s.storage needs.
-//  1. Find the column family that has the name cfName (engine.ParseCF).
-//  2. Take exclusive latches on keys (s.latches.Exclusive).
-//  3. Call [Server.evaluate]. It takes a snapshot, runs f, and closes the snapshot. It
-//     returns the batch of f, and a new rc.
-//  4. If the batch is nil or empty, write nothing. Otherwise write the batch to s.storage. Pass the
-//     new rc to Write, not the argument rc.
-//  5. Release the latches, also after an error.
+// readModifyWrite runs a request that reads and then writes. No other write of keys comes between
+// the snapshot of f and the write of its batch, not even under another leader ([Server.evaluate]).
 //
-// The new rc matters from project 2 on: it makes the Write fail if the region has had another
-// leader since the snapshot.
-//
-// readModifyWrite returns engine.ErrUnknownCF for an unknown cfName, and any error of f or of the
-// storage. If ctx ends while readModifyWrite waits for the latches, it returns the error of
-// Exclusive.
+// Errors: engine.ErrUnknownCF; errors from the latches, f and the storage.
 func (s *Server) readModifyWrite(
 	ctx context.Context, rc *kvrpcpb.Context, cfName string, keys [][]byte, f evaluator,
 ) error {

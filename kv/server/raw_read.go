@@ -11,14 +11,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// RawGet is the handler of a get request. It reads the request's key in the request's column
-// family. Use s.read to get a snapshot. Read from that snapshot with raw.Get, at the time s.now().
-//   - If the key has a value, even an empty one, the response has that Value, and NotFound is
-//     false.
-//   - If the key has no value, NotFound is true.
-//
-// If an error occurs, RawGet returns it unchanged, as its second result. The first result doesn't
-// matter then: you may assume that the caller discards it, and builds a new response.
+// RawGet returns the value of a key, which may be empty, or not_found. After an error the caller
+// discards the response.
 func (s *Server) RawGet(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
 	resp := &kvrpcpb.RawGetResponse{}
 	err := s.read(ctx, req.GetContext(), req.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {

@@ -168,8 +168,8 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // if [commit.checkWait] lets the commit [resolve] its locks; only blocked parts are sent again. Any
 // other error ends run.
 //
-// See [commit.keys], [commit.request], [commit.commitTimestamp] and [isRefusal]. The given methods
-// read the fields of c, which must reflect all responses so far.
+// See [commit.keys], [commit.request], [commit.commitTimestamp] and [isRefusal]. These methods read
+// the fields of c, which must reflect all responses so far.
 func (c *commit) run(ctx context.Context) error {
 	if err := c.prewrite(ctx); err != nil {
 		if (c.async || c.onePhase) && c.unanswered && !isRefusal(err) { // the copy would commit the transaction

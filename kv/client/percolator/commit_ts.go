@@ -10,13 +10,11 @@ import (
 
 // GetCommitted returns the value of key in the snapshot and its commit timestamp, which is 0 if
 // there is no value. Errors come from BatchGet.
-//
-// Snapshot.BatchGet resolves locks, but returns only values. So GetCommitted runs it on a
-// commitTSReader, which records the commit timestamp from the response.
 func (t *Transaction) GetCommitted(ctx context.Context, key []byte) (value []byte, commitTS uint64, err error) {
 	if t.failed != nil {
 		return nil, 0, t.failed
 	}
+	// Snapshot.BatchGet resolves locks, but returns only values.
 	reader := &commitTSReader{Cluster: t.Cluster}
 	snapshot := Snapshot{Cluster: reader, TS: t.TS}
 	values, err := snapshot.BatchGet(ctx, [][]byte{key})

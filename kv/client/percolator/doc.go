@@ -10,9 +10,9 @@
 //	              └───────────────────► CommitPrimary: committed
 //	Finish      ──────────────────────► Commit the other keys
 //
-// A request may meet a lock of another transaction. The function resolve then gets the status of
-// that transaction from its primary key. Depending on the status, the client commits or rolls back
-// the lock, reads past the lock, or waits.
+// A request may meet a lock of another transaction. The client then gets the status of that
+// transaction from its primary key. Depending on the status, the client commits or rolls back the
+// lock, reads past the lock, or waits.
 //
 // The package has no goroutines, no clock and no connections: a [Cluster] has them. Package client
 // implements Cluster on the real stores. Package txncluster implements it on simulated stores, with
@@ -32,6 +32,5 @@
 //
 // # Reading order
 //
-// cluster.go, transaction.go, commit.go, resolve.go, lock.go, doubt.go. The tests in labs/tests/4d
-// list the messages of each case.
+// cluster.go, transaction.go, commit.go, resolve.go, lock.go, doubt.go.
 package percolator

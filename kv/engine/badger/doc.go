@@ -1,6 +1,6 @@
 // Package badger stores engine data in github.com/Connor1996/badger, a log-structured merge tree
-// that was written for the first TinyKV course. It is the engine of exercise 1a, and small enough
-// to read. A single store may use it; clusters run on pebble.
+// that was written for the first TinyKV course. It is small enough to read. A single store may use
+// it; clusters run on pebble.
 //
 //	Write ─► group ─► stage ─► commit ─► badger: value log ─► memory table ─► tables
 //

@@ -55,20 +55,8 @@ func (it *iterator) SeekGE(key []byte) bool { return it.seekGE(EncodeKey(it.cf, 
 // SeekLT implements engine.Iterator.
 func (it *iterator) SeekLT(key []byte) bool { return it.seekLT(EncodeKey(it.cf, key)) }
 
-// Next implements engine.Iterator. It reports whether the iterator is on a pair afterwards. The
-// move depends on it.at:
-//
-//	unpositioned, offLow   to the first pair of the range
-//	onPair                 to the first pair whose key is > it.key
-//	offHigh, stopped       no move
-//
-// The cursor it.forward moves forwards. The flag it.backwards says whether the last move was
-// backwards. In the case onPair:
-//   - If the last move was forwards, it.forward is on the current pair.
-//   - If the last move was backwards, it.forward can be nil, or at any position. So you need a seek
-//     (seekGE).
-//
-// If you move the cursor without seekGE, call land afterwards, which updates the other fields.
+// Next implements [engine.Iterator]. It moves forwards, as the top of this file shows, and reports
+// whether the iterator is on a pair afterwards.
 func (it *iterator) Next() bool {
 	switch it.at {
 	case unpositioned, offLow:
@@ -83,20 +71,8 @@ func (it *iterator) Next() bool {
 	return false
 }
 
-// Prev implements engine.Iterator. It reports whether the iterator is on a pair afterwards. The
-// move depends on it.at:
-//
-//	unpositioned, offHigh  to the last pair of the range
-//	onPair                 to the last pair whose key is < it.key
-//	offLow, stopped        no move
-//
-// The cursor it.reverse moves backwards. The flag it.backwards says whether the last move was
-// backwards. In the case onPair:
-//   - If the last move was backwards, it.reverse is on the current pair.
-//   - If the last move was forwards, it.reverse can be nil, or at any position. So you need a seek
-//     (seekLT).
-//
-// If you move the cursor without seekLT, call land afterwards, which updates the other fields.
+// Prev implements [engine.Iterator]. It moves backwards, as the top of this file shows, and reports
+// whether the iterator is on a pair afterwards.
 func (it *iterator) Prev() bool {
 	switch it.at {
 	case unpositioned, offHigh:
@@ -128,19 +104,8 @@ func (it *iterator) seekGE(key []byte) bool {
 	return it.land(it.forward)
 }
 
-// seekLT moves the iterator to the last pair whose encoded key is < min(key, it.upper). It reports
-// whether the iterator's range has such a pair. The argument key is encoded already. A stopped
-// iterator doesn't move, and the result is false.
-//
-// The given method seekGE does the same job forwards, so read seekGE first. seekLT differs from
-// seekGE in these ways:
-//   - The target of the seek is the smaller of the argument key and it.upper.
-//   - seekLT uses the cursor it.reverse, which is nil until its first use.
-//   - seekLT sets it.backwards to true.
-//   - A seek puts a reverse cursor on the last key <= target. If the cursor is exactly on the
-//     target, move it one more pair backwards.
-//
-// Example: with the keys b and d, seekLT(d) moves to b, and seekLT(b) finds no pair.
+// seekLT moves to the last pair of the range that is below key, and reports whether there is one.
+// key is encoded. A stopped iterator doesn't move.
 func (it *iterator) seekLT(key []byte) bool {
 	if it.at == stopped {
 		return false
@@ -159,19 +124,9 @@ func (it *iterator) seekLT(key []byte) bool {
 	return it.land(it.reverse)
 }
 
-// land updates the fields of the iterator from the position of the cursor c. The iterator's methods
-// call land after they have moved c. land reports whether the iterator is on a pair afterwards.
-//
-// The receiver is named "it". You may assume that it.backwards is true if c moves backwards, and
-// false if c moves forwards.
-//
-// The cursor is "outside" if c.valid() is false, or if c.key() is not in [it.lower, it.upper). The
-// first case that fits applies:
-//  1. The cursor is outside, and it.backwards is true: it.at becomes offLow (before the range).
-//  2. The cursor is outside, and it.backwards is false: it.at becomes offHigh (after the range).
-//  3. c.value() returns an error: stop the iterator with that error (it.stop).
-//  4. Otherwise it.at becomes onPair. it.key becomes a copy of c.key(), which is an encoded key.
-//     it.value becomes a copy of the cursor's value.
+// land updates the iterator after a move of the cursor c, whose direction is in it.backwards. It
+// reports whether the iterator is on a pair of its range. If the value of that pair can't be read,
+// the iterator stops with the error.
 func (it *iterator) land(c *cursor) bool {
 	inside := c.valid()
 	if inside {

@@ -24,8 +24,8 @@ var cfPrefix = [...]byte{
 	engine.Raw: 'r', engine.RawLock: 's', engine.RawWrite: 't', engine.Meta: 'm',
 }
 
-// EncodeKey returns the key that badger stores for the argument key in the column family cf. The
-// result is a new slice: the byte cfPrefix[cf], followed by the bytes of key. Examples:
+// EncodeKey returns the key that badger stores for key in the column family cf, as a new slice. Its
+// first byte comes from [cfPrefix]:
 //
 //	EncodeKey(engine.Default, "cat") = "dcat"
 //	EncodeKey(engine.Lock, "cat")    = "lcat"
@@ -38,15 +38,9 @@ func EncodeKey(cf engine.CF, key []byte) []byte {
 // copy.
 func decodeKey(encoded []byte) []byte { return encoded[1:] }
 
-// EncodeRange translates the range [start, end) of the column family cf into a range of badger's
-// keys, [lower, upper). A range includes its first bound, and excludes its second bound. Both
-// results are new slices.
-//
-// [lower, upper) must contain EncodeKey(cf, k) for these keys k:
-//   - If end is not empty: each k with start <= k < end.
-//   - If end is empty: each k with start <= k. An empty end means "to the end of cf".
-//
-// [lower, upper) must contain no other key of cf, and no key of another column family. Example:
+// EncodeRange returns the range [lower, upper) of badger's keys that has exactly the keys [start,
+// end) of the column family cf. A range includes its first bound, and excludes its second. An empty
+// end means "to the end of cf". Both results are new slices.
 //
 //	EncodeRange(engine.Lock, "a", "c") = "la", "lc"
 func EncodeRange(cf engine.CF, start, end []byte) (lower, upper []byte) {

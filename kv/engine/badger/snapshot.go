@@ -24,14 +24,8 @@ type snapshot struct {
 	iters   map[*iterator]struct{} // the open ones
 }
 
-// Snapshot implements engine.Engine. It returns a new *snapshot of the engine e.
-//  1. Call e.gate.Enter. If the engine is closed, Enter returns engine.ErrClosed, and Snapshot
-//     returns that error.
-//  2. Begin a read-only transaction (e.beginRead).
-//  3. Return a *snapshot that has e, the new transaction, and an empty map of open iterators.
-//
-// e.gate counts the users of the engine, so that Engine.Close can wait for them. An open snapshot
-// is such a user.
+// Snapshot implements [engine.Engine]. The snapshot keeps the engine open until it is closed
+// itself. If the engine is closed already, the error is engine.ErrClosed.
 func (e *Engine) Snapshot() (engine.Snapshot, error) {
 	if err := e.gate.Enter(); err != nil {
 		return nil, err
@@ -39,16 +33,8 @@ func (e *Engine) Snapshot() (engine.Snapshot, error) {
 	return &snapshot{e: e, txn: e.beginRead(), iters: map[*iterator]struct{}{}}, nil
 }
 
-// Get implements engine.Snapshot. It returns the value of key in the column family cf. Read the
-// value with s.txn.get, which takes an encoded key. The argument key is not encoded.
-//
-// Other goroutines can call Get, Iterator and Close at the same time. The comment of the mutex s.mu
-// says what to lock.
-//
-// Errors:
-//   - engine.ErrUnknownCF if cf doesn't exist (checkCF);
-//   - engine.ErrClosed if s is closed (s.txn is nil);
-//   - the errors of s.txn.get, such as engine.ErrNotFound.
+// Get implements [engine.Snapshot]. It returns the value of key in the column family cf, which must
+// pass [checkCF].
 func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	if err := checkCF(cf); err != nil {
 		return nil, err
@@ -61,18 +47,8 @@ func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	return s.txn.get(EncodeKey(cf, key))
 }
 
-// Iterator implements engine.Snapshot. It returns a new *iterator over the range [opts.Lower,
-// opts.Upper) of the column family cf.
-//   - Set the iterator's fields s, cf, lower and upper. lower and upper are the encoded bounds of
-//     the range: see EncodeRange. The other fields keep their zero values.
-//   - Add the iterator to s.iters, so that Close can stop the iterator.
-//
-// Other goroutines can call Get, Iterator and Close at the same time. The comments of the mutexes
-// s.mu and s.itersMu say what to lock.
-//
-// Errors:
-//   - engine.ErrUnknownCF if cf doesn't exist (checkCF);
-//   - engine.ErrClosed if s is closed (s.txn is nil).
+// Iterator implements [engine.Snapshot]. It returns an unpositioned iterator over the range
+// [opts.Lower, opts.Upper) of the column family cf.
 func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterator, error) {
 	if err := checkCF(cf); err != nil {
 		return nil, err
@@ -90,16 +66,8 @@ func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Itera
 	return it, nil
 }
 
-// Close implements engine.Snapshot. It releases everything that the snapshot s holds.
-//
-// Other goroutines can call Get, Iterator and Close at the same time. The comment of the mutex s.mu
-// says what to lock.
-//
-// If s is closed already (s.txn is nil), Close returns engine.ErrClosed and changes nothing.
-// Otherwise do these steps, in this order:
-//  1. Stop each iterator in s.iters with the error engine.ErrClosed (iterator.stop).
-//  2. Discard s.txn, and set s.txn to nil.
-//  3. Call s.e.gate.Leave, so that the engine no longer counts s as a user.
+// Close implements [engine.Snapshot]. It releases everything that the snapshot holds, and its open
+// iterators fail with engine.ErrClosed. So does a second Close.
 func (s *snapshot) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

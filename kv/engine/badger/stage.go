@@ -11,16 +11,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// stageBatch adds the operations of the batch b to the transaction txn, in the order of b.Ops(). If
-// an operation fails, stageBatch stops and returns that error.
-//
-// You may assume that b is valid. The caller commits txn, or discards txn after an error.
-//
-// For each operation op, op.Kind says what to do in the column family op.CF:
-//   - engine.OpPut: encode op.Key (EncodeKey), and set the encoded key to op.Value with txn.put.
-//   - engine.OpDelete: encode op.Key, and remove the encoded key with txn.delete.
-//   - engine.OpDeleteRange: op.Key is the start of a range, and op.Value is its end. Don't encode
-//     them. Remove the keys of that range with stageRangeDelete.
+// stageBatch adds the operations of the valid batch b to txn, in the order of b.Ops(). It returns
+// the first error. The caller commits txn, or discards it after an error.
 func stageBatch(txn *transaction, b *engine.Batch) error {
 	for op := range b.Ops() {
 		var err error
@@ -39,17 +31,12 @@ func stageBatch(txn *transaction, b *engine.Batch) error {
 	return nil
 }
 
-// stageRangeDelete deletes a range of keys of the column family cf, in the transaction txn. The
-// arguments start and end are not encoded. The range has these keys k:
-//   - If end is empty: each k with start <= k.
-//   - If end is not empty: each k with start <= k < end. So the range is empty if start >= end.
+// stageRangeDelete deletes the keys [start, end) of the column family cf in txn, including keys
+// that txn itself has put. The bounds are as for [EncodeRange]. An inverted range is empty.
 //
-// Badger has no range delete. So find the keys with txn.forwardCursor, and delete each key. A key
-// that an earlier operation of txn has put into the range must be deleted, too.
-//
-// The size of one range delete has a limit. Each deleted key counts as len(encoded key) +
-// engine.OpOverhead bytes. As soon as the sum for this call exceeds engine.MaxBatchSize,
-// stageRangeDelete returns engine.ErrTooLarge.
+// Each deleted key counts as len(encoded key) + engine.OpOverhead bytes. As soon as the sum for
+// this call exceeds engine.MaxBatchSize, the error is engine.ErrTooLarge. Errors of txn are
+// returned.
 func stageRangeDelete(txn *transaction, cf engine.CF, start, end []byte) error {
 	lower, upper := EncodeRange(cf, start, end)
 	c := txn.forwardCursor()
