@@ -38,9 +38,9 @@ func EncodeKey(cf engine.CF, key []byte) []byte {
 // copy.
 func decodeKey(encoded []byte) []byte { return encoded[1:] }
 
-// EncodeRange returns the range [lower, upper) of badger's keys that has exactly the keys [start,
-// end) of the column family cf. A range includes its first bound, and excludes its second. An empty
-// end means "to the end of cf". Both results are new slices.
+// EncodeRange returns the range [lower, upper) of badger's keys that has exactly the keys of the
+// column family cf in [start, end). A range includes its first bound, and excludes its second. An
+// empty end means "to the end of cf". Both results are new slices.
 //
 //	EncodeRange(engine.Lock, "a", "c") = "la", "lc"
 func EncodeRange(cf engine.CF, start, end []byte) (lower, upper []byte) {

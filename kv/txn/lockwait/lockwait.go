@@ -53,7 +53,7 @@ type line struct {
 	free    bool   // the lock is released, and the first request was woken
 }
 
-// New returns an empty Queue.
+// New returns an empty Queue, in which no request waits and no key is reserved.
 func New() *Queue {
 	return &Queue{requests: map[uint64]Wait{}, keys: map[string]*line{}, transactions: map[uint64][]Wait{}}
 }
