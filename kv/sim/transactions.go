@@ -182,6 +182,7 @@ func (t *transactor) randomOps(ctx context.Context, core *percolator.Transaction
 	switch t.rnd.IntN(6) {
 	case 0:
 		t.c.cover("transaction locks keys")
+		record.Locking = true
 		slices.Sort(chosen) // so that no two transactions wait for each other
 		for _, i := range chosen {
 			if err := core.LockKeys(ctx, t.c.keyspace.txnKey(i)); err != nil {

@@ -54,15 +54,13 @@ func (g *graph) add(from, to int, l link) {
 
 // connectTime adds the moments and their rt links to the graph.
 func (c *checker) connectTime() {
-	// begins lists the committed transactions by the time of their start. commits lists them by the
-	// time of their end, but omits a transaction if that time is unknown.
+	// begins lists all transactions by the time of their start. commits lists the committed ones by
+	// the time of their end, but omits a transaction if that time is unknown.
 	var commits, begins []int
 	for i := range c.txns {
-		if c.committed[i] {
-			begins = append(begins, i)
-			if c.end(i) != math.MaxInt64 {
-				commits = append(commits, i)
-			}
+		begins = append(begins, i)
+		if c.end(i) != math.MaxInt64 {
+			commits = append(commits, i)
 		}
 	}
 	slices.SortStableFunc(commits, func(a, b int) int { return cmp.Compare(c.txns[a].End, c.txns[b].End) })

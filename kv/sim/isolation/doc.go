@@ -21,6 +21,8 @@
 // Real time counts because a transaction gets its start timestamp after it has begun, so its
 // snapshot must include every transaction that was committed before then.
 //
+// The reads of a transaction that doesn't commit count, too: see Transaction.Locking for the limit.
+//
 // # Invariants
 //
 //  1. An anomaly that isn't Allowed is a fault of the database, never of the check: missing

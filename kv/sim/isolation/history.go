@@ -15,6 +15,9 @@ type Transaction struct {
 	Begin, End int64  // when the client began it and when it knew the outcome, on one clock for all clients
 	Outcome    Outcome
 	Ops        []Op // in the order in which the client issued them
+	// Locking says that the transaction locks each key and reads its newest value, as SELECT FOR
+	// UPDATE does. Locks can expire, so these reads are one snapshot only if the transaction commits.
+	Locking bool
 }
 
 // Outcome is what the client knows about the end of its transaction.

@@ -104,6 +104,16 @@ func TestAnomaliesHaveTheirNames(t *testing.T) {
 		{"fractured read", `
 			T1 w(x)=1 w(y)=1
 			T2 r(x)=1 r(y)=none`},
+		{"fractured read", `
+			T1 w(x)=1 w(y)=1
+			T2 r(x)=none r(y)=1 w(x)=2 aborted`},
+		{"aborted read", `
+			T1 w(x)=1 aborted
+			T2 r(x)=1 unknown`},
+		{"stale read", `
+			T1 @1-2 w(x)=1
+			T2 @3-4 r(x)=none aborted
+			T3 @5-6 r(x)=1`},
 		{"read skew", `
 			T1 w(x)=1
 			T2 r(x)=1 w(y)=1
@@ -183,6 +193,16 @@ func TestUnknownOutcomeCountsAsCommittedIfItsWriteWasRead(t *testing.T) {
 		T2 r(x)=1 r(y)=none`))
 	require.Len(t, anomalies, 1)
 	assert.Equal(t, "fractured read", anomalies[0].Name)
+}
+
+func TestLockingReadsAreASnapshotOnlyIfTheyCommit(t *testing.T) {
+	history := script(t, `
+		T1 w(x)=1 w(y)=1
+		T2 r(x)=none r(y)=1`)
+	history[1].Locking = true
+	assert.Len(t, Check(history), 1)
+	history[1].Outcome = Aborted
+	assert.Empty(t, Check(history))
 }
 
 func TestAnomalyIsExplained(t *testing.T) {

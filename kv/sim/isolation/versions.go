@@ -25,7 +25,7 @@ type checker struct {
 type keyVersions struct {
 	list   bool          // the key is a list, and not a register
 	writes map[int]write // by value
-	reads  []read        // the reads of committed transactions, without their own writes
+	reads  []read        // the reads of all transactions, without their own writes
 }
 
 // write says which transaction has written a value.
@@ -38,7 +38,7 @@ type write struct {
 type read struct {
 	txn    int
 	values []int
-	writes bool // the transaction writes the key, too
+	writes bool // the transaction writes the key, too, and commits
 }
 
 // version returns the version that a read has seen.
@@ -78,31 +78,26 @@ func (c *checker) indexWrites() {
 	}
 }
 
-// collectReads collects the reads of committed transactions. A transaction with an unknown outcome
-// is committed if a committed transaction has read one of its writes.
+// collectReads collects the reads of all transactions. A program acts on what it reads before it
+// commits, so a transaction that never commits needs a snapshot, too. It counts as read-only.
 func (c *checker) collectReads() {
-	var queue []int // the committed transactions whose reads are not collected yet
 	for i, t := range c.txns {
-		if t.Outcome == Committed {
-			queue = append(queue, i)
-			c.committed[i] = true
-		}
-	}
-	for len(queue) > 0 {
-		i := queue[0]
-		queue = queue[1:]
+		c.committed[i] = c.committed[i] || t.Outcome == Committed
 		reads := c.readsOf(i)
 		for _, key := range slices.Sorted(maps.Keys(reads)) {
-			newlyCommitted := c.addRead(key, reads[key])
-			queue = append(queue, newlyCommitted...)
+			c.addRead(key, reads[key])
+		}
+	}
+	for _, k := range c.keys {
+		for i, r := range k.reads {
+			k.reads[i].writes = r.writes && c.committed[r.txn]
 		}
 	}
 }
 
-// addRead adds a read of a committed transaction, and reports values that the read must not have
-// seen. The read proves that the writers of its values are committed. addRead returns the writers
-// that were not known to be committed before.
-func (c *checker) addRead(key string, r read) (committed []int) {
+// addRead adds a read, and reports values that the read must not have seen. The read proves that
+// the writers of its values are committed.
+func (c *checker) addRead(key string, r read) {
 	k := c.keys[key]
 	k.reads = append(k.reads, r)
 	for _, value := range r.values {
@@ -113,9 +108,8 @@ func (c *checker) addRead(key string, r read) (committed []int) {
 		case c.txns[w.txn].Outcome == Aborted:
 			text := fmt.Sprintf("%s=%d was written by a transaction that was rolled back", key, value)
 			c.report("aborted read", text, w.txn, r.txn)
-		case !c.committed[w.txn]:
+		default:
 			c.committed[w.txn] = true
-			committed = append(committed, w.txn)
 		}
 	}
 
@@ -126,7 +120,6 @@ func (c *checker) addRead(key string, r read) (committed []int) {
 		text := fmt.Sprintf("%s=%d was overwritten by the transaction that wrote it", key, r.version())
 		c.report("intermediate read", text, w.txn, r.txn)
 	}
-	return committed
 }
 
 // readsOf returns a transaction's reads of other transactions' writes, by key. It keeps the first
@@ -207,7 +200,9 @@ func (c *checker) connect(key string, k *keyVersions) {
 			overwriter := k.writes[after].txn
 			c.graph.add(writer, overwriter, link{kind: ww, key: key, value: after})
 			for _, r := range readers[version] {
-				c.graph.add(r.txn, overwriter, link{kind: rw, key: key, value: after})
+				if c.committed[r.txn] || !c.txns[r.txn].Locking {
+					c.graph.add(r.txn, overwriter, link{kind: rw, key: key, value: after})
+				}
 			}
 		}
 	}

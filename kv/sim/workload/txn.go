@@ -44,7 +44,6 @@ type transaction struct {
 	*client.Txn
 	history *History
 	record  isolation.Transaction
-	locks   bool // it locks each key before it reads it
 }
 
 // newTransaction wraps txn. begin is the history's time before txn got its start timestamp.
@@ -105,7 +104,7 @@ func (c *Client) run(ctx context.Context, ops func(*transaction) error) error {
 func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
 	err := c.run(ctx, func(t *transaction) error {
 		t.Mode = client.CommitMode(c.Random.IntN(3)) // OnePhase, AsyncCommit or TwoPhase
-		t.locks = c.Random.IntN(4) == 0
+		t.record.Locking = c.Random.IntN(4) == 0
 		keys := txnKeys(c.generation())
 		for range 1 + c.Random.IntN(4) {
 			var err error
@@ -118,7 +117,7 @@ func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
 				return err
 			}
 		}
-		if t.locks { // hold the locks longer, so that other clients' prewrites meet them and wait
+		if t.record.Locking { // hold the locks longer, so that other clients' prewrites meet them and wait
 			delay += time.Duration(c.Random.IntN(50)) * time.Millisecond
 		}
 		time.Sleep(delay)
@@ -160,7 +159,7 @@ func (c *Client) dieOnce(ctx context.Context, after client.CommitPhase) error {
 		return err
 	}
 	defer t.Rollback()
-	t.locks = c.Random.IntN(2) == 0
+	t.record.Locking = c.Random.IntN(2) == 0
 	keys := txnKeys(c.generation())
 	for err == nil && len(t.record.Ops) < 4 { // an append is two operations: a read and a write
 		err = t.write(ctx, keys[c.Random.IntN(Keys)])
@@ -191,7 +190,7 @@ func (c *Client) ReadOld(ctx context.Context, interval time.Duration) error {
 		_ = c.count("old reads", err)
 		time.Sleep(interval)
 	}
-	t.end(isolation.Committed) // only the reads of committed transactions are checked
+	t.end(isolation.Aborted)
 	return nil
 }
 
@@ -200,23 +199,23 @@ func (c *Client) readSome(ctx context.Context, t *transaction, keys []string) er
 	first := c.Random.IntN(Keys)
 	count := 1 + c.Random.IntN(3)
 	keys = keys[first:min(Keys, first+count)]
-	if !t.locks && c.Random.IntN(3) == 0 {
+	if !t.record.Locking && c.Random.IntN(3) == 0 {
 		reverse := c.Random.IntN(2) == 0
 		return t.scan(ctx, keys, reverse)
 	}
 	return t.batchGet(ctx, keys)
 }
 
-// batchGet reads keys, and records the reads. If t.locks is set, it locks the keys first. The
-// transaction then sees their newest values instead of its snapshot. That still counts as snapshot
-// isolation: the transaction locks every key that it reads, so the values are a snapshot at the
-// time of its commit.
+// batchGet reads keys, and records the reads. A Locking transaction locks the keys first, and then
+// sees their newest values instead of its snapshot. That still counts as snapshot isolation: the
+// transaction locks every key that it reads, so the values are a snapshot at the time of its
+// commit.
 func (t *transaction) batchGet(ctx context.Context, keys []string) error {
 	var asBytes [][]byte
 	for _, key := range keys {
 		asBytes = append(asBytes, []byte(key))
 	}
-	if t.locks {
+	if t.record.Locking {
 		if err := t.LockKeys(ctx, asBytes...); err != nil {
 			return err
 		}
