@@ -217,11 +217,11 @@ stress/transactions: ## simulate transactions with faults and garbage collection
 stress/nodes: ## run whole nodes and clients with faults, in virtual time | RUNS=1000 SEED=1
 	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^TestWholeNodes$$' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
 
-stress/waits: ## contend for keys without faults: no wait may time out | RUNS=300 SEED=1
-	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^Test(NothingStalls|BankInEachMix)' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
+stress/waits: ## contend for keys, without faults and with stalled clients | RUNS=300 SEED=1
+	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^Test(NothingStalls|BankInEachMix|StalledClients)' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
 
 stress/health: ## cause each problem, follow its remedy, and see the cluster heal
-	$(GO) test -count=1 -cpu 1 -v -run "^($$(grep -oh '^func Test\w*' kv/node/health_test.go kv/node/remedies_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/node
+	$(GO) test -count=1 -cpu 1 -v -run "^($$(grep -oh '^func Test\w*' kv/node/health_test.go kv/node/disk_space_test.go kv/node/remedies_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/node
 	$(GO) test -count=1 -parallel 8 -v -run "^($$(grep -o '^func Test\w*' kv/health_test.go | cut -c6- | paste -sd'|' -))$$" ./kv
 	$(GO) test -count=1 -v -run '^Test(ViewOfHealth|ClientFollowsSchedulers|CertificatesAreRenewed)' ./scheduler/node ./kv
 

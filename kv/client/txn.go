@@ -73,7 +73,8 @@ type RunOptions struct {
 	// Pessimistic makes the transaction wait for others instead of conflicting with them, which
 	// suits keys that many clients write. Get and BatchGet call LockKeys first, as SQL's SELECT FOR
 	// UPDATE does, and Commit locks the keys that were only written. Scan, Iterate and GetCommitted
-	// lock nothing; after them, keys that were only written can still conflict.
+	// lock nothing; after them, keys that were only written can still conflict. Locking reads are
+	// no snapshot: see LockKeys.
 	Pessimistic bool
 	// Attempts is how often RunWith calls its function at most. With 0, it tries until the context
 	// ends. If the last attempt has a conflict, RunWith returns that conflict.
@@ -86,7 +87,8 @@ type RunOptions struct {
 // the errors of the transaction, so that Run can begin again.
 //
 // A transaction that keeps losing conflicts doesn't starve. After three conflicts, Run locks the
-// keys that f has written before it calls f again. The snapshot is taken after these locks.
+// keys that f has written before it calls f again. The snapshot is taken after these locks. Every
+// call of f reads one snapshot, also if that attempt never commits.
 func (c *Client) Run(ctx context.Context, f func(*Txn) error) error {
 	return c.RunWith(ctx, RunOptions{}, f)
 }
@@ -148,8 +150,10 @@ func (t *Txn) lockFirst(ctx context.Context, keys [][]byte) (err error) {
 	if err := t.LockKeys(ctx, keys...); err != nil {
 		return err
 	}
-	t.readTS, err = t.stores.Timestamp(ctx)
-	return err
+	if t.readTS, err = t.stores.Timestamp(ctx); err != nil {
+		return err
+	}
+	return t.core.CheckLockedValues(ctx, t.readTS)
 }
 
 // reader returns a view for one read: the transaction's own writes over the snapshot at readTS.
@@ -233,6 +237,9 @@ func (t *Txn) LockAtCommit(keys ...[]byte) error { return t.core.LockAtCommit(ke
 // LockKeys locks keys until the transaction ends. It waits for other transactions that have locked
 // any of them. Then the transaction sees the newest values of these keys, and they can't cause a
 // conflict. After an error, roll the transaction back.
+//
+// The locks of a client that stalls for seconds expire, and others may then change the keys. So
+// only a successful Commit proves that the values of locked keys have existed together.
 //
 // One call locks its keys in their sort order. A transaction that locks only in that order never
 // gets ErrDeadlock: in a deadlock, another transaction gives way.

@@ -92,8 +92,8 @@ type Prewritten struct {
 	// Unanswered says that a request got no response and was sent again. The first copy may still
 	// arrive.
 	Unanswered bool
-	// UnansweredKeys are the keys of those requests, if the cluster can tell them.
-	UnansweredKeys [][]byte
+	// UnansweredKeys has the keys of each such request, if the cluster can tell them.
+	UnansweredKeys [][][]byte
 }
 
 // Part is the part of a prewrite that one store has executed atomically. Locked has the locks of

@@ -95,8 +95,8 @@ func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, e
 	t.end.Cluster = watched
 	if err := t.end.run(ctx); err != nil {
 		keys := t.end.keys()
-		if t.end.outcome == unknown && !watched.mayHaveCommitted(keys) {
-			// Some key was certainly never prewritten, so the outcome is known after all.
+		if t.end.outcome == unknown && !watched.mayHaveCommitted(keys, t.end.async) {
+			// No request can commit the transaction, so the outcome is known after all.
 			t.end.outcome = rolledBack
 			t.end.rest = keys
 			err = withoutDoubt(err)

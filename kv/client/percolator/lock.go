@@ -122,9 +122,28 @@ func (t *Transaction) Keys() (keys [][]byte) {
 // AsOf returns a view for one read: the transaction's changes over the snapshot at ts, which may be
 // later than the start timestamp. A transaction that begins with LockKeys needs a later snapshot.
 // It sees the newest values of the locked keys, and only a snapshot that is taken after the locks
-// is consistent with these values.
+// can be consistent with these values: see CheckLockedValues.
 func (t *Transaction) AsOf(ts uint64) *Transaction {
 	return &Transaction{Snapshot: Snapshot{t.Cluster, ts}, changes: t.changes, failed: t.failed}
+}
+
+// CheckLockedValues returns a WriteConflictError unless the snapshot at ts has the values that
+// LockKeys has read. They differ if a lock has expired, and another transaction has written the
+// key. This transaction must not have written anything yet. Other errors come from BatchGet.
+func (t *Transaction) CheckLockedValues(ctx context.Context, ts uint64) error {
+	keys := t.Keys()
+	snapshot := Snapshot{Cluster: t.Cluster, TS: ts}
+	values, err := snapshot.BatchGet(ctx, keys)
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		value, found := values[string(key)]
+		if c := t.changes[string(key)]; found != c.Found || !bytes.Equal(value, c.Value) {
+			return &txn.WriteConflictError{StartTS: t.TS, Key: key, Reason: txn.PessimisticRetry}
+		}
+	}
+	return nil
 }
 
 // choosePrimary returns the transaction's primary. If there is none yet, key becomes the primary.

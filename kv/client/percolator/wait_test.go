@@ -5,6 +5,8 @@ package percolator
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -19,7 +21,7 @@ import (
 type stubCluster struct {
 	Cluster
 	secondaries txn.SecondaryStatus // the result of CheckSecondaryLocks
-	unanswered  [][]byte            // the keys whose prewrites get no response
+	unanswered  [][][]byte          // the keys whose prewrites get no response
 }
 
 func (stubCluster) Timestamp(context.Context) (uint64, error) { return 1, nil }
@@ -78,22 +80,37 @@ func (c stubCluster) Prewrite(context.Context, txn.PrewriteRequest) (Prewritten,
 }
 
 func TestFailedCommitIsUndeterminedOnlyIfItMayHaveCommitted(t *testing.T) {
-	a, b := []byte("a"), []byte("b")
-	// commit tries an async commit of a and b, in which the given keys get no response.
-	commit := func(unanswered ...[]byte) (*Transaction, error) {
-		core, err := Begin(t.Context(), stubCluster{unanswered: unanswered})
-		require.NoError(t, err)
-		require.NoError(t, core.Set(a, nil))
-		require.NoError(t, core.Set(b, nil))
-		_, err = core.Commit(t.Context(), AsyncCommit)
-		require.ErrorIs(t, err, context.DeadlineExceeded)
-		return core, err
+	var many [][]byte
+	for i := range maxAsyncKeys + 1 {
+		many = append(many, fmt.Append(nil, i))
 	}
-	_, err := commit(a, b)
-	assert.ErrorIs(t, err, ErrUndetermined)
-	core, err := commit(a)
-	assert.NotErrorIs(t, err, ErrUndetermined, "no store has locked b")
-	assert.True(t, core.Unfinished(), "a is to be rolled back")
+	few := many[:2]
+	for _, test := range []struct {
+		name         string
+		mode         Mode
+		keys         [][]byte
+		unanswered   [][][]byte // by request
+		undetermined bool
+	}{
+		{"async, all keys", AsyncCommit, few, [][][]byte{few[:1], few[1:]}, true},
+		{"async, one key is not locked", AsyncCommit, few, [][][]byte{few[:1]}, false},
+		{"one phase falls back to async", OnePhase, few, [][][]byte{few[:1], few[1:]}, true},
+		{"one phase", OnePhase, many, [][][]byte{many}, true},
+		{"one phase, and then a split", OnePhase, many, [][][]byte{many, many[:1], many[1:]}, true},
+		{"one phase falls back to two", OnePhase, many, [][][]byte{many[:1], many[1:]}, false},
+		{"async falls back to two phases", AsyncCommit, many, [][][]byte{many}, false},
+		{"two phases", TwoPhase, few, [][][]byte{few}, false},
+	} {
+		core, err := Begin(t.Context(), stubCluster{unanswered: test.unanswered})
+		require.NoError(t, err)
+		for _, key := range test.keys {
+			require.NoError(t, core.Set(key, nil))
+		}
+		_, err = core.Commit(t.Context(), test.mode)
+		require.ErrorIs(t, err, context.DeadlineExceeded, test.name)
+		assert.Equal(t, test.undetermined, errors.Is(err, ErrUndetermined), test.name)
+		assert.Equal(t, !test.undetermined, core.Unfinished(), "%s: there are locks to roll back", test.name)
+	}
 }
 
 func TestLockedValuesCountTowardsTheSizeLimit(t *testing.T) {
