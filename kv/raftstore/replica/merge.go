@@ -419,7 +419,7 @@ func (r *Replica) waitsForSource(e *raft.Entry) bool {
 	}
 
 	source := r.cfg.Peer(c.Source)
-	if source != nil && source.hasLogBefore(c.Index) && source.readyToMerge(c.Index) {
+	if source != nil && source.hasLogBefore(c.Index, c.Term) && source.readyToMerge(c.Index) {
 		return false
 	}
 	r.merge.awaited = c.Source

@@ -71,12 +71,17 @@ func (r *Replica) checkHeartbeat(m *raft.Message) error {
 	if m.Type != raft.MsgHeartbeat || m.Term < r.node.Term() || m.LogTerm == 0 {
 		return nil // m is no heartbeat, comes from an old leader, or names no entry
 	}
-	term, err := r.node.TermOf(m.Index)
+	return r.checkAcknowledged(m.Index, m.LogTerm)
+}
+
+// checkAcknowledged returns an error if the log lacks an entry that this peer has acknowledged.
+func (r *Replica) checkAcknowledged(index, leaderTerm uint64) error {
+	term, err := r.node.TermOf(index)
 	switch {
 	case errors.Is(err, raft.ErrUnavailable):
-		return fmt.Errorf("it has acknowledged entry %d, but its log ends at %d", m.Index, r.node.LastIndex())
-	case err == nil && term != m.LogTerm:
-		return fmt.Errorf("its entry %d has term %d, but the leader's has term %d", m.Index, term, m.LogTerm)
+		return fmt.Errorf("it has acknowledged entry %d, but its log ends at %d", index, r.node.LastIndex())
+	case err == nil && term != leaderTerm:
+		return fmt.Errorf("its entry %d has term %d, but the leader's has term %d", index, term, leaderTerm)
 	}
 	return nil
 }
@@ -97,13 +102,14 @@ func (r *Replica) retire(heartbeat raft.Message, contradiction error) error {
 func (r *Replica) Retired() bool { return r.retired != nil }
 
 // hasLogBefore reports whether this peer, the source of a merge, may be trusted with the entries
-// before its PrepareMerge at index. The peer has acknowledged all these entries, because a merge is
-// proposed only then. If the log lacks any of them, hasLogBefore retires the peer. No heartbeat
-// would reveal the loss, because the source's leader is gone.
-func (r *Replica) hasLogBefore(index uint64) bool {
-	last := r.node.LastIndex()
-	if r.Initialized() && last+1 < index && r.retired == nil {
-		r.retired = fmt.Errorf("it has acknowledged entry %d before a merge, but its log ends at %d", index-1, last)
+// before its PrepareMerge, which has this index and term. The peer has acknowledged all these
+// entries, because a merge is proposed only then. If the log lacks any of them, hasLogBefore
+// retires the peer. No heartbeat would reveal the loss, because the source's leader is gone.
+func (r *Replica) hasLogBefore(index, term uint64) bool {
+	compacted := index-1 <= r.compact.truncated.Index
+	if r.Initialized() && r.retired == nil && !compacted {
+		// A leader begins its term with an empty entry, so the previous entry has the same term.
+		r.retired = r.checkAcknowledged(index-1, term)
 	}
 	return r.retired == nil
 }

@@ -161,3 +161,26 @@ func TestTargetGetsASnapshotIfItsSourceHasLostAWrite(t *testing.T) {
 	c.Tick(100)
 	assert.Equal(t, "lost", s3.Get("a"))
 }
+
+// The write that store 1 forgets had replaced a tail of the same length, and the region is merged
+// before a heartbeat arrives.
+func TestMergeDoesNotCommitTheStaleTailOfAForgetfulSource(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Regions: 2})
+	s1, s2 := c.Elect(1), c.Store(2)
+	c.Isolate(s1)
+	s1.Put("a", "never committed")
+	s1.Put("a", "never committed")
+	c.Run()
+	c.ElectBehind(s1, s2)
+	s2.MustPut("a", "committed")
+	forget := rememberLog(t, s1, 1)
+	c.Heal()
+	c.Tick(5) // one write replaces the tail of store 1
+	require.Equal(t, "committed", s1.Get("a"))
+
+	forget()
+	c.MustSucceed(s2.Merge(1, 2))
+	s1.Start()
+	c.Tick(300)
+	assert.Equal(t, "committed", s1.Get("a"))
+}

@@ -115,18 +115,15 @@ func TestRemovedPeerTakesOverNothing(t *testing.T) {
 	mergesOtherwise(t)
 }
 
-// The source has the entries 6 to 8 on this store, but knows only that the log is committed up to 5
-// or 6, and its leader is gone. The CommitMerge names a PrepareMerge at index 8 with term 8. A
-// leader proposes PrepareMerge only if all peers have its whole log. So this store's entries 6 and
-// 7 are the committed ones, and the store must apply them. It must not apply its own entry 8 of
-// term 7, which a later leader has replaced by the PrepareMerge.
+// The source has the entries 6 and 7 on this store, but knows only that the log is committed up to
+// 5 or 6, and its leader is gone. The CommitMerge names a PrepareMerge at index 8, which this store
+// never gets. A leader proposes PrepareMerge only if all peers have its whole log. So this store's
+// entries 6 and 7 are the committed ones, and the store must apply them.
 func TestSourceCatchesUpWithoutLeader(t *testing.T) {
 	for _, knownCommit := range []uint64{5, 6} {
 		_, s := newFollower(t, complete, 2)
-		replicate(s, 1, knownCommit, put(first, "a", "6"), put(first, "aa", "7"), put(first, "a", "replaced"))
-		merge := takeOver(8)
-		merge.Term = 8
-		commit(s, 2, merge)
+		replicate(s, 1, knownCommit, put(first, "a", "6"), put(first, "aa", "7"))
+		commit(s, 2, takeOver(8))
 		mustHave(s, `2 ["", end)`)
 		mustHold(s, "a=6 aa=7")
 	}
