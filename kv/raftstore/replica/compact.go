@@ -30,6 +30,7 @@ type compaction struct {
 	durable   uint64           // entries up to here are applied and durable in the data store
 	bytes     uint64           // estimated size of the entries after target
 	requested uint64           // the store wants target to reach this index, to limit all its logs together
+	abandoned uint64           // the log waits for no member that lacks this entry: see ForceCompaction
 
 	term     uint64 // the last term in which this peer led and ticked
 	floor    uint64 // the value of target at the peer's first tick in that term
@@ -64,10 +65,21 @@ func (c *compaction) enterTerm(term uint64) {
 // see compactionIndex.
 func (r *Replica) RequestCompaction() { r.compact.requested = r.applied.Index }
 
-// CompactableBytes returns the estimated size of the log after target. It is 0 if RequestCompaction
-// would not help: this peer doesn't lead, or the last request is still pending.
+// CompactionPending reports whether the log has not been compacted as far as RequestCompaction has
+// asked. If that lasts, a member needs the entries.
+func (r *Replica) CompactionPending() bool { return r.compact.target < r.compact.requested }
+
+// ForceCompaction is RequestCompaction, but gives up on the members that lack half of the applied
+// entries in the log, or more. They will get a snapshot.
+func (r *Replica) ForceCompaction() {
+	r.RequestCompaction()
+	r.compact.abandoned = (r.compact.target + r.applied.Index + 1) / 2
+}
+
+// CompactableBytes returns the estimated size of the log after target, or 0 if this peer doesn't
+// lead.
 func (r *Replica) CompactableBytes() uint64 {
-	if !r.node.IsLeader() || r.compact.target < r.compact.requested {
+	if !r.node.IsLeader() {
 		return 0
 	}
 	return r.compact.bytes
@@ -216,7 +228,12 @@ func (r *Replica) compactionIndex() uint64 {
 // lagsTooFar reports whether a member that lacks this many entries at the end of the log is too far
 // behind to wait for: it lacks more than MaxLagEntries, or more than MaxLagBytes. Each entry counts
 // with the average size of the entries after target. There may be no entries after target.
+//
+// A member also lags too far if the store needs the space ([Replica.ForceCompaction]).
 func (r *Replica) lagsTooFar(entries uint64) bool {
+	if r.compact.abandoned+entries > r.node.LastIndex() {
+		return true
+	}
 	after := max(1, r.node.LastIndex()-r.compact.target)
 	lagBytes := float64(r.compact.bytes) * float64(entries) / float64(after)
 	return entries > r.cfg.Limits.MaxLagEntries || lagBytes > float64(r.cfg.Limits.MaxLagBytes)

@@ -66,7 +66,7 @@ type Limits struct {
 	StoreCompactBytes uint64
 
 	// MaxLagEntries and MaxLagBytes bound how far a follower may lag before compaction ignores it.
-	// It gets a snapshot then.
+	// It gets a snapshot then. StoreCompactBytes can end the wait earlier.
 	// Defaults: four times CompactEntries and CompactBytes.
 	MaxLagEntries, MaxLagBytes uint64
 

@@ -15,6 +15,9 @@ const logChecks = 8
 //
 // It skips logs of less than half the average size: their compaction frees little, and would wake
 // regions that hibernate.
+//
+// A requested compaction waits for lagging members, which saves them a snapshot. But the limit
+// must hold while a store is down. So the logs that wait may take only half of the limit.
 func (s *Store) limitLogs(written int) {
 	limit := s.shared.Limits.StoreCompactBytes
 	s.written += uint64(written)
@@ -22,11 +25,14 @@ func (s *Store) limitLogs(written int) {
 		return
 	}
 	s.written = 0
-	var total, logs uint64
+	var total, waiting, logs uint64
 	for _, p := range s.peers {
 		if bytes := p.CompactableBytes(); bytes > 0 {
 			total += bytes
 			logs++
+			if p.CompactionPending() {
+				waiting += bytes
+			}
 		}
 	}
 	if total <= limit {
@@ -34,9 +40,14 @@ func (s *Store) limitLogs(written int) {
 	}
 	average := total / logs
 	for _, p := range s.peers {
-		if p.CompactableBytes() > average/2 {
+		switch {
+		case p.CompactableBytes() <= average/2:
+		case !p.CompactionPending():
 			s.wake(p)
 			p.RequestCompaction()
+		case waiting > limit/2:
+			s.wake(p)
+			p.ForceCompaction()
 		}
 	}
 }

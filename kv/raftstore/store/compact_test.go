@@ -10,8 +10,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/raft"
 )
 
 const (
@@ -86,20 +88,49 @@ func TestStoreLimitWakesOnlyRegionsWithLargeLogs(t *testing.T) {
 	assert.Zero(t, leader.Core.Stats().AwakePeers, "both hibernate again")
 }
 
-// The store's limit must not delete entries that a follower still needs. Otherwise a store that is
-// down for a minute would need a snapshot of every region.
-func TestStoreLimitKeepsEntriesThatFollowerLacks(t *testing.T) {
+// Store 3 misses writes of a quarter of the limit in region 1. The other regions then exceed the
+// limit several times. Their compactions are enough, so store 3 needs no snapshot.
+func TestStoreLimitKeepsFewEntriesThatFollowerLacks(t *testing.T) {
 	c, leader := limitedCluster(t)
-	late := c.Store(3)
-	c.Isolate(late)
-	for id := range uint64(limitedRegions) {
-		writeKiB(leader, id+1, 30)
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.RegionID == 1 && m.To.StoreID == 3 && m.Raft.Type == raft.MsgApp {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	writeKiB(leader, 1, storeLogKiB/4)
+	for range storeLogKiB {
+		writeKiB(leader, 2, 4)
 		c.Tick(1)
 	}
 	c.Heal()
 	c.Tick(20)
 	assert.Zero(t, leader.Core.Stats().SnapshotsSent)
-	assert.Equal(t, leader.Pairs(), late.Pairs())
-	assert.LessOrEqual(t, logKiB(leader, 1, limitedRegions), toleratedKiB,
-		"KiB in the logs after store 3 has caught up")
+	assert.Equal(t, leader.Pairs(), c.Store(3).Pairs())
+}
+
+func TestStoreLimitHoldsWhileAFollowerGetsNoEntries(t *testing.T) {
+	for _, answers := range []bool{false, true} {
+		t.Run(fmt.Sprint("it answers heartbeats: ", answers), func(t *testing.T) {
+			c, leader := limitedCluster(t)
+			c.Network = func(m *replica.Message) storetest.Delivery {
+				if m.To.StoreID != 3 || answers && m.Raft.Type == raft.MsgHeartbeat {
+					return storetest.Deliver
+				}
+				return storetest.Drop
+			}
+			for range 50 {
+				for id := range uint64(limitedRegions) {
+					writeKiB(leader, id+1, 1)
+				}
+				c.Tick(3)
+				for _, s := range c.Stores {
+					require.LessOrEqual(t, logKiB(s, 1, limitedRegions), toleratedKiB, "KiB on store %d", s.ID)
+				}
+			}
+			c.Heal()
+			c.Tick(300)
+			assert.Equal(t, leader.Pairs(), c.Store(3).Pairs())
+		})
+	}
 }
