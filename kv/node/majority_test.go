@@ -89,7 +89,13 @@ func TestForgetfulFollowerIsNamedAndReplaced(t *testing.T) {
 //
 // A recovery stops all survivors, and then resumes each with the plan. The test runs three times:
 // the first recovery is interrupted before it resumes a store, or after one store, or not at all.
-func TestRecoveryDoesNotDeleteTheLastCopy(t *testing.T) {
+func TestRecoveryDoesNotDeleteTheLastCopy(t *testing.T) { loseChosenStore(t, 0) }
+
+// The same, but the administrator runs the command again, as its error says, and then once more.
+func TestRepeatedRecoveryKeepsTheSpares(t *testing.T) { loseChosenStore(t, 2) }
+
+// loseChosenStore runs a recovery, repeats it, and then loses the store that it has chosen.
+func loseChosenStore(t *testing.T, repetitions int) {
 	skipIfShort(t)
 	for resumed := range 3 {
 		inScene(t, 5, Config{}, balance.Options{Replicas: 5}, func(s *scene) {
@@ -117,6 +123,10 @@ func TestRecoveryDoesNotDeleteTheLastCopy(t *testing.T) {
 				return network.RoundTrip(req)
 			})
 			_ = r.RemoveFailedStores(ctx, failed)
+			r.Transport = network
+			for range repetitions {
+				require.NoError(s.t, r.RemoveFailedStores(s.ctx, failed))
+			}
 			time.Sleep(time.Minute)
 
 			// The printed plan names the chosen store.
@@ -126,8 +136,7 @@ func TestRecoveryDoesNotDeleteTheLastCopy(t *testing.T) {
 			chosen := s.machines[slices.IndexFunc(s.machines, isChosen)]
 			chosen.takeDown(forGood, (*process).kill)
 
-			// The second recovery.
-			r.Transport = network
+			// The last recovery.
 			require.NoError(s.t, r.RemoveFailedStores(s.ctx, append(failed, chosen.id())))
 			_, found, err := kv.Raw().Get(s.ctx, []byte("k"))
 			require.NoError(s.t, err)

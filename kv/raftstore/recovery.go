@@ -117,7 +117,7 @@ func ownRegions(plan recovery.Plan, storeID uint64) (own []ownRegion) {
 			NewRegion:  s.NewRegion,
 			version:    s.Version,
 			start:      s.Last,
-			spareUntil: plan.Version,
+			spareUntil: s.Until,
 		})
 	}
 	own = slices.DeleteFunc(own, func(r ownRegion) bool { return r.StoreID != storeID })

@@ -39,12 +39,15 @@ type Plan struct {
 // Spare is another copy of the keys of a new region. A new region has one replica, whose store may
 // fail, too. So the other stores keep their copies until the region has its replicas again. A spare
 // serves nothing, and only a later recovery uses it.
+//
+// A region that stays may be the new region of an earlier plan, so its older copies are spares, too.
 type Spare struct {
 	NewRegion
 	// Version and Last are taken from the old replica. So a later recovery can still tell how new
 	// this copy is, compared with other copies.
 	Version uint64
 	Last    raftlog.Position
+	Until   uint64 // the version of the region that serves the keys
 }
 
 // NewRegion is a region that the recovery creates, with one replica.
@@ -87,6 +90,7 @@ func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
 		canGoOn := isWholeRegion && intact(byRegion[best.Region.ID])
 		if canGoOn && !superseded(&best.Region, known) {
 			plan.Keep = append(plan.Keep, best.Region.ID)
+			plan.Spares = append(plan.Spares, spares(p, replicas, best.Region.Epoch.Version)...)
 			continue
 		}
 
@@ -96,7 +100,7 @@ func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
 			From:    best.Region.ID,
 			Behind:  isBehind(p, known),
 		})
-		plan.Spares = append(plan.Spares, spares(p, replicas)...)
+		plan.Spares = append(plan.Spares, spares(p, replicas, plan.Version)...)
 	}
 	return plan
 }
@@ -121,15 +125,16 @@ func superseded(r *region.Region, known []region.Region) bool {
 	})
 }
 
-// spares returns the copies of a piece other than the best one, in the order of their stores.
-func spares(p piece, replicas []Replica) (found []Spare) {
+// spares returns the copies of a piece other than the best one, in the order of their stores. It
+// leaves out the replicas of the region that will serve the piece, which has the version until.
+func spares(p piece, replicas []Replica, until uint64) (found []Spare) {
 	for i := range replicas {
 		r := &replicas[i]
-		if r == p.best || !r.Region.Range.Overlaps(p.keys) {
+		if r == p.best || r.Region.Epoch.Version == until || !r.Region.Range.Overlaps(p.keys) {
 			continue
 		}
 		copied := NewRegion{Range: r.Region.Range.Intersect(p.keys), StoreID: r.Peer.StoreID, From: r.Region.ID}
-		found = append(found, Spare{NewRegion: copied, Version: r.Region.Epoch.Version, Last: r.Last})
+		found = append(found, Spare{NewRegion: copied, Version: r.Region.Epoch.Version, Last: r.Last, Until: until})
 	}
 	slices.SortFunc(found, func(a, b Spare) int {
 		return cmp.Or(cmp.Compare(a.StoreID, b.StoreID), bytes.Compare(a.Range.Start, b.Range.Start))

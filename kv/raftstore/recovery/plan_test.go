@@ -156,6 +156,15 @@ func checkKey(t *testing.T, plan recovery.Plan, replicas []recovery.Replica, see
 	})
 	require.Equal(t, len(copies) > 0, chosen >= 0, "seed %d, key %d has a copy", seed, k)
 
+	// Each copy serves the key, or becomes a spare.
+	for _, r := range copies {
+		serves := r.Peer == copies[chosen].Peer || slices.Contains(kept, r.Region.ID)
+		isSpare := slices.ContainsFunc(plan.Spares, func(s recovery.Spare) bool {
+			return s.StoreID == r.Peer.StoreID && s.Range.Contains(key)
+		})
+		require.NotEqual(t, serves, isSpare, "seed %d, key %d on store %d", seed, k, r.Peer.StoreID)
+	}
+
 	// No other copy is newer than the chosen copy.
 	for _, other := range copies {
 		best := copies[chosen]
