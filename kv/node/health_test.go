@@ -16,6 +16,7 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -631,4 +632,52 @@ func (s *scene) checkSizes(limit uint64) error {
 		return fmt.Errorf("the regions and the engines have %v bytes, want at most %d", sizes, limit)
 	}
 	return nil
+}
+
+// reelectedMember is a member whose leadership the test can end. It is elected again immediately.
+type reelectedMember struct {
+	*scheduler.Memory
+	lost chan struct{}
+}
+
+func (m reelectedMember) Campaign(ctx context.Context) (scheduler.Leadership, error) {
+	return m, ctx.Err()
+}
+
+func (m reelectedMember) Done() <-chan struct{} { return m.lost }
+
+// The process with --recover-cluster is elected again during its recovery, and long after it.
+func TestRecoveryOfTheSchedulerHappensOnce(t *testing.T) {
+	log := inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.loseSchedulerRecords()
+		member := reelectedMember{s.schedulerOptions.Member.(*scheduler.Memory), make(chan struct{})}
+		s.schedulerOptions.Member = member
+		s.startScheduler()
+		for range 2 {
+			member.lost <- struct{}{}
+			time.Sleep(noticeLimit)
+			s.awaitHealth()
+		}
+	})
+	assert.Equal(t, 1, strings.Count(log, "the recovery has ended"))
+}
+
+// The scheduler starts from an old copy of its records, without --recover-cluster.
+func TestSchedulerFromAnOldCopySkipsTheIDsInUse(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		records, err := s.schedulerOptions.Member.Load(s.ctx, "")
+		require.NoError(s.t, err)
+		old := scheduler.NewMemory("http://" + schedulerAddr)
+		require.NoError(s.t, old.Save(records))
+		s.restartScheduler(nil)
+		s.awaitHealth()
+		s.splitAt("m")
+
+		s.schedulerOptions.Member = old
+		s.restartScheduler(nil)
+		time.Sleep(noticeLimit)
+		id, err := s.kv.Scheduler().AllocID(s.ctx)
+		require.NoError(s.t, err)
+		assert.Greater(s.t, id, highestID(s.leader.store().Views()))
+	})
 }

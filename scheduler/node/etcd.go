@@ -44,8 +44,8 @@ const (
 		"runs: see doc/recovery.md"
 )
 
-var errStopped = errors.New("etcd has stopped: its disk has failed, or the other schedulers have replaced this one; " +
-	"to join them again, start with an empty --data-dir")
+var errStopped = errors.New("etcd has stopped: this scheduler was removed from its group, or its disk has failed; " +
+	"to join the group again, start with an empty --data-dir")
 
 // init makes the files of etcd's write-ahead log smaller. With etcd's default, even a new directory
 // takes 64 MB, although a scheduler writes little.

@@ -112,12 +112,25 @@ func recoveryAdvice(etcd *etcdserver.EtcdServer) string {
 
 // localMeta returns this member's copy of the cluster's record, or the zero Meta if there is none.
 // It needs no majority, because a Serializable read uses only the local data.
-func localMeta(etcd *etcdserver.EtcdServer) (meta cluster.Meta) {
-	req := &etcdserverpb.RangeRequest{Key: []byte(recordPrefix + server.RecordCluster), Serializable: true}
-	if res, err := etcd.Range(context.Background(), req); err == nil && len(res.Kvs) > 0 {
-		_ = json.Unmarshal(res.Kvs[0].Value, &meta) // if the record is damaged, the leader reports that
+//
+// etcd stops by itself when it learns that this member was removed, and a read of its closed
+// database would panic. GoAttach runs the read only if etcd is not stopping, and delays the stop.
+func localMeta(etcd *etcdserver.EtcdServer) cluster.Meta {
+	found := make(chan cluster.Meta, 1)
+	etcd.GoAttach(func() {
+		var meta cluster.Meta
+		req := &etcdserverpb.RangeRequest{Key: []byte(recordPrefix + server.RecordCluster), Serializable: true}
+		if res, err := etcd.Range(context.Background(), req); err == nil && len(res.Kvs) > 0 {
+			_ = json.Unmarshal(res.Kvs[0].Value, &meta) // if the record is damaged, the leader reports that
+		}
+		found <- meta
+	})
+	select {
+	case meta := <-found:
+		return meta
+	case <-etcd.StoppingNotify():
+		return cluster.Meta{}
 	}
-	return meta
 }
 
 // hasTiDB implements server.Options.HasTiDB. TiDB writes this key at its first start, and never

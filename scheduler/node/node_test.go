@@ -306,14 +306,16 @@ func TestEmptySchedulerWhosePeersAreSilentFoundsNoGroup(t *testing.T) {
 func TestSingleSchedulerGrowsIntoAGroup(t *testing.T) {
 	t.Parallel() // it mostly waits
 	dir := t.TempDir()
-	peers := []string{peerAddr(t), peerAddr(t)}
+	peers := []string{peerAddr(t), peerAddr(t), peerAddr(t)}
 	single := start(t, config(t, dir))
 	require.NoError(t, single.Close(step(t)))
 
-	// The standalone scheduler restarts with a list of peers, and a new scheduler joins it.
+	// The standalone scheduler restarts with a list of peers, and the new schedulers join it.
 	start(t, inGroup(config(t, dir), peers[0], peers...))
-	second := start(t, inGroup(config(t, t.TempDir()), peers[1], peers...))
-	assert.Equal(t, single.ClusterID(), second.ClusterID())
+	for _, addr := range peers[1:] {
+		joined := start(t, inGroup(config(t, t.TempDir()), addr, peers...))
+		assert.Equal(t, single.ClusterID(), joined.ClusterID())
+	}
 }
 
 // Two schedulers of three are lost for good. Scheduler 0, the survivor, continues the cluster from
@@ -364,4 +366,25 @@ func TestSurvivorOfThreeContinuesFromItsOwnDirectory(t *testing.T) {
 	store, err := connect(t, cfg).Store(step(t), 1)
 	require.NoError(t, err)
 	assert.Equal(t, "kv:1", store.Store.Address)
+
+	// A lost scheduler boots after all.
+	old := configs[1]
+	_, err = Start(step(t), inGroup(config(t, old.DataDir), old.PeerAddr, old.Peers...))
+	assert.ErrorIs(t, err, errStopped)
+}
+
+// A machine is replaced by one with another address. Then the old machine boots after all.
+func TestReplacedSchedulerSaysWhatToDo(t *testing.T) {
+	t.Parallel() // it mostly waits
+	configs := group(t)
+	nodes := startAll(t, configs)
+	require.NoError(t, nodes[2].Close(step(t)))
+	addr := peerAddr(t)
+	start(t, inGroup(config(t, t.TempDir()), addr, configs[0].PeerAddr, configs[1].PeerAddr, addr))
+
+	old := configs[2]
+	for range 2 {
+		_, err := Start(step(t), inGroup(config(t, old.DataDir), old.PeerAddr, old.Peers...))
+		require.ErrorIs(t, err, errStopped)
+	}
 }

@@ -64,10 +64,10 @@ func (r *Recovery) apply(found *records, now time.Time) error {
 
 // skipReported moves the next id and the next timestamp above the highest ones in a store's
 // heartbeat. It returns true if the store has yet to report its highest timestamp. Outside a
-// recovery, skipReported does nothing.
+// recovery, only the id moves: the records may be an old copy.
 func (l *leader) skipReported(ctx context.Context, stats *cluster.StoreStats) (missing bool, err error) {
 	if !l.recovering.Load() {
-		return false, nil
+		return false, l.skipIDs(stats.HighestID)
 	}
 	margin := recoveryMargin.Milliseconds()
 	if err := l.skipIDs(stats.HighestID + uint64(margin)); err != nil {

@@ -205,13 +205,14 @@ func (s *Server) campaign() {
 		}
 		sleep(s.ctx, campaignPause)
 	}
+	opts := s.opts
 	for s.ctx.Err() == nil {
 		leadership, err := s.opts.Member.Campaign(s.ctx)
 		if err != nil {
 			pauseAfter(err)
 			continue
 		}
-		l, err := newLeader(s.ctx, leadership, &s.opts, s.metrics)
+		l, err := newLeader(s.ctx, leadership, &opts, s.metrics)
 		if err != nil {
 			leadership.Resign(context.WithoutCancel(s.ctx))
 			if errors.As(err, &invalidRecords{}) {
@@ -222,6 +223,7 @@ func (s *Server) campaign() {
 			pauseAfter(err)
 			continue
 		}
+		opts.Recover = nil // the records now say whether a later leader has to go on with the recovery
 
 		// Lead until the leadership ends or the server closes.
 		s.clusterID.Store(l.clusterID)
