@@ -10,6 +10,8 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -54,6 +56,8 @@ const (
 	playLogEntries = "100"
 )
 
+const logDirUsage = "keep the logs and prints of the stores in this `directory`, in place of the last run's"
+
 // playFlags are the flags of play.
 type playFlags struct {
 	engine  string
@@ -62,6 +66,7 @@ type playFlags struct {
 	without string
 	asJSON  bool
 	addr    string
+	logDir  string
 }
 
 // playground is a cluster that runs on a temporary directory.
@@ -104,6 +109,7 @@ The shell takes commands from a pipe, too; then the exit status is 1 if one of t
 		"optimizations that stores with replicas turn off: "+node.Optimizations())
 	cmd.Flags().StringVar(&f.addr, "prefer-addr", "",
 		"address for the scheduler; if it is empty or in use, any free one")
+	cmd.Flags().StringVar(&f.logDir, "log-dir", "", logDirUsage)
 	cmd.Flags().BoolVar(&f.asJSON, "json", false, "print each result as a line of JSON")
 	return cmd
 }
@@ -147,6 +153,14 @@ func withPlayground(
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
+	if f.logDir != "" {
+		if err := clearLogs(f.logDir); err != nil {
+			return fmt.Errorf("--log-dir: %w", err)
+		}
+		fmt.Fprintf(t.err, "The stores log and print to %s. These files stay when you leave.\n",
+			filepath.Join(f.logDir, "store*.log"))
+	}
+
 	cluster, err := launchCluster(ctx, f.clusterConfig(dir, serveFlags), t)
 	if err != nil {
 		return err
@@ -170,9 +184,29 @@ func withPlayground(
 	defer c.Close()
 
 	err = use(ctx, playground{dir, cluster, c})
+	for _, crash := range cluster.Crashes() {
+		fmt.Fprintln(t.err, crash)
+	}
 	cause := context.Cause(ctx)
 	if cause != nil && !errors.Is(cause, context.Canceled) {
 		return cause
+	}
+	return err
+}
+
+// serverLog matches the name of a server's log file.
+var serverLog = regexp.MustCompile(`^(store\d+|scheduler)\.log$`)
+
+// clearLogs creates a directory for logs, or removes the logs of an earlier run from it.
+func clearLogs(dir string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	files, err := os.ReadDir(dir)
+	for _, file := range files {
+		if serverLog.MatchString(file.Name()) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, file.Name())))
+		}
 	}
 	return err
 }
@@ -181,6 +215,7 @@ func withPlayground(
 func (f playFlags) clusterConfig(dir string, serveFlags []string) play.Config {
 	cfg := play.Config{
 		Dir:           dir,
+		LogDir:        f.logDir,
 		Stores:        f.stores,
 		Standalone:    f.stores == 1,
 		Flags:         []string{"--engine", f.engine},

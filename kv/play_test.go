@@ -164,6 +164,22 @@ func TestPlayRunsCommandsFromAPipe(t *testing.T) {
 	})
 }
 
+func TestPlayKeepsTheLogsOfItsLastRun(t *testing.T) {
+	t.Parallel() // it mostly waits
+	logs := t.TempDir()
+	for _, name := range []string{"store2.log", "notes.log"} {
+		require.NoError(t, os.WriteFile(filepath.Join(logs, name), nil, 0o644))
+	}
+	c := newCommand(t, "play", "--stores", "1", "--log-dir", logs)
+	c.Stdin = strings.NewReader("put a 1\n")
+	require.NoError(t, c.Run(), c.err.String())
+	assert.Contains(t, c.err.String(), logs)
+	assert.FileExists(t, filepath.Join(logs, "store1.log"))
+	assert.NoFileExists(t, filepath.Join(logs, "store2.log"), "it is from an earlier run")
+	assert.FileExists(t, filepath.Join(logs, "notes.log"))
+	c.assertNoDirectory()
+}
+
 func TestSingleStoreKeepsItsDataWhenItIsKilled(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := newCommand(t, "play", "--stores", "1")

@@ -66,6 +66,7 @@ The prompt takes statements from a pipe, too; then the exit status is 1 if one o
 	cmd.Flags().StringVar(&f.without, "without", "", "optimizations that the stores turn off: "+node.Optimizations())
 	cmd.Flags().StringVar(&f.addr, "prefer-addr", "",
 		"address for the scheduler; if it is empty or in use, any free one")
+	cmd.Flags().StringVar(&f.logDir, "log-dir", "", logDirUsage)
 	return cmd
 }
 

@@ -3,6 +3,7 @@
 package launcher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 // ClusterConfig describes a cluster. It needs a Dir.
 type ClusterConfig struct {
 	Dir     string  // a directory without an earlier cluster, for data and logs
+	LogDir  string  // an existing directory for the logs; "" means Dir
 	Program Program // how to start the program kv
 
 	Stores     int  // how many stores StartCluster starts; more can be added
@@ -87,13 +89,18 @@ func NewCluster(cfg ClusterConfig) (*Cluster, error) {
 // dataDir returns the data directory of the server with this name.
 func (c *Cluster) dataDir(name string) string { return filepath.Join(c.cfg.Dir, name) }
 
+// LogFile returns the path of the log of the server with this name, such as "store1".
+func (c *Cluster) LogFile(name string) string {
+	return filepath.Join(cmp.Or(c.cfg.LogDir, c.cfg.Dir), name+".log")
+}
+
 // launch starts the server with this name, and waits until it serves. It returns the fields of the
 // server's "ready" line. If the server starts but doesn't serve, launch kills it, and returns the
 // dead process together with the error.
 func (c *Cluster) launch(
 	ctx context.Context, name string, program Program, args []string,
 ) (*Process, map[string]string, error) {
-	p, err := Start(program, c.dataDir(name)+".log", args...)
+	p, err := Start(program, c.LogFile(name), args...)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -4,7 +4,7 @@
 // A Process is any server:
 //
 //	Start ──► standard output: a line "ready NAME=VALUE ..." when the server serves ──► AwaitReady
-//	          standard error:  appended to a file                                   ──► Log, LastLine
+//	          all other output: appended to a file                                  ──► Log, LastLine
 //	          standard input:  a pipe that closes when this process ends            ──► ExitWithParent
 //
 // A Cluster is the processes of one database. It kills, pauses, isolates and restarts them:

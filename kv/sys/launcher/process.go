@@ -11,6 +11,8 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"reflect"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -63,7 +65,8 @@ func (p Program) run(ctx context.Context, args ...string) error {
 // Process is a server that runs, or has run. Its methods may be called from any goroutine.
 type Process struct {
 	cmd    *exec.Cmd
-	log    string        // path of the file with its standard error
+	log    string        // path of the file with its output
+	begin  int           // the size of that file when the process started
 	input  io.Closer     // its standard input, which closes when the parent exits
 	ready  chan string   // receives its "ready" line
 	exited chan struct{} // is closed when it has exited
@@ -83,9 +86,9 @@ var parentThread = sync.OnceValue(func() chan<- func() {
 	return work
 })
 
-// Start starts a program with arguments, and doesn't wait until it serves. The program's standard
-// error is appended to a file, whose path is the argument log.
-func Start(p Program, log string, args ...string) (*Process, error) {
+// Start starts a program with arguments, and doesn't wait until it serves. The program's output
+// is appended to a file, whose path is the argument log.
+func Start(p Program, log string, args ...string) (_ *Process, err error) {
 	cmd, err := p.command(context.Background(), args)
 	if err != nil {
 		return nil, err
@@ -98,7 +101,16 @@ func Start(p Program, log string, args ...string) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close()
+	defer func() {
+		if err != nil {
+			file.Close() // otherwise the method wait closes it
+		}
+	}()
+	size, err := file.Seek(0, io.SeekEnd)
+	if err != nil {
+		return nil, err
+	}
+	child.begin = int(size)
 	child.cmd.Stderr = file
 	if child.input, err = child.cmd.StdinPipe(); err != nil {
 		return nil, err
@@ -113,7 +125,7 @@ func Start(p Program, log string, args ...string) (*Process, error) {
 	if err := <-started; err != nil {
 		return nil, fmt.Errorf("cannot start a process: %w", err)
 	}
-	go child.wait(out)
+	go child.wait(out, file)
 	return child, nil
 }
 
@@ -128,15 +140,26 @@ func ExitWithParent() {
 	}
 }
 
-// wait scans the output for the "ready" line, and then waits for the process to exit.
-func (p *Process) wait(out io.Reader) {
-	lines := bufio.NewScanner(out)
-	for lines.Scan() {
-		if strings.HasPrefix(lines.Text(), "ready ") {
-			select {
-			case p.ready <- lines.Text():
-			default: // an earlier "ready" line is still in the channel
-			}
+// readyLine matches the line with which a server says that it serves. It is strict, because the
+// debug prints of Raft code may well begin with the same word.
+var readyLine = regexp.MustCompile(`\bready (store|scheduler|addr|name)=\S+( \w+=\S*)*\n`)
+
+// wait copies the standard output to the log, except for the "ready" line. Then it waits for the
+// process to exit.
+func (p *Process) wait(out io.Reader, log io.WriteCloser) {
+	defer log.Close()
+	lines := bufio.NewReader(out)
+	serves := false
+	for {
+		line, err := lines.ReadString('\n')
+		if !serves && readyLine.MatchString(line) {
+			serves = true
+			p.ready <- readyLine.FindString(line)
+		} else {
+			_, _ = io.WriteString(log, line) // a full disk must not block the server
+		}
+		if err != nil {
+			break
 		}
 	}
 	_ = p.cmd.Wait() // the exit status stays in cmd.ProcessState
@@ -217,24 +240,49 @@ func (p *Process) State() *os.ProcessState {
 	return p.cmd.ProcessState
 }
 
-// Log returns the content of the log file: the standard error of p, and of earlier processes with
+// Log returns the content of the log file: the output of p, and of earlier processes with
 // the same file.
 func (p *Process) Log() string {
 	data, _ := os.ReadFile(p.log) // the file exists since the start
 	return string(data)
 }
 
-// LastLine returns the last line of the log. If a panic has ended the process, it returns the line
-// with the panic's message instead.
+var (
+	// crash matches the runtime's report of a panic or a fatal error. Its groups are the first
+	// line, and the stack trace of the goroutine that has crashed.
+	crash = regexp.MustCompile(
+		`(?ms)^((?:panic|fatal error): .*?)(?: \[recovered[^\n]*)?$.*?^goroutine \d+ (.*?)(?:\n\n|\z)`)
+	// frame matches a call in a stack trace. Its groups are the function, and its file and line.
+	frame = regexp.MustCompile(`(?m)^(\S+)\(.*\n\t(\S+:\d+)`)
+)
+
+// LastLine returns the last line that the process has logged. If it has crashed, LastLine returns
+// the message of the panic instead, with its file and line.
 func (p *Process) LastLine() string {
-	lines := strings.Split(strings.TrimSpace(p.Log()), "\n")
-	last := lines[len(lines)-1]
-	if strings.HasPrefix(last, "\t") { // a line of the stack trace that follows a panic
-		for _, line := range slices.Backward(lines) {
-			if strings.HasPrefix(line, "panic: ") {
-				return line
-			}
+	log := p.Log()
+	log = strings.TrimSpace(log[min(p.begin, len(log)):])
+	if match := crash.FindStringSubmatch(log); match != nil {
+		return match[1] + origin(match[2])
+	}
+	return log[strings.LastIndexByte(log, '\n')+1:]
+}
+
+// origin returns the places of the two innermost calls in a stack trace that belong to this module.
+// The second one helps if the first only checks its caller's arguments.
+func origin(trace string) string {
+	module, _, _ := strings.Cut(reflect.TypeFor[Process]().PkgPath(), "kv/sys/")
+	var places []string
+	for _, call := range frame.FindAllStringSubmatch(trace, -1) {
+		function, place := call[1], call[2]
+		switch {
+		case function == "panic":
+			places = nil // the calls so far have only recovered the panic, and raised it again
+		case strings.HasPrefix(function, module):
+			places = append(places, strings.TrimPrefix(place, module))
 		}
 	}
-	return last
+	if len(places) == 0 {
+		return ""
+	}
+	return ", at " + strings.Join(places[:min(len(places), 2)], ", called from ")
 }

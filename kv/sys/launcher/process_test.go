@@ -10,6 +10,8 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"reflect"
+	"runtime"
 	"strconv"
 	"syscall"
 	"testing"
@@ -28,18 +30,21 @@ func TestMain(m *testing.M) {
 	case "":
 		os.Exit(m.Run())
 	case "panic":
-		panic("no disk")
+		defer func() { panic(recover()) }() // as the gRPC server does
+		openDisk()
 	default: // serve until SIGTERM, and exit with this status
 		ExitWithParent()
 		stop := make(chan os.Signal, 1)
 		signal.Notify(stop, syscall.SIGTERM)
-		fmt.Println("starting\nready addr=here id=7")
+		fmt.Println("ready 7 has entries\nready addr=here id=7")
 		<-stop
 		fmt.Fprintln(os.Stderr, "stopping")
 		status, _ := strconv.Atoi(what)
 		os.Exit(status)
 	}
 }
+
+func openDisk() { panic("no disk") }
 
 // start starts a server. what is the value of the variable behaviour.
 func start(t *testing.T, what string) *Process {
@@ -65,9 +70,16 @@ func TestStopReportsAnExitStatusOtherThanZero(t *testing.T) {
 	assert.EqualError(t, serving(t, "3").Stop(t.Context()), "exit status 3: stopping")
 }
 
-func TestFailedStartNamesThePanic(t *testing.T) {
+func TestFailedStartNamesThePanicAndItsLine(t *testing.T) {
 	_, err := start(t, "panic").AwaitReady(t.Context())
-	assert.EqualError(t, err, "panic: no disk")
+	require.Error(t, err)
+	entry := reflect.ValueOf(openDisk).Pointer()
+	_, line := runtime.FuncForPC(entry).FileLine(entry)
+	assert.Regexp(t, fmt.Sprintf(`^panic: no disk, at \S*process_test.go:%d, called from `, line), err.Error())
+}
+
+func TestLogHasTheStandardOutput(t *testing.T) {
+	assert.Equal(t, "ready 7 has entries\n", serving(t, "0").Log())
 }
 
 func TestServerExitsWhenItsInputEnds(t *testing.T) {

@@ -111,6 +111,18 @@ func (c *Cluster) Stores() []uint64 {
 	return slices.Sorted(maps.Keys(c.stores))
 }
 
+// Crashes returns a line for each store whose last process has ended by itself, with the reason.
+func (c *Cluster) Crashes() (lines []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, s := range c.sortedStores() {
+		if !s.stopped && !s.process.Running() {
+			lines = append(lines, fmt.Sprintf("store %d has ended: %s", s.id, s.process.LastLine()))
+		}
+	}
+	return lines
+}
+
 // Addr returns the address at which a store serves clients. The store must exist.
 func (c *Cluster) Addr(id uint64) string { return c.existing(id).addr.String() }
 

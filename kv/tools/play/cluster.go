@@ -19,6 +19,7 @@ const defaultTick = 50 * time.Millisecond
 // Config says what Start starts.
 type Config struct {
 	Dir          string           // an empty directory for data and logs; required
+	LogDir       string           // an existing directory for the logs; "": Dir
 	Stores       int              // how many stores to start; more can be added later
 	Standalone   bool             // one store without replicas, whose process has the scheduler; Stores is 1
 	Program      launcher.Program // the program kv, which each store runs
@@ -81,6 +82,7 @@ func New(cfg Config) (*Cluster, error) {
 	}
 	processes, err := launcher.NewCluster(launcher.ClusterConfig{
 		Dir:           cfg.Dir,
+		LogDir:        cfg.LogDir,
 		Program:       cfg.Program,
 		Standalone:    cfg.Standalone,
 		StoreFlags:    slices.Concat(flags, cfg.Flags),

@@ -43,7 +43,7 @@ func (c *Cluster) startScheduler(lost *server.Recovery) error {
 	defer c.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), schedulerStartLimit)
 	defer cancel()
-	file, err := os.OpenFile(filepath.Join(c.cfg.Dir, "scheduler.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	file, err := os.OpenFile(c.LogFile("scheduler"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
