@@ -154,7 +154,8 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 		Root: root, Stages: stages, Jobs: job.flags.jobs, Untrusted: true, Observe: progress.Observe,
 		Overlay:  func(stage string) overlay.Files { return changes[stage] },
 		Fallback: fallback,
-		Hidden:   isHidden,
+		Table:    job.table, Reference: reference,
+		Hidden: isHidden,
 		Replay: func(stage, test string) string {
 			if isHidden(stage) {
 				return ""

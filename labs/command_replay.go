@@ -142,7 +142,7 @@ func readRun(root, file string) (*failedRun, error) {
 		return nil, err
 	}
 	// If the package has the graded tests of a stage, replay the run as a test of that stage.
-	for _, s := range course.Stages() {
+	for _, s := range append(course.Stages(), course.Together) {
 		if "./"+s.TestDir == kept.pkg {
 			kept.stage = s
 			kept.pkg = ""
@@ -171,6 +171,9 @@ func readFailure(root, file string, fields map[string]string) (*failedRun, error
 	}
 	id, test, _ := strings.Cut(fields["test"], " ")
 	stage, known := course.ByID(id)
+	if id == course.Together.ID {
+		stage, known = course.Together, true
+	}
 	if !known {
 		return nil, fmt.Errorf("%s names stage %q, which does not exist", file, id)
 	}
@@ -242,9 +245,13 @@ func (k *failedRun) gradedTest(ctx context.Context, w io.Writer, here *workspace
 		fmt.Fprintf(w, "\n%s %s: passed\n", k.stage.ID, k.test)
 		return nil
 	}
+	file := saveOutput(here.Root, k.stage.ID, t.Name, result.Output)
+	if result.Printed != "" {
+		fmt.Fprintln(w, report.Prints(result.Printed, file))
+	}
 	fmt.Fprintf(w, "%s %s: %s: %s\n", k.stage.ID, k.test, result.Outcome,
 		report.Shorten(result.Message, report.ScreenLines-report.TrailerLines))
-	if file := saveOutput(here.Root, k.stage.ID, t.Name, result.Output); file != "" {
+	if file != "" {
 		fmt.Fprintln(w, "output:", file)
 	}
 	return errSilent

@@ -58,7 +58,7 @@ func catchupCommand() *cobra.Command {
 		Use:   "catchup STAGE",
 		Short: "Replace earlier stages that are not complete by the reference's",
 		Long: `Replace the files of the stages before STAGE by the reference's, as labs solution does. A stage
-stays yours if all its tests passed in their last run.`,
+stays yours if all its tests passed in their last run, or if it has no stubs and has not run here.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, stages, err := treeAndStages(args)
@@ -70,7 +70,14 @@ stays yours if all its tests passed in their last run.`,
 				return err
 			}
 			earlier := course.Before(course.Stages(), stages[0].ID)
-			keepsOwnCode := func(s course.Stage) bool { return !all && last.Passed(s) }
+			written, err := writtenStages(here)
+			if err != nil {
+				return err
+			}
+			keepsOwnCode := func(s course.Stage) bool {
+				isUntested := written[s.ID] && len(last.Tests[s.ID]) == 0 // as in a clone of the workspace
+				return !all && (last.Passed(s) || isUntested)
+			}
 			return writeSolution(cmd, here, slices.DeleteFunc(earlier, keepsOwnCode), yes)
 		},
 	}
@@ -124,7 +131,7 @@ func writeSolution(cmd *cobra.Command, here *workspace.Tree, stages []course.Sta
 	for _, name := range solution.Changes.Paths() {
 		fmt.Fprintln(out, "  "+name)
 	}
-	if !yes && !confirmed(cmd.InOrStdin(), out) {
+	if !yes && !confirmed(cmd, "A hint teaches more (make hint, make outline). Replace the files?") {
 		return errors.New("nothing was changed")
 	}
 	backup, err := solution.Write()
@@ -135,10 +142,10 @@ func writeSolution(cmd *cobra.Command, here *workspace.Tree, stages []course.Sta
 	return nil
 }
 
-// confirmed asks whether to continue, and reports whether the answer is yes.
-func confirmed(in io.Reader, out io.Writer) bool {
-	fmt.Fprint(out, "A hint teaches more (make hint, make outline). Replace the files? [y/N] ")
+// confirmed asks a question, and reports whether the answer is yes.
+func confirmed(cmd *cobra.Command, question string) bool {
+	fmt.Fprint(cmd.OutOrStdout(), question+" [y/N] ")
 	var answer string
-	_, _ = fmt.Fscanln(in, &answer)
+	_, _ = fmt.Fscanln(cmd.InOrStdin(), &answer)
 	return slices.Contains([]string{"y", "yes"}, strings.ToLower(answer))
 }

@@ -23,8 +23,9 @@ func statusCommand() *cobra.Command {
 		Short: "Show the points of all stages, from the last run of each test",
 		Long: `Show the points of all stages, from the last run of each test. Nothing is built or run.
 
-"edited since" means that a Go file that the stage's tests are built from has changed since the last
-run, and "from the reference" that the workspace begins with a later stage.`,
+"edited since" means that a file of the stage or of its tests has changed since the last run, and
+"from the reference" that the workspace begins with a later stage. Results are not committed, so in
+a clone of your workspace a stage without stubs is "written, not run here".`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, stages, err := treeAndStages(args)
 			if err != nil {
@@ -37,6 +38,11 @@ run, and "from the reference" that the workspace begins with a later stage.`,
 			lines := last.Lines(stages, func(s course.Stage) string { return fingerprint(here, s) })
 			given := givenStages(here)
 			report.MarkGiven(lines, func(id string) bool { return given[id] })
+			written, err := writtenStages(here)
+			if err != nil {
+				return err
+			}
+			report.MarkWritten(lines, func(id string) bool { return written[id] })
 			out := cmd.OutOrStdout()
 			if !here.Learner {
 				fmt.Fprintln(out,
@@ -47,6 +53,9 @@ run, and "from the reference" that the workspace begins with a later stage.`,
 			}
 			if err := printStubs(out, stages, here.Unimplemented); err != nil {
 				return err
+			}
+			if slices.ContainsFunc(lines, func(l report.Line) bool { return l.Written }) {
+				fmt.Fprintln(out, "for the points of the stages that have not run here: make test")
 			}
 			for _, l := range lines {
 				if l.Open() {
@@ -101,6 +110,19 @@ func givenStages(here *workspace.Tree) map[string]bool {
 		}
 	}
 	return given
+}
+
+// writtenStages returns the ids of the stages that have no stubs in a workspace.
+func writtenStages(here *workspace.Tree) (map[string]bool, error) {
+	written := map[string]bool{}
+	for _, s := range course.Stages() {
+		stubs, err := here.Unimplemented(s)
+		if err != nil {
+			return nil, err
+		}
+		written[s.ID] = here.Learner && len(stubs) == 0
+	}
+	return written, nil
 }
 
 // selectedStages returns the stages that the words select. Without words it returns all stages that

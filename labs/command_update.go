@@ -14,6 +14,7 @@ func init() { register(updateCommand()) }
 
 func updateCommand() *cobra.Command {
 	var dir string
+	var yes bool
 	command := &cobra.Command{
 		Use:   "update --dir DIR",
 		Short: "Bring new stages, tests and handouts into a workspace",
@@ -21,7 +22,10 @@ func updateCommand() *cobra.Command {
 tests, handouts and fixes. Run it in an up-to-date clone of TinyKV.
 
 Your changes stay. git merges them with the new version; where both changed the same lines, yours
-are kept, and the command names the files. Commit your work first.`,
+are kept, and the command names the files. Commit your work first.
+
+Before it changes anything, the command tries your stages with the new version. If one would no
+longer compile, or would have a new stub, it says why and asks.`,
 		Example: "  labs update --dir ../my-tinykv",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -30,10 +34,12 @@ are kept, and the command names the files. Commit your work first.`,
 				return err
 			}
 			logf := func(format string, args ...any) { fmt.Fprintf(cmd.OutOrStdout(), format+"\n", args...) }
-			return here.Update(cmd.Context(), dir, logf)
+			proceed := func() bool { return yes || confirmed(cmd, "Update all the same?") }
+			return here.Update(cmd.Context(), dir, logf, proceed)
 		},
 	}
 	command.Flags().StringVar(&dir, "dir", "", "the workspace")
+	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
 	_ = command.MarkFlagRequired("dir")
 	return command
 }

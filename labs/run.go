@@ -182,7 +182,7 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 		selected = only.MatchString
 	}
 	progress := report.NewProgress(w, opts.Stages, selected, report.ProgressOptions{
-		First: opts.First, Live: canMoveCursor(w), Verbose: f.verbose,
+		First: opts.First, Live: canMoveCursor(w), Verbose: f.verbose, Prints: f.run != "",
 		Saved: func(stage, test string, t grade.TestResult) string { return saveOutput(root, stage, test, t.Output) },
 	})
 	opts.Only = only
@@ -235,12 +235,12 @@ func ownCode(root string, overlays map[string]overlay.Files) (func(stage string)
 	}, nil
 }
 
-// fingerprint returns a hash of the files that the tests of a stage are built from.
+// fingerprint returns a hash of the files and the tests of a stage.
 func fingerprint(here *workspace.Tree, s course.Stage) string {
-	return grade.Fingerprint(here.Root, s.TestDir)
+	return grade.Fingerprint(here.Root, s)
 }
 
-// withReference returns opts with Root, Overlay and Fallback set. The tests of each stage then run
+// withReference returns opts with the tree and its reference set. The tests of each stage then run
 // on the tree's own code, and the reference supplies what the learner has not implemented.
 func withReference(here *workspace.Tree, stages []course.Stage, opts grade.Options) (grade.Options, error) {
 	overlays := map[string]overlay.Files{}
@@ -254,6 +254,12 @@ func withReference(here *workspace.Tree, stages []course.Stage, opts grade.Optio
 	opts.Root = here.Root
 	opts.Overlay = func(stage string) overlay.Files { return overlays[stage] }
 	var err error
+	if here.Learner {
+		opts.Table = course.Stages()
+		if opts.Reference, err = here.Reference(); err != nil {
+			return opts, err
+		}
+	}
 	opts.Fallback, err = ownCode(here.Root, overlays)
 	return opts, err
 }
@@ -271,10 +277,10 @@ func saveOutput(root, stage, test, output string) string {
 	return name
 }
 
-// removeOutputs removes the stored output of tests that pass.
+// removeOutputs removes the stored output of tests that pass, unless the code has printed.
 func removeOutputs(root string, r *grade.Report) {
 	for _, t := range r.Each {
-		if t.Outcome == grade.Passed {
+		if t.Outcome == grade.Passed && t.Printed == "" {
 			os.Remove(filepath.Join(root, filepath.FromSlash(outputDir), t.Stage, t.Test+".txt"))
 		}
 	}

@@ -124,6 +124,21 @@ func TestRunStoresItsResults(t *testing.T) {
 	assert.ErrorIs(t, err, os.ErrNotExist)
 }
 
+func TestRunOfOneTestShowsWhatTheCodePrints(t *testing.T) {
+	here := sumTree(t, strings.Replace(sumWrong, "return 0", `println("adding", len(n)); return 0`, 1))
+	for _, c := range []struct{ run, want string }{
+		{"TestTwo", "your code printed:\n      | adding 2\n      1 + 2 = 0"},
+		{"TestNone", "| adding 0\n"}, // it passes
+		{"", "to see what your code printed: make project9a RUN=TestTwo"},
+	} {
+		var out bytes.Buffer
+		opts := grade.Options{Stages: []course.Stage{sumStage}}
+		_, err := runStages(t.Context(), &out, here, runFlags{run: c.run}, opts)
+		require.NoError(t, err)
+		assert.Contains(t, out.String(), c.want)
+	}
+}
+
 // The reference's files may not compile with code that a learner has restructured. Then the
 // learner's code is tested alone.
 func TestFallbackIsUsedIfTheOverlayDoesNotCompile(t *testing.T) {

@@ -23,6 +23,7 @@ type Stage struct {
 	SuiteDir  string // a package with tests that TestDir only calls; empty if there is none
 	Tests     []Test // in the order in which a learner makes them pass
 	NeedsC    bool   // the tests need a C compiler
+	Bonus     bool   // its project is complete without it
 	Stepwise  bool   // Tests[i] passes as soon as Functions[0] to Functions[i] are written
 
 	// Slow maps function names to the correct but slow bodies that a learner starts from. It is nil
@@ -37,6 +38,14 @@ func (s Stage) IsOptimization() bool { return s.Slow != nil }
 // InDatabase reports whether the database runs the stage's code. Project 6 writes programs of its
 // own.
 func (s Stage) InDatabase() bool { return s.Project != 6 }
+
+// Command returns the command that runs one test of the stage. A seed can be appended as SEED=7.
+func (s Stage) Command(test string) string {
+	if s.ID == Together.ID {
+		return fmt.Sprintf("make soak STAGE=%s RUN=%s SEEDS=1", s.ID, test)
+	}
+	return fmt.Sprintf("make project%s RUN=%s", s.ID, test)
+}
 
 // Walkthroughs returns the path of the file with the steps of the stage's solutions. A stage need
 // not have one.

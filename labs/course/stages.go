@@ -912,7 +912,7 @@ var stages = []Stage{
 	},
 	{
 		ID: "3bc", Project: 3, Title: "Region merge (bonus)",
-		Handout: "labs/handouts/3bc.md", TestDir: "labs/tests/3bc",
+		Handout: "labs/handouts/3bc.md", TestDir: "labs/tests/3bc", Bonus: true,
 		Functions: []Function{
 			{"kv/raftstore/replica/merge.go", "Replica.Merge"},
 			{"kv/raftstore/replica/merge.go", "Replica.readyToMerge"},

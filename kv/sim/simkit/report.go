@@ -106,6 +106,16 @@ func lastLines(lines []string, n int) []string {
 	return append([]string{note}, lines[omitted:]...)
 }
 
+// Reported calls run, which repeats the one run that a randomized test reports, between two marks
+// in the output. So the debug prints of that run can be told from the prints of all other runs. The
+// course's grader shows only what is between the marks.
+func Reported(run func()) {
+	// The code under test may have left its last line unfinished.
+	fmt.Println("\n=== the reported run begins")
+	defer fmt.Println("\n=== the reported run ends")
+	run()
+}
+
 // ReplayCommand returns the command that runs a seed of the test with this name again.
 func ReplayCommand(name string, seed uint64) string {
 	pkg := packagePath()

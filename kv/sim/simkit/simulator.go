@@ -5,6 +5,7 @@ package simkit
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -38,6 +39,8 @@ type Scenario[O any] struct {
 	// Rules maps the name of an invariant to the first line of the report about its failure, such
 	// as a rule from a handout. The key "" stands for all other safety invariants.
 	Rules map[string]string
+	// Counts, unless it is nil, gets how often the runs have reached each coverage point.
+	Counts map[string]int
 }
 
 // Outcome is the result of a run.
@@ -103,8 +106,10 @@ type seededTest[O any] struct {
 	scenario  Scenario[O]
 }
 
-func (s *seededTest[O]) run(seed uint64, withLog bool) Outcome {
-	return s.simulator.Run(seed, s.scenario.Options, withLog)
+// repeat runs a seed again, with its event log.
+func (s *seededTest[O]) repeat(seed uint64) (out Outcome) {
+	Reported(func() { out = s.simulator.Run(seed, s.scenario.Options, true /* withLog */) })
+	return out
 }
 
 func (s *seededTest[O]) runSeeds() {
@@ -121,7 +126,7 @@ func (s *seededTest[O]) runSeeds() {
 	}
 
 	for sum.seeds < count || needsMore() {
-		out := s.run(first+sum.seeds, false /* withLog */)
+		out := s.simulator.Run(first+sum.seeds, s.scenario.Options, false /* withLog */)
 		if out.Err != nil {
 			s.fail(out)
 		}
@@ -131,9 +136,13 @@ func (s *seededTest[O]) runSeeds() {
 		}
 	}
 
+	if s.scenario.Counts != nil {
+		maps.Copy(s.scenario.Counts, sum.coverage)
+	}
+
 	// With -v, a single seed runs again to print its event log.
 	if sum.seeds == 1 && testing.Verbose() {
-		out := s.run(first, true /* withLog */)
+		out := s.repeat(first)
 		fmt.Println(strings.Join(out.EventLog, "\n"))
 		return
 	}
@@ -148,7 +157,7 @@ func (s *seededTest[O]) runSeeds() {
 // fail repeats a failed run with its event log, and fails the test with the report about it.
 func (s *seededTest[O]) fail(first Outcome) {
 	s.t.Helper()
-	out := s.run(first.Seed, true /* withLog */)
+	out := s.repeat(first.Seed)
 	if out.Hash != first.Hash {
 		s.t.Fatalf("seed %d gave two different runs: %v, then %v. "+
 			"The code must not depend on map order, clocks or global randomness", first.Seed, first.Err, out.Err)
@@ -196,6 +205,7 @@ func (s *seededTest[O]) replayFile(file string) {
 	}
 	deadline := time.Now().Add(shrinkTime)
 	shrunk := s.simulator.Shrink(trace, s.scenario.Options, func() bool { return time.Now().After(deadline) })
+	Reported(func() { _, _ = s.simulator.Replay(shrunk.Trace(), s.scenario.Options) }) // only for its prints
 	report := s.failureText(shrunk.Outcome, when)
 	files := s.saveShrunk(shrunk, file)
 	s.t.Fatal(strings.TrimSpace(report + files))

@@ -15,7 +15,7 @@
 //     calling os.Exit(0) or changing os.Args. Code with a forbidden import is not built
 //     (imports.go).
 //  2. All stages are compiled before the first test runs. If a test binary changes afterwards, its
-//     stage earns nothing.
+//     stage earns nothing. Only the search for the stage at fault compiles later.
 //  3. When Run returns, all processes that it started have ended, and their files are removed. On
 //     Linux this includes processes that left their process group.
 //  4. Results are in the order of the course. Only the tests in Stage.Tests earn points.
@@ -27,6 +27,9 @@
 //  8. The time limits don't count the time that a test waits for a processor or the disk. So a busy
 //     machine fails no test, and a hang is detected as quickly as on an idle machine. On systems
 //     without /proc all time counts.
+//  9. One mistake costs points in one stage. A test that fails only because of a mistake in an
+//     earlier stage earns its points, and its result names that stage (blame.go). A run without
+//     failures builds and runs nothing twice.
 //
 // Example:
 //

@@ -8,7 +8,7 @@ import (
 	"tinykv/labs/course"
 )
 
-// Outcome is how a test ended. Only Passed earns points.
+// Outcome is how a test ended. Only Passed earns points, unless an earlier stage is at fault.
 type Outcome string
 
 // The outcomes.
@@ -27,11 +27,13 @@ const (
 // TestResult is the result of a test.
 type TestResult struct {
 	Stage, Test       string
-	Points, MaxPoints int // Points is MaxPoints if the test passed, otherwise 0
+	Points, MaxPoints int // Points is MaxPoints if the test passed, or passes without Blame.Stage; otherwise 0
 	Outcome           Outcome
 	Message           string        // why it did not pass, without stack dumps; empty if it passed
 	Unimplemented     []string      // the stubs that it called: "snapshot.Get in kv/engine/badger/snapshot.go"
 	Output            string        // what the test printed, shortened
+	Printed           string        // the part of Output that the code under test printed
+	Blame             Blame         // the earlier stage that makes it fail, if there is one
 	Duration          time.Duration // the running time of the test's process
 	Delayed           time.Duration // the part of Duration in which it waited for a processor or the disk
 	Starved           bool          // it was stopped on a busy machine, before it had used up its time limit

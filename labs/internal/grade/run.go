@@ -40,7 +40,11 @@ type Options struct {
 	Overlay func(stage string) overlay.Files // changes laid over the tree for a stage; nil: none
 	// If a stage does not compile with the files from Overlay, it is built again with the files
 	// from Fallback instead; nil: no second attempt.
-	Fallback    func(stage string) overlay.Files
+	Fallback func(stage string) overlay.Files
+	// Table is the whole course, and Reference has the reference's files of its stages. With them,
+	// Run looks for the stage at fault after a failure (blame.go). Both may be nil.
+	Table       []course.Stage
+	Reference   overlay.Files
 	Race        bool                    // build with the race detector, which needs a C compiler
 	MemoryBytes int64                   // 0: DefaultMemoryBytes
 	HeadBytes   int                     // bytes to keep from the start of a test's output; 0: 192 KiB
@@ -56,7 +60,7 @@ type Options struct {
 	Observe   func(Event)                     // is called with progress, one call at a time; may be nil
 }
 
-// Event is a step of a run. One of Building, Built, Hangs, Started and Done is set.
+// Event is a step of a run. One of Building, Built, Hangs, Started, Done and Blaming is set.
 type Event struct {
 	Stage    string
 	Building bool        // compiling the tests begins
@@ -65,6 +69,8 @@ type Event struct {
 	Hangs    string      // the program hangs before its first test, and no more tests of the stage are run
 	Started  string      // the test of this name begins
 	Done     *TestResult // a test has ended; do not modify the result
+	Open     bool        // with Done: the search for the stage at fault may still change the result
+	Blaming  bool        // that search begins
 }
 
 // Run grades a tree. If ctx is cancelled, it returns the report with the remaining tests NotRun. An
@@ -116,9 +122,7 @@ func (o Options) withDefaults() Options {
 		o.Hidden = func(string) bool { return false }
 	}
 	if o.Replay == nil {
-		o.Replay = func(stage, test string) string {
-			return fmt.Sprintf("make project%s RUN=%s", stage, test)
-		}
+		o.Replay = func(stage, test string) string { return course.Stage{ID: stage}.Command(test) }
 	}
 	return o
 }
@@ -274,6 +278,11 @@ func (r *runner) runTests(ctx context.Context) error {
 				r.runJob(ctx, jobs[i].s, jobs[i].index)
 			}
 		})
+		for _, s := range r.stages {
+			if ctx.Err() == nil && r.opts.Hidden(s.ID) == hidden {
+				r.blame(ctx, s)
+			}
+		}
 	}
 	return r.fault
 }
@@ -299,7 +308,7 @@ func (r *runner) runJob(ctx context.Context, s *stageRun, index int) {
 		return
 	}
 	s.results[index] = result
-	r.observe(Event{Stage: s.ID, Done: &result})
+	r.observe(Event{Stage: s.ID, Done: &result, Open: r.opts.Reference != nil && s.isSuspicious(result)})
 }
 
 // runTest runs a test and evaluates it. The outcome is NotRun if ctx is cancelled or the machine is
@@ -390,7 +399,7 @@ func useMakeCommand(text string, s course.Stage) string {
 		if pkg != "./"+s.TestDir {
 			return command
 		}
-		return fmt.Sprintf("make project%s RUN=%s SEED=%s", s.ID, test, seed)
+		return s.Command(test) + " SEED=" + seed
 	})
 }
 
@@ -401,7 +410,7 @@ func (r *runner) result(s *stageRun, t course.Test, v evaluation, exec execution
 		Outcome: v.outcome, Message: printable(v.message), Unimplemented: v.stubs,
 		Output: printable(exec.output), Duration: exec.duration, Delayed: exec.delayed, Starved: exec.busy,
 		Replay: r.opts.Replay(s.ID, t.Name), TestReplays: exec.replays,
-		Traces: exec.traces, Figures: parseFigures(exec.output),
+		Traces: exec.traces, Figures: parseFigures(exec.output), Printed: printable(printsIn(exec.output)),
 	}
 	if v.outcome == Passed {
 		result.Points = t.Points

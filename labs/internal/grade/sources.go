@@ -15,6 +15,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"tinykv/labs/course"
 )
 
 // Sources returns the directories of the module's packages that the tests in testDir import,
@@ -82,15 +84,21 @@ func imports(file string) []string {
 	return all
 }
 
-// Fingerprint returns a hash of go.mod and the files that a stage's tests are built from, or "" if
-// they can't be read.
-func Fingerprint(root, testDir string) string {
-	_, files, err := Sources(root, testDir)
+// Fingerprint returns a hash of a stage's own files and of its tests, or "" if they can't be read.
+// Other files are left out: work on a later stage changes the same packages, and adds fields to the
+// given types, but it is no reason to test this stage again.
+func Fingerprint(root string, s course.Stage) string {
+	_, files, err := Sources(root, s.TestDir)
 	if err != nil {
 		return ""
 	}
+	own := s.Files()
 	h := sha256.New()
-	for _, name := range append(files, "go.mod") {
+	for _, name := range files {
+		inOwnPackage := !s.InDatabase() && within(name, path.Dir(own[0])) // the learner writes all of it
+		if !slices.Contains(own, name) && !inOwnPackage && path.Dir(name) != s.TestDir {
+			continue
+		}
 		sum, err := sumFile(filepath.Join(root, filepath.FromSlash(name)))
 		if err != nil {
 			return ""

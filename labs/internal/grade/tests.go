@@ -56,6 +56,22 @@ func (t *Tests) Run(ctx context.Context, test course.Test, args ...string) TestR
 	return r.runTest(ctx, t.stage, test)
 }
 
+// Blame looks for another stage that makes a test fail with the given arguments. It needs
+// Options.Reference. It must not be called concurrently.
+func (t *Tests) Blame(ctx context.Context, test course.Test, args ...string) Blame {
+	r := runner{opts: t.runner.opts, scratch: t.runner.scratch}
+	r.opts.Args = append(slices.Clone(r.opts.Args), args...)
+	in := r.newInvestigation(t.stage)
+	if len(in.suspects) == 0 {
+		return Blame{}
+	}
+	blame, _ := in.explain(ctx, test)
+	if ctx.Err() != nil {
+		return Blame{}
+	}
+	return blame
+}
+
 // WithEnv returns the same tests with more variables in the environment of their processes. Close
 // only one of t and the result, because they share the binary.
 func (t *Tests) WithEnv(variables ...string) *Tests {

@@ -110,6 +110,11 @@ func (t *transcript) flush() {
 		t.proofCode, _ = strconv.Atoi(code)
 		return
 	}
+	if line == reportedRunBegins && len(t.failed) == 0 { // what the other runs have printed is noise
+		t.head, t.tail = nil, nil
+		t.dropped = 0
+		return
+	}
 	if rest, ok := strings.CutPrefix(line, string(framing)); ok {
 		if t.parseMarked(strings.TrimLeft(rest, " ")) {
 			return

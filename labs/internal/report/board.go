@@ -19,6 +19,7 @@ import (
 type Line struct {
 	Stage, Title      string
 	Given             bool // the learner got its solution; it is in the sum only if Points > 0
+	Written           bool // it has no stubs, and no results either
 	Points, MaxPoints int
 	Passed, Tests     int // the number of tests that passed, and the number of all tests
 	Duration          time.Duration
@@ -47,6 +48,8 @@ func state(s grade.StageResult) string {
 	switch {
 	case s.Passed():
 		return "passed"
+	case blamedState(s) != "":
+		return blamedState(s)
 	case outcomes[grade.NotBuilt] == len(s.Tests) && len(s.Tests) > 0:
 		return "does not compile"
 	case len(s.Tests) == 0:
@@ -75,8 +78,22 @@ func MarkGiven(lines []Line, given func(stage string) bool) {
 	}
 }
 
-// Open reports whether the stage has tests that have not passed, or should be tested again.
-func (l Line) Open() bool { return !l.Given && (l.Passed < l.Tests || l.Note != "") }
+// notRunYet is the Line.State of a stage of which no test has run in this tree.
+const notRunYet = "not run yet"
+
+// MarkWritten marks the stages that have no results, although the learner has written them. Results
+// stay in the tree in which the tests ran, so a clone of a workspace has none.
+func MarkWritten(lines []Line, written func(stage string) bool) {
+	for i := range lines {
+		if l := &lines[i]; l.State == notRunYet && written(l.Stage) {
+			l.Written = true
+			l.State = "written, not run here"
+		}
+	}
+}
+
+// Open reports whether the stage lacks points, or should be tested again.
+func (l Line) Open() bool { return !l.Given && !l.Written && (l.Points < l.MaxPoints || l.Note != "") }
 
 // counts reports whether the line's points are in the sum.
 func (l Line) counts() bool { return !l.Given || l.Points > 0 }
@@ -194,14 +211,14 @@ func (s style) stateColour(l Line) lipgloss.Style {
 	switch {
 	case l.Tests > 0 && l.Passed == l.Tests:
 		return s.good
-	case l.Passed > 0 || l.State == "not implemented" || strings.HasPrefix(l.State, "not run"):
+	case l.Passed > 0 || l.State == "not implemented" || strings.Contains(l.State, "not run"):
 		return s.todo
 	}
 	return s.bad
 }
 
-// Summary writes the end of a run's output: the functions that are not implemented, the budgets, a
-// board if there are several stages, and the points.
+// Summary writes the end of a run's output: the functions that are not implemented, the earlier
+// stages at fault, the budgets, a board if there are several stages, and the points.
 func Summary(w io.Writer, r *grade.Report) error {
 	st := newStyle(w)
 	var b strings.Builder
@@ -214,6 +231,9 @@ func Summary(w io.Writer, r *grade.Report) error {
 		for _, f := range functions {
 			fmt.Fprintf(&b, "  %s %s\n", st.todo.Render("○"), f)
 		}
+	}
+	for _, s := range r.Stages {
+		b.WriteString(Blames(s))
 	}
 	b.WriteString("\n")
 	if _, err := io.WriteString(w, b.String()); err != nil {

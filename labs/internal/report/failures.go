@@ -6,7 +6,9 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"tinykv/labs/internal/grade"
@@ -18,7 +20,7 @@ const ScreenLines = 60
 const (
 	// TrailerLines counts the lines that a command may print after a failure: the next steps, and
 	// make's error.
-	TrailerLines = 6
+	TrailerLines = 7
 	// otherLines counts what a stage prints besides the failure's message and the names of the
 	// other failed tests: the heading, the numbers of passed and of unimplemented tests, the
 	// failure's row, two commands that repeat it, and the name of the file with its output.
@@ -51,7 +53,7 @@ func (p *Progress) printFailures(b *strings.Builder, results []grade.TestResult,
 	if len(failed) > 1 {
 		room -= 2 // at least one line of names, and their heading
 	}
-	shown := MostTelling(failed)
+	shown := MostTelling(p.preferred(failed))
 	p.printTest(b, shown, room)
 
 	var names []string
@@ -69,12 +71,23 @@ func (p *Progress) printFailures(b *strings.Builder, results []grade.TestResult,
 	}
 }
 
-// MostTelling returns the result at which a learner should look first. Among results of the same
-// rank it returns the earliest, because the tests of a stage go from single calls to whole
+// preferred returns the failures that ProgressOptions.First selects, or all if it selects none.
+func (p *Progress) preferred(failed []grade.TestResult) []grade.TestResult {
+	first := slices.DeleteFunc(slices.Clone(failed), func(t grade.TestResult) bool {
+		return p.opts.First == nil || !p.opts.First(t.Stage, t.Test)
+	})
+	if len(first) == 0 {
+		return failed
+	}
+	return first
+}
+
+// MostTelling returns the result at which a learner should look first: the failure with the
+// shortest counterexample. The stage's own failures come before those that an earlier stage causes.
+// Among equals it returns the earliest, because the tests of a stage go from single calls to whole
 // clusters. results must not be empty.
 func MostTelling(results []grade.TestResult) grade.TestResult {
-	const longMessage = 40 // lines; such a message may not fit the screen
-	// A lower rank tells more. Rank 0 is a failure with a short message.
+	// A lower rank tells more.
 	rank := func(t grade.TestResult) int {
 		switch {
 		case t.Outcome == grade.Passed || t.Outcome == grade.NotRun:
@@ -83,12 +96,31 @@ func MostTelling(results []grade.TestResult) grade.TestResult {
 			return 3
 		case t.Outcome == grade.TimedOut:
 			return 2
-		case strings.Count(t.Message, "\n") >= longMessage:
+		case isBlamed(t):
 			return 1
 		}
 		return 0
 	}
-	return slices.MinFunc(results, func(a, b grade.TestResult) int { return cmp.Compare(rank(a), rank(b)) })
+	return slices.MinFunc(results, func(a, b grade.TestResult) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(length(a), length(b)))
+	})
+}
+
+// omitted matches a remark about the steps that a message leaves out. Its group is their number.
+var omitted = regexp.MustCompile(`(\d+) (?:earlier steps|more lines|events)\b`)
+
+// length returns the number of lines that a failure's message would have with all of its steps.
+func length(t grade.TestResult) int {
+	lines := strings.Count(t.Message, "\n")
+	if t.Outcome == grade.Crashed {
+		const usualLines = 20
+		lines = max(lines, usualLines) // a crash has a short message only because it hides its steps
+	}
+	for _, match := range omitted.FindAllStringSubmatch(t.Message, -1) {
+		n, _ := strconv.Atoi(match[1]) // the pattern admits only digits
+		lines += n
+	}
+	return lines
 }
 
 // printNames prints as many names as fit into the lines.

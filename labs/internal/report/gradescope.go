@@ -78,7 +78,7 @@ func Gradescope(w io.Writer, r *grade.Report) error {
 }
 
 func gradescopeStatus(t grade.TestResult) string {
-	if t.Outcome == grade.Passed {
+	if t.Outcome == grade.Passed || t.Points > 0 {
 		return "passed"
 	}
 	return "failed"
@@ -115,7 +115,7 @@ func gradescopeTestOutput(t grade.TestResult) string {
 	if t.Outcome == grade.Passed {
 		return ""
 	}
-	text := t.Message
+	text := explained(t)
 	if t.Replay != "" {
 		text += "\nRun it again: " + t.Replay
 	}

@@ -50,6 +50,7 @@ type jsonTest struct {
 	Points        int            `json:"points"`
 	MaxPoints     int            `json:"max_points"`
 	Outcome       grade.Outcome  `json:"outcome"`
+	AtFault       string         `json:"at_fault,omitempty"`
 	Message       string         `json:"message,omitempty"`
 	Unimplemented []string       `json:"unimplemented,omitempty"`
 	Output        string         `json:"output,omitempty"`
@@ -82,6 +83,7 @@ func JSON(w io.Writer, r *grade.Report) error {
 				Points:        t.Points,
 				MaxPoints:     t.MaxPoints,
 				Outcome:       t.Outcome,
+				AtFault:       t.Blame.Stage,
 				Message:       t.Message,
 				Unimplemented: t.Unimplemented,
 				Output:        t.Output,

@@ -112,7 +112,7 @@ func junitStage(s grade.StageResult) junitSuite {
 			Class: "labs." + s.Stage.ID, Name: t.Test, Time: junitSeconds(seconds(t.Duration)),
 			Properties: junitPoints(t.Points, t.MaxPoints), Output: t.Output,
 		}
-		problem := &junitProblem{Message: t.Message, Type: string(t.Outcome), Text: t.Message}
+		problem := &junitProblem{Message: t.Message, Type: string(t.Outcome), Text: explained(t)}
 		suite.Tests++
 		switch t.Outcome {
 		case grade.Passed:

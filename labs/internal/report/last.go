@@ -35,10 +35,14 @@ type LastTest struct {
 	Points    int           `json:"points"`
 	MaxPoints int           `json:"max_points"`
 	Outcome   grade.Outcome `json:"outcome"`
+	AtFault   string        `json:"at_fault,omitempty"` // the earlier stage that made it fail
 	Seconds   float64       `json:"seconds"`
 	Sources   string        `json:"sources"` // grade.Fingerprint of the files that were tested
 	At        time.Time     `json:"at"`
 }
+
+// earned reports whether the test has earned its points.
+func (t LastTest) earned() bool { return t.Outcome == grade.Passed || t.Points > 0 }
 
 // ReadLast reads the results of the tree at root. They are empty if there is no file.
 func ReadLast(root string) (*Last, error) {
@@ -72,7 +76,7 @@ func (l *Last) Add(r *grade.Report, sources map[string]string, now time.Time) {
 		}
 		l.Tests[t.Stage][t.Test] = LastTest{
 			Points: t.Points, MaxPoints: t.MaxPoints, Outcome: t.Outcome, Seconds: seconds(t.Duration),
-			Sources: sources[t.Stage], At: now.UTC().Truncate(time.Second),
+			AtFault: t.Blame.Stage, Sources: sources[t.Stage], At: now.UTC().Truncate(time.Second),
 		}
 	}
 	for _, s := range r.Stages {
@@ -96,10 +100,10 @@ func (l *Last) Failed(stage, test string) bool {
 	return known && t.Outcome != grade.Passed
 }
 
-// Passed reports whether all tests of the stage passed in their last run.
+// Passed reports whether all tests of the stage earned their points in their last run.
 func (l *Last) Passed(s course.Stage) bool {
 	for _, t := range s.Tests {
-		if l.Tests[s.ID][t.Name].Outcome != grade.Passed {
+		if !l.Tests[s.ID][t.Name].earned() {
 			return false
 		}
 	}
@@ -125,11 +129,13 @@ func (l *Last) Lines(stages []course.Stage, sources func(course.Stage) string) [
 			}
 			known++
 			stale = stale || r.Sources != fingerprint
-			if r.Outcome == grade.Passed {
+			if r.earned() {
 				line.Points += t.Points // the table's points, which may have changed since the run
 			}
 			took := time.Duration(r.Seconds * float64(time.Second)).Round(time.Microsecond)
-			result.Tests = append(result.Tests, grade.TestResult{Outcome: r.Outcome, Duration: took})
+			result.Tests = append(result.Tests, grade.TestResult{
+				Outcome: r.Outcome, Points: r.Points, Blame: grade.Blame{Stage: r.AtFault}, Duration: took,
+			})
 		}
 
 		line.Passed = result.PassedTests()
@@ -137,7 +143,7 @@ func (l *Last) Lines(stages []course.Stage, sources func(course.Stage) string) [
 		line.Duration = result.Duration()
 		switch {
 		case known == 0:
-			line.State = "not run yet"
+			line.State = notRunYet
 		case stale:
 			line.Note = "edited since"
 		}

@@ -31,6 +31,7 @@ const (
 type ProgressOptions struct {
 	Live    bool // w is a terminal: update the last line
 	Verbose bool // print each test, and everything that a failing test printed
+	Prints  bool // show what the code under test printed, also in tests that pass
 	// Saved stores the output of a failing test and returns the file's name; may be nil.
 	Saved func(stage, test string, r grade.TestResult) (path string)
 	// First selects the tests that are shown first, like grade.Options.First; may be nil.
@@ -139,19 +140,26 @@ func (p *Progress) Observe(e grade.Event) {
 	case e.Hangs != "":
 		p.hangs[e.Stage] = e.Hangs
 	case e.Started != "":
+		p.status = ""
 		p.running = append(p.running, e.Started)
 	case e.Done != nil:
-		p.done(e.Done)
+		p.done(e.Done, e.Open)
+	case e.Blaming:
+		p.status = "checking whether an earlier stage fails the tests of " + e.Stage
 	}
 	p.live()
 }
 
-// done records the result of a test, and prints the stages that are now due. The caller holds p.mu.
-func (p *Progress) done(r *grade.TestResult) {
+// done records the result of a test, and prints the stages that are now due. If the result may
+// still change, its stage waits for Finish. The caller holds p.mu.
+func (p *Progress) done(r *grade.TestResult, mayChange bool) {
 	if i := slices.Index(p.running, r.Test); i >= 0 {
 		p.running = slices.Delete(p.running, i, i+1)
 	}
 	p.ended++
+	if mayChange {
+		return
+	}
 	for _, s := range p.waiting {
 		s.record(*r)
 	}
@@ -237,8 +245,12 @@ func (p *Progress) print(s *section, lines int) {
 	}
 	id := s.stage.ID
 	fmt.Fprintf(&b, "%s  %s\n", p.style.bold.Render(id), s.stage.Title)
-	p.printTrouble(&b, "it does not compile", p.failed[id])
-	p.printTrouble(&b, "it never gets to a test", p.hangs[id])
+	consequence := ", so it earns 0 points"
+	if slices.ContainsFunc(results, isBlamed) {
+		consequence = " with your earlier stages"
+	}
+	p.printTrouble(&b, "it does not compile"+consequence, p.failed[id])
+	p.printTrouble(&b, "it never gets to a test"+consequence, p.hangs[id])
 
 	// Leave out the tests whose reason printTrouble has just printed for the whole stage.
 	results = slices.DeleteFunc(results, func(t grade.TestResult) bool {
@@ -259,10 +271,10 @@ func (p *Progress) print(s *section, lines int) {
 	io.WriteString(p.w, b.String())
 }
 
-// printTrouble prints why a whole stage earns nothing, if message is not empty.
+// printTrouble prints why no test of a stage has run, if message is not empty.
 func (p *Progress) printTrouble(b *strings.Builder, what, message string) {
 	if message != "" {
-		fmt.Fprintf(b, "  %s %s, so it earns 0 points:\n%s\n", p.style.bad.Render("✗"), what,
+		fmt.Fprintf(b, "  %s %s:\n%s\n", p.style.bad.Render("✗"), what,
 			indent(fold(message, buildLines, 0), "    "))
 	}
 }
@@ -277,10 +289,12 @@ func (p *Progress) printTest(b *strings.Builder, t grade.TestResult, lines int) 
 		if p.opts.Verbose {
 			fmt.Fprintf(b, "      %s %s\n", p.style.faint.Render("again: "), t.Replay)
 		}
+		p.printPrints(b, t)
 		return
 	}
 	fmt.Fprintf(b, "  %s %-*s %5s  %s\n", p.style.mark(t.Outcome), p.nameColumns, t.Test, points,
 		p.style.faint.Render(fmt.Sprintf("%7s", shortTime(t.Duration))))
+	p.printPrints(b, t)
 	if t.Outcome == grade.Passed {
 		return
 	}
@@ -300,7 +314,31 @@ func (p *Progress) printTest(b *strings.Builder, t grade.TestResult, lines int) 
 	}
 }
 
-// save stores the output of a failed test, and returns the file's name or "".
+// printPrints prints what the code under test has printed, if the options ask for that. Otherwise
+// a failure says how to see it.
+func (p *Progress) printPrints(b *strings.Builder, t grade.TestResult) {
+	switch {
+	case t.Printed == "":
+	case p.opts.Prints:
+		b.WriteString(indent(Prints(t.Printed, p.save(t)), margin) + "\n")
+	case hasFailed(t) && t.Replay != "":
+		fmt.Fprintf(b, "%s%s %s\n", margin, p.style.faint.Render("to see what your code printed:"), t.Replay)
+	}
+}
+
+// Prints formats what the code under test has printed. Of a long text it keeps the beginning and
+// the end, and names the file that has more.
+func Prints(printed, file string) string {
+	const head, tail = 20, 80 // lines; a failure is at the end
+	shown := fold(printed, head, tail)
+	heading := "your code printed:"
+	if shown != printed && file != "" {
+		heading = fmt.Sprintf("your code printed (more is in %s):", file)
+	}
+	return heading + "\n" + indent(shown, "| ")
+}
+
+// save stores the output of a test, and returns the file's name or "".
 func (p *Progress) save(t grade.TestResult) string {
 	if p.opts.Saved == nil || t.Output == "" {
 		return ""

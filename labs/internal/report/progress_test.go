@@ -126,7 +126,12 @@ func TestOneFailureIsWholeAndTheOthersAreNamed(t *testing.T) {
 func TestTimeoutsAndLongFailuresGiveWayToAShortOne(t *testing.T) {
 	out := printed(t, report.ProgressOptions{}, grade.TestResult{Outcome: grade.TimedOut}, failureOf(90),
 		failureOf(5), failureOf(3))
-	assert.Contains(t, out, "✗ TestWithANameOfUsualLength02") // the first short failure
+	assert.Contains(t, out, "✗ TestWithANameOfUsualLength03") // the shortest failure
+}
+
+func TestStepsThatAMessageOmitsCountTowardsItsLength(t *testing.T) {
+	long := grade.TestResult{Outcome: grade.Failed, Message: "a rule is broken\n(140 earlier steps)"}
+	assert.Equal(t, failureOf(9), report.MostTelling([]grade.TestResult{long, failureOf(9)}))
 }
 
 func TestVerboseRunShowsEachFailure(t *testing.T) {

@@ -168,13 +168,14 @@ func withoutSpaces(text string) string { return strings.Join(strings.Fields(text
 // stubs could make the tested stage exceed a budget for its costs.
 //
 // If the argument stage is "", no stage is tested, and the result completes the learner's program.
-// Then only the stages that are not implemented in full come from the reference.
+// Then only the stages that are not implemented in full come from the reference. The same holds for
+// the id of [course.Together].
 func Complete(learner, reference overlay.Files, table []course.Stage, stage string) overlay.Files {
 	changes := overlay.Files{}
 	later := course.After(table, stage)
 	for i, s := range table {
 		isLater := i >= len(table)-len(later) // the later stages are the last elements of the table
-		mustBeFast := s.IsOptimization() && stage != ""
+		mustBeFast := s.IsOptimization() && stage != "" && stage != course.Together.ID
 		staysOwn := !isLater && !mustBeFast && len(Unimplemented(learner, s)) == 0
 		if s.ID == stage || staysOwn {
 			continue

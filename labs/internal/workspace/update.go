@@ -23,9 +23,13 @@ import (
 // that the course has changed. The learner's changes stay, also where the course has changed the
 // same lines. Update logs what is new, and which files both sides have changed.
 //
-// It returns an error and leaves the workspace unchanged if there are uncommitted changes, or if
-// git can't merge, for example because the learner has removed a file that the course has changed.
-func (t *Tree) Update(ctx context.Context, dir string, logf func(format string, args ...any)) error {
+// Update first merges in a copy. If that breaks stages which the learner has worked on, Update logs
+// them with the reasons, and calls proceed.
+//
+// It returns an error and leaves the workspace unchanged if proceed reports false, if there are
+// uncommitted changes, or if git can't merge, for example because the learner has removed a file
+// that the course has changed.
+func (t *Tree) Update(ctx context.Context, dir string, logf func(string, ...any), proceed func() bool) error {
 	w, err := FindFor(dir, t.stages)
 	switch {
 	case err != nil:
@@ -66,7 +70,7 @@ func (t *Tree) Update(ctx context.Context, dir string, logf func(format string, 
 	if err != nil {
 		return fmt.Errorf("update the workspace: %w", err)
 	}
-	return repo.merge(old, starter, logf)
+	return w.merge(repo, old, starter, logf, proceed)
 }
 
 // commitFiles commits the files on top of parent, and returns the new commit. No branch changes.
@@ -94,9 +98,10 @@ func (r repository) commitFiles(files overlay.Files, parent string) (string, err
 	return r.gitWith(env, "commit-tree", hash, "-p", parent, "-m", "The starter of the TinyKV course, updated")
 }
 
-// merge merges the new starter into the learner's branch. Its arguments are the commits of the
-// previous and the new starter. As in git, "ours" is the learner's side and "theirs" the course's.
-func (r repository) merge(old, starter string, logf func(string, ...any)) error {
+// merge merges the new starter into the learner's branch. The arguments old and starter are the
+// commits of the previous and the new starter. As in git, "ours" is the learner's side and "theirs"
+// the course's.
+func (t *Tree) merge(r repository, old, starter string, logf func(string, ...any), proceed func() bool) error {
 	theirs, err := r.changed(old, starter)
 	if err != nil {
 		return err
@@ -109,11 +114,20 @@ func (r repository) merge(old, starter string, logf func(string, ...any)) error 
 	if err != nil {
 		return err
 	}
-	if _, err := r.git("merge", "--no-edit", "--strategy-option=ours", starter); err != nil {
-		_, _ = r.git("merge", "--abort") // an error means that the merge has not begun
-		return fmt.Errorf(
-			"git can't merge the new version, and nothing was changed: rename your files, or restore those that you "+
-				"removed: %w", err)
+	broken, err := t.tryMerge(r, starter, ours, logf)
+	if err != nil {
+		return err
+	}
+	if len(broken) > 0 {
+		logf("\nThe course has changed what your code relies on. After the update:")
+		logf("\n%s\n", strings.Join(broken, "\n\n"))
+		logf("These stages would lose points until you adapt them. CHANGELOG.md in the clone says what has changed.")
+		if !proceed() {
+			return errors.New("nothing was changed: you can finish the course in this version, or update later")
+		}
+	}
+	if err := r.merge(starter); err != nil {
+		return err
 	}
 	logf("%d files are new or changed.", len(theirs))
 	both := slices.DeleteFunc(theirs, func(file string) bool { return !slices.Contains(ours, file) })
@@ -122,6 +136,17 @@ func (r repository) merge(old, starter string, logf func(string, ...any)) error 
 	}
 	for _, file := range both {
 		logf("  git diff %.10s -- %s", starter, file)
+	}
+	return nil
+}
+
+// merge merges a commit. Where both sides have changed the same lines, the learner's lines stay.
+func (r repository) merge(commit string) error {
+	if _, err := r.git("merge", "--no-edit", "--strategy-option=ours", commit); err != nil {
+		_, _ = r.git("merge", "--abort") // an error means that the merge has not begun
+		return fmt.Errorf(
+			"git can't merge the new version, and nothing was changed: rename your files, or restore those that you "+
+				"removed: %w", err)
 	}
 	return nil
 }

@@ -3,9 +3,11 @@
 package workspace
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -51,10 +53,13 @@ func write(t *testing.T, w *Tree, name, content string) {
 	git(t, w.Root, "-c", "user.name=me", "-c", "user.email=me@example.com", "commit", "-q", "-m", "my work")
 }
 
+// refuse answers no when Update asks. So an update succeeds only if it doesn't ask.
+func refuse() bool { return false }
+
 // update updates the workspace w from the clone, and returns what Update has logged.
 func update(t *testing.T, clone, w *Tree) (said string) {
 	t.Helper()
-	require.NoError(t, clone.Update(t.Context(), w.Root, logTo(&said)))
+	require.NoError(t, clone.Update(t.Context(), w.Root, logTo(&said), refuse))
 	return said
 }
 
@@ -100,14 +105,14 @@ func TestUpdateThatCannotMergeChangesNothing(t *testing.T) {
 	changed := filepath.Join(w.Root, givenFile)
 	require.NoError(t, os.WriteFile(changed, []byte("package both\n"), 0o644))
 	newer := newerClone(t, clone)
-	assert.ErrorContains(t, newer.Update(t.Context(), w.Root, t.Logf), "git commit", "work that is not committed")
+	assert.ErrorContains(t, newer.Update(t.Context(), w.Root, t.Logf, refuse), "git commit", "uncommitted work")
 
 	// The learner removes a file that the course has changed, which git can't merge.
 	require.NoError(t, os.Remove(changed))
 	git(t, w.Root, "add", "-A")
 	git(t, w.Root, "-c", "user.name=me", "-c", "user.email=me@example.com", "commit", "-q", "-m", "removed")
 	before := git(t, w.Root, "rev-parse", "HEAD")
-	assert.ErrorContains(t, newer.Update(t.Context(), w.Root, t.Logf), "nothing was changed")
+	assert.ErrorContains(t, newer.Update(t.Context(), w.Root, t.Logf, refuse), "nothing was changed")
 	assert.Equal(t, before, git(t, w.Root, "rev-parse", "HEAD"))
 	assert.Empty(t, git(t, w.Root, "status", "--porcelain"))
 }
@@ -117,15 +122,15 @@ func TestUpdateNeedsAWorkspaceWithItsHistory(t *testing.T) {
 	w := made(t, clone, "1a")
 
 	// The target is no workspace, and then the source is no clone.
-	assert.ErrorContains(t, clone.Update(t.Context(), clone.Root, t.Logf), "make update DIR=")
-	assert.ErrorContains(t, w.Update(t.Context(), w.Root, t.Logf), "make update DIR=")
+	assert.ErrorContains(t, clone.Update(t.Context(), clone.Root, t.Logf, refuse), "make update DIR=")
+	assert.ErrorContains(t, w.Update(t.Context(), w.Root, t.Logf, refuse), "make update DIR=")
 
 	// The workspace has no repository, and then a repository without the commit of the starter.
 	require.NoError(t, os.RemoveAll(filepath.Join(w.Root, ".git")))
-	assert.ErrorContains(t, clone.Update(t.Context(), w.Root, t.Logf), "needs git")
+	assert.ErrorContains(t, clone.Update(t.Context(), w.Root, t.Logf, refuse), "needs git")
 	git(t, w.Root, "init", "-q")
 	write(t, w, "mine.txt", "x")
-	assert.ErrorContains(t, clone.Update(t.Context(), w.Root, t.Logf), "create a new workspace")
+	assert.ErrorContains(t, clone.Update(t.Context(), w.Root, t.Logf, refuse), "create a new workspace")
 }
 
 func TestOnlyProjectOneIsGuidedUnlessTheLearnerAsks(t *testing.T) {
@@ -151,4 +156,53 @@ func TestUpdateKeepsAWorkspaceGuided(t *testing.T) {
 	w := find(t, dir)
 	update(t, newerClone(t, clone), w)
 	assert.Contains(t, string(read(t, w, "kv/d/d.go")), "// The steps.")
+}
+
+// solved returns a workspace in which the learner has solved 1b and 2a, which share a package.
+func solved(t *testing.T, clone *Tree) *Tree {
+	t.Helper()
+	w := made(t, clone, "1a")
+	for file, stub := range map[string]string{
+		"kv/b/b.go": course.PanicText("1b", "T.B"),
+		"kv/b/c.go": course.PanicText("2a", "C"),
+	} {
+		write(t, w, file, strings.Replace(string(read(t, w, file)), `panic("`+stub+`")`, `return "mine"`, 1))
+	}
+	return w
+}
+
+func TestUpdateAsksBeforeAChangedSignatureBreaksASolvedStage(t *testing.T) {
+	clone := clone(t)
+	w := solved(t, clone)
+	require.NoError(t, overlay.Files{
+		"kv/b/b.go":      bytes.Replace(cloneFiles["kv/b/b.go"], []byte("B()"), []byte("B(n int)"), 1),
+		"kv/b/caller.go": []byte("package b\n\nfunc Call() string { return new(T).B(1) }\n"),
+	}.WriteTo(clone.Root))
+	newer := find(t, clone.Root)
+
+	before := git(t, w.Root, "rev-parse", "HEAD")
+	var said string
+	assert.ErrorContains(t, newer.Update(t.Context(), w.Root, logTo(&said), refuse), "nothing was changed")
+	assert.Regexp(t, `Stage 1b would not compile:\s+kv/b/caller.go:3:\d+: too many arguments`, said)
+	assert.NotContains(t, said, "Stage 2a", "2a only shares the package")
+	assert.Equal(t, before, git(t, w.Root, "rev-parse", "HEAD"))
+	assert.Empty(t, git(t, w.Root, "status", "--porcelain"))
+
+	require.NoError(t, newer.Update(t.Context(), w.Root, t.Logf, func() bool { return true }))
+	assert.FileExists(t, filepath.Join(w.Root, "kv/b/caller.go"))
+}
+
+func TestUpdateAsksBeforeASolvedStageGetsANewStub(t *testing.T) {
+	clone := clone(t)
+	w := solved(t, clone)
+	added := overlay.Files{"kv/b/e.go": []byte("package b\n\n// E is new.\nfunc E() {}\n")}
+	require.NoError(t, added.WriteTo(clone.Root))
+	stages := slices.Clone(table)
+	stages[2].Functions = []course.Function{table[2].Functions[0], {File: "kv/b/e.go", Name: "E"}}
+	newer, err := FindFor(clone.Root, stages)
+	require.NoError(t, err)
+
+	var said string
+	assert.Error(t, newer.Update(t.Context(), w.Root, logTo(&said), refuse))
+	assert.Contains(t, said, "Stage 2a would have more for you to write:\n  E in kv/b/e.go")
 }

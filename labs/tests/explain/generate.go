@@ -45,6 +45,7 @@ func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 			maxRuns := 300 + 3*n // a few times the cost of a test that passes
 			c = c.shrink(test, maxRuns)
 		}
+		simkit.Reported(func() { c.replay(c.made).fails(test) }) // only for its prints
 		if c.Reported != nil {
 			c.Reported()
 		}

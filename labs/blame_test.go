@@ -1,0 +1,132 @@
+// The search for the stage at fault, on a tiny course of three stages. Each stage has one function,
+// which calls the functions of the stages before it.
+
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/overlay"
+)
+
+// stack has the bodies of the functions A, B and C. A and B return their argument, and C doubles
+// it. The tests try A and B only with 1, but C with 1 and 2.
+type stack struct{ a, b, c string }
+
+var referenceStack = stack{"return n", "return A(n)", "return 2 * B(n)"}
+
+// write writes the course with this code, and returns its root and its table.
+func (s stack) write(t *testing.T) (root string, table []course.Stage) {
+	t.Helper()
+	files := overlay.Files{"go.mod": []byte("module example.com/tiny\n\ngo 1.26\n")}
+	for _, row := range []struct{ id, function, body, check string }{
+		{"9a", "A", s.a, "n.A(1) == 1"},
+		{"9b", "B", s.b, "n.B(1) == 1"},
+		{"9c", "C", s.c, "n.C(1) == 2 && n.C(2) == 4"},
+	} {
+		file, dir := "n/"+row.id+".go", "labs/tests/"+row.id
+		files[file] = fmt.Appendf(nil, "package n\n\nfunc %s(n int) int { %s }\n", row.function, row.body)
+		files[dir+"/n_test.go"] = fmt.Appendf(nil, `package n_test
+import ("testing"; "example.com/tiny/n")
+func TestIt(t *testing.T) { if !(%s) { t.Fatal("wrong") } }`, row.check)
+		table = append(table, course.Stage{
+			ID: row.id, Project: 9, TestDir: dir,
+			Functions: []course.Function{{File: file, Name: row.function}},
+			Tests:     []course.Test{{Name: "TestIt", Points: 10}},
+		})
+	}
+	root = t.TempDir()
+	require.NoError(t, files.WriteTo(root))
+	return root, table
+}
+
+func TestFailureNamesTheStageAtFault(t *testing.T) {
+	const ownA, ownB, ownC = "return n + 0", "return A(n) + 0", "return B(n) + B(n)" // correct
+	for name, c := range map[string]struct {
+		code   stack
+		blame  grade.Blame
+		points int
+		says   string
+	}{
+		"the tested stage":                    {code: stack{ownA, ownB, "return 2"}},
+		"the tested stage and an earlier one": {code: stack{"return 1", ownB, "return 2"}},
+		"the first stage": {
+			stack{"return 1", ownB, ownC}, grade.Blame{Stage: "9a"}, 10, "The mistake is in your stage 9a.",
+		},
+		"the second stage": {
+			stack{ownA, "return 1", ownC}, grade.Blame{Stage: "9b"}, 10, "make solution STAGE=9b",
+		},
+		"two earlier stages": {
+			stack{"return 1", "return 1", ownC}, grade.Blame{Stage: "9a"}, 10, "make project9a",
+		},
+		"an earlier stage that does not compile": {
+			stack{"return x", ownB, ownC}, grade.Blame{Stage: "9a"}, 10, "does not compile with your earlier stages",
+		},
+		"an earlier stage, while the tested one needs a helper of another": {
+			stack{"return n }\nfunc two() int { return 2", "return 1", "return two() * B(n)"},
+			grade.Blame{Stage: "9b"}, 10, "The mistake is in your stage 9b.",
+		},
+		"two earlier stages that fail only together": {
+			stack{"return min(n, 2)", "return A(n+1) - 1", ownC},
+			grade.Blame{Stage: "9b", OrEarlier: true}, 10, "or in an earlier one",
+		},
+		"two stages that fail only together": {
+			stack{"return min(n, 2)", ownB, "return B(2 * n)"},
+			grade.Blame{Stage: "9a", Shared: true}, 0, "The mistake is in your 9c or in your 9a",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			reference, table := referenceStack.write(t)
+			learner, _ := c.code.write(t)
+			var out bytes.Buffer
+			r, err := gradeTree(t.Context(), &out,
+				gradeJob{course: reference, learner: learner, table: table, stages: table[2:]})
+			require.NoError(t, err)
+			assert.Equal(t, c.blame, r.Stages[0].Tests[0].Blame)
+			assert.Equal(t, c.points, r.Points())
+			assert.False(t, r.Passed())
+			assert.Contains(t, out.String(), c.says)
+		})
+	}
+}
+
+func TestOneMistakeCostsPointsInOneStage(t *testing.T) {
+	reference, table := referenceStack.write(t)
+	learner, _ := stack{"return 0", "return A(n) + 0", "return B(n) + B(n)"}.write(t)
+	var out bytes.Buffer
+	r, err := gradeTree(t.Context(), &out, gradeJob{course: reference, learner: learner, table: table, stages: table})
+	require.NoError(t, err)
+	assert.Equal(t, 20, r.Points())
+	assert.Zero(t, r.Stages[0].Points())
+	assert.Regexp(t, `9c .* 10/10 .* a mistake in 9a`, out.String())
+}
+
+func TestPassingRunLooksForNoStageAtFault(t *testing.T) {
+	root, table := referenceStack.write(t)
+	reference, err := overlay.Read(root)
+	require.NoError(t, err)
+	learner, _ := stack{"return n + 0", "return A(n) + 0", "return B(n) + B(n)"}.write(t)
+	r, err := grade.Run(t.Context(), grade.Options{
+		Root: learner, Stages: table[2:], Table: table, Reference: reference,
+		Observe: func(e grade.Event) { assert.False(t, e.Blaming) },
+	})
+	require.NoError(t, err)
+	assert.True(t, r.Passed())
+}
+
+func TestOnlyAStagesOwnFilesMakeItsResultStale(t *testing.T) {
+	before, table := referenceStack.write(t)
+	after, _ := stack{referenceStack.a, "return n", referenceStack.c}.write(t)
+	for _, s := range table {
+		isStale := grade.Fingerprint(before, s) != grade.Fingerprint(after, s)
+		assert.Equal(t, s.ID == "9b", isStale, s.ID)
+	}
+}

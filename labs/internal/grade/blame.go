@@ -1,0 +1,201 @@
+// The search for the stage at fault. The tests of a stage run on the learner's earlier stages, so a
+// mistake in one of those can fail them. After a failure, the failed tests run again on mixes of
+// the learner's code and the reference:
+//
+//	earlier stages       tested stage   shows
+//	the reference's      the learner's  whether the tested stage is right
+//	the learner's        the reference  whether an earlier stage is wrong
+//	the learner's first  either         which one, by bisection
+//
+// In the usual case the tested stage is wrong, and the first mix ends the search.
+
+package grade
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"sort"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+)
+
+// Blame names an earlier stage whose code makes a test fail.
+type Blame struct {
+	Stage string // "" if no earlier stage is known to be involved
+	// Shared is set if the test fails only with the learner's code of both stages, and Stage passes
+	// its own tests. Then the mistake can be in either.
+	Shared bool
+	// OrEarlier is set if Stage fails the test only on top of the learner's stages before it. A
+	// correct stage can do that, if its design brings out a mistake in one of those.
+	OrEarlier bool
+}
+
+// investigation is the search for the causes of one stage's failures.
+type investigation struct {
+	runner   *runner // runs the mixes: it has no observer, and keeps no traces
+	stage    *stageRun
+	tested   []course.Stage // the stage whose code the tests are about, if the table has it
+	suspects []course.Stage // the learner's other stages in the test binary, in order
+
+	mixes  map[string]*stageRun // the binaries that have been built
+	passed map[*stageRun]map[string]bool
+}
+
+// isSuspicious reports whether the code of another stage may have caused a result. A test that
+// reaches one of the stage's own stubs needs no explanation.
+func (s *stageRun) isSuspicious(t TestResult) bool {
+	switch t.Outcome {
+	case "", Passed, NotRun:
+		return false
+	case NotImplemented:
+		return len(s.stubs) == 0
+	}
+	return true
+}
+
+// blame looks for the earlier stage behind each failure of s. A test earns its points if such a
+// stage is at fault, and the test passes without that stage.
+func (r *runner) blame(ctx context.Context, s *stageRun) {
+	if !slices.ContainsFunc(s.results, s.isSuspicious) || r.opts.Reference == nil {
+		return
+	}
+	in := r.newInvestigation(s)
+	if len(in.suspects) == 0 {
+		return
+	}
+	r.observe(Event{Stage: s.ID, Blaming: true})
+	for i, test := range s.tests {
+		result := &s.results[i]
+		if !s.isSuspicious(*result) {
+			continue
+		}
+		blame, earnsPoints := in.explain(ctx, test)
+		if ctx.Err() != nil {
+			return // a test that was interrupted proves nothing
+		}
+		result.Blame = blame
+		if earnsPoints {
+			result.Points = result.MaxPoints
+		}
+	}
+}
+
+func (r *runner) newInvestigation(s *stageRun) *investigation {
+	quiet := r.opts
+	quiet.Observe, quiet.TraceDir = nil, ""
+	in := &investigation{
+		runner: &runner{opts: quiet, scratch: r.scratch}, stage: s,
+		mixes: map[string]*stageRun{}, passed: map[*stageRun]map[string]bool{},
+	}
+	imports := r.importedBy(s)
+	for _, other := range r.opts.Table {
+		files, _ := overlay.ReadFiles(r.opts.Root, other.Files()) // a file that can't be read differs
+		isOwn := func(file string) bool {
+			return imports(file) && !s.changes.Has(file) && !bytes.Equal(files[file], r.opts.Reference[file])
+		}
+		if other.ID == AboutStage(s.ID) {
+			in.tested = append(in.tested, other)
+		} else if slices.ContainsFunc(other.Files(), isOwn) {
+			in.suspects = append(in.suspects, other)
+		}
+	}
+	return in
+}
+
+// importedBy returns a function that reports whether a file may be a part of the stage's test
+// binary. The imports of hidden and of repeated tests are unknown, because the tree lacks them.
+func (r *runner) importedBy(s *stageRun) func(file string) bool {
+	dirs, _, err := Sources(r.opts.Root, s.TestDir)
+	repeats := slices.ContainsFunc(s.tests, func(t course.Test) bool { return t.Repeats != "" })
+	return func(file string) bool { return err != nil || repeats || slices.Contains(dirs, path.Dir(file)) }
+}
+
+// explain returns the stage that makes a test fail, and whether the test earns its points.
+func (in *investigation) explain(ctx context.Context, test course.Test) (blame Blame, earnsPoints bool) {
+	alone := in.mix(ctx, in.stage.Stage, in.suspects)
+	if in.fails(ctx, alone, test) {
+		return Blame{}, false
+	}
+	// The tested stage may call helpers of the learner's earlier stages. Then it doesn't compile
+	// alone, and has neither failed nor passed so far.
+	passesAlone := in.passes(ctx, alone, test)
+
+	if in.fails(ctx, in.mix(ctx, in.stage.Stage, in.tested), test) {
+		i := in.bisect(ctx, test, in.tested)
+		earnsPoints = passesAlone || in.passes(ctx, in.mix(ctx, in.stage.Stage, in.suspects[i:i+1]), test)
+		others := slices.Concat(in.suspects[:i], in.suspects[i+1:], in.tested)
+		needsOthers := in.passes(ctx, in.mix(ctx, in.stage.Stage, others), test)
+		return Blame{Stage: in.suspects[i].ID, OrEarlier: needsOthers}, earnsPoints
+	}
+
+	// The test fails only with the learner's code on both sides, or it doesn't always fail.
+	if !passesAlone || in.passes(ctx, in.stage, test) {
+		return Blame{}, false
+	}
+	i := in.bisect(ctx, test, nil)
+	isWrong := in.failsOwnTests(ctx, i)
+	return Blame{Stage: in.suspects[i].ID, Shared: !isWrong}, isWrong
+}
+
+// bisect returns the index of the first suspect with which a test fails, if all later suspects and
+// the given stages come from the reference. The test must fail with all suspects.
+func (in *investigation) bisect(ctx context.Context, test course.Test, replaced []course.Stage) int {
+	return sort.Search(len(in.suspects)-1, func(i int) bool {
+		return in.fails(ctx, in.mix(ctx, in.stage.Stage, slices.Concat(in.suspects[i+1:], replaced)), test)
+	})
+}
+
+// failsOwnTests reports whether suspect i fails one of its own tests.
+func (in *investigation) failsOwnTests(ctx context.Context, i int) bool {
+	suspect := in.suspects[i]
+	mix := in.mix(ctx, suspect, slices.Concat(in.suspects[i+1:], in.tested))
+	return slices.ContainsFunc(suspect.Tests, func(t course.Test) bool { return in.fails(ctx, mix, t) })
+}
+
+// mix builds the tests of a stage with the reference's code for the replaced stages. The result has
+// no binary if they don't compile.
+func (in *investigation) mix(ctx context.Context, tests course.Stage, replaced []course.Stage) *stageRun {
+	name := tests.ID
+	changes := in.stage.changes.Over(nil) // a copy
+	for _, s := range replaced {
+		name += " " + s.ID
+		for _, file := range s.Files() {
+			changes[file] = in.runner.opts.Reference[file]
+		}
+	}
+	if in.mixes[name] == nil {
+		mix := &stageRun{Stage: tests, changes: changes}
+		out := filepath.Join(in.runner.scratch, fmt.Sprintf("mix%d.test", len(in.mixes)))
+		// If the machine can't build a mix, the failure stays as it was reported.
+		mix.binary, mix.buildErr, _ = compile(ctx, in.runner.opts, mix, out)
+		in.mixes[name] = mix
+	}
+	return in.mixes[name]
+}
+
+// passes reports whether a test passes on a mix. It runs the test only once.
+func (in *investigation) passes(ctx context.Context, mix *stageRun, test course.Test) bool {
+	if in.passed[mix] == nil {
+		in.passed[mix] = map[string]bool{}
+	}
+	passed, known := in.passed[mix][test.Name]
+	if !known {
+		passed = in.runner.runTest(ctx, mix, test).Outcome == Passed
+		in.passed[mix][test.Name] = passed
+	}
+	return passed
+}
+
+// fails reports whether a test fails on a mix. A mix that doesn't compile shows nothing, unless the
+// failure to explain is that the learner's code doesn't compile.
+func (in *investigation) fails(ctx context.Context, mix *stageRun, test course.Test) bool {
+	if mix.binary == nil {
+		return in.stage.buildErr != ""
+	}
+	return !in.passes(ctx, mix, test)
+}
