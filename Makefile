@@ -84,8 +84,9 @@ project%: labs FORCE ## grade a stage; make project1 grades a whole project | RU
 update: labs ## bring new stages into a workspace: make update DIR=...
 	@$(if $(DIR),,echo "say which workspace: make update DIR=../my-tinykv" >&2; exit 1;) $(LABS) update --dir "$$DIR"
 
-soak: labs ## run a stage with thousands of seeds: make soak STAGE=2aa | SEEDS=10000 MINUTES=5
-	@$(if $(STAGE),,echo "say which: make soak STAGE=2aa" >&2; exit 1;) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES))
+soak: labs ## run a stage with new seeds: make soak STAGE=2aa | SEEDS=10000 MINUTES=5 SEED=1
+	@$(if $(STAGE),,echo "say which: make soak STAGE=2aa" >&2; exit 1;) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) \
+		$(call given,SEED,--first) $(call given,RUN,--run)
 
 replay: labs ## replay and explain a failed run: make replay FILE=...
 	@$(LABS) replay $(if $(FILE),'$(FILE)')
@@ -253,6 +254,9 @@ stress/reads: ## many gets of 6 MiB at once, and their memory | READS=1000
 
 stress/snapshot: ## the memory that a large snapshot takes | MIB=256
 	$(GO) test -count=1 -timeout 60m -v -run '^TestSnapshotMemory' ./kv -mib $(or $(MIB),256)
+
+stress/learner: ## projects 1 to 4 in one workspace, with variants and mistakes
+	$(unstaged) $(GO) test -count=1 -vet=off -timeout 90m -v -run '^TestLearner' ./labs -learner
 
 stress/shrink: ## seeded failures must shrink, and be drawn | STAGE=2ab
 	$(GO) test -count=1 -timeout 60m -v -run '^TestFailuresShrink' ./labs/internal/mutant -shrink '^$(STAGE)'

@@ -209,6 +209,7 @@ var directions = map[string][]string{
 	"labs/study/request": {},
 	"labs/tests/explain": {"kv/sim/simkit", "labs/tests/editor"},
 	"labs/tests/editor":  {},
+	"labs/together":      {"kv/sim", "raft"},
 }
 
 // standardOnly lists the packages that import nothing outside the standard library.

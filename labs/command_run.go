@@ -43,10 +43,13 @@ Each test runs in its own process, so one that hangs or panics does not affect t
 			switch {
 			case !here.Learner: // only a learner is told what to do next
 			case !r.Passed():
-				printNextSteps(cmd, r)
+				printNextSteps(cmd, here, r, f.run == "")
 			case f.run != "":
 				printNextFunction(cmd.OutOrStdout(), r)
 			default:
+				if err := printEnding(cmd.OutOrStdout(), here, stages[len(stages)-1].Project); err != nil {
+					return err
+				}
 				printNextStage(cmd.OutOrStdout(), stages[len(stages)-1])
 			}
 			if !r.Passed() {
@@ -74,6 +77,25 @@ func printNextFunction(out io.Writer, r *grade.Report) {
 	}
 }
 
+// printEnding leads to a bug hunt and to a run of all stages together, if the project is complete.
+func printEnding(out io.Writer, here *workspace.Tree, project int) error {
+	last, err := report.ReadLast(here.Root)
+	if err != nil || !course.HasEnding(project) {
+		return err
+	}
+	given := givenStages(here)
+	for _, s := range course.Stages() {
+		if s.Project == project && !s.Bonus && !given[s.ID] && !last.Passed(s) {
+			return nil
+		}
+	}
+	fmt.Fprintf(out, "\nProject %d is complete. Two things end it:\n\n", project)
+	fmt.Fprintf(out, "  hunt a bug         make hunt STAGE=%d    (you get only a run that fails)\n", project)
+	fmt.Fprintf(out, "  try to break it    make soak STAGE=%s MINUTES=1    (all your code, all faults)\n",
+		course.Together.ID)
+	return nil
+}
+
 // printNextStage says what to do after a stage in which all tests pass.
 func printNextStage(out io.Writer, done course.Stage) {
 	command := "make play"
@@ -87,15 +109,21 @@ func printNextStage(out io.Writer, done course.Stage) {
 }
 
 // printNextSteps prints the next steps for the first stage that did not pass. The steps are make
-// commands for a learner's workspace.
-func printNextSteps(cmd *cobra.Command, r *grade.Report) {
+// commands for a learner's workspace. If tryScenes is set, it first runs the scenes of that stage.
+func printNextSteps(cmd *cobra.Command, here *workspace.Tree, r *grade.Report, tryScenes bool) {
 	for _, s := range r.Stages {
-		if s.Passed() || len(s.Tests) == 0 {
+		if s.Points() == s.MaxPoints() { // any failures come from earlier stages, as the summary has said
 			continue
 		}
 		t := report.MostTelling(s.Tests)
 		out := cmd.OutOrStdout()
 		fmt.Fprintf(out, "\n  the exercise       make read STAGE=%s\n", s.Stage.ID)
+		hasRun := len(s.Unimplemented) == 0 && (t.Outcome == grade.Failed || t.Outcome == grade.Crashed)
+		if tryScenes && hasRun {
+			if title := differingScene(cmd, here, s.Stage); title != "" {
+				fmt.Fprintf(out, "  see it go wrong    make scenes STAGE=%s    (%q differs)\n", s.Stage.ID, title)
+			}
+		}
 		if s.BuildError == "" {
 			fmt.Fprintf(out, "  in a debugger      make debug %s\n", debugArguments(s.Stage, t.Test))
 		}

@@ -5,10 +5,12 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,25 +35,43 @@ A FILE is a scene of your own, or a script of raft/rafttest/testdata.`,
 			if err != nil {
 				return err
 			}
-			stage, scripts, err := findScenes(here, args[0])
-			if err != nil {
-				return err
-			}
-			if len(scripts) == 0 {
-				return fmt.Errorf("stage %s has no scenes: choose a stage of project 2, 3, 4 or 6", stage)
-			}
-			program, err := buildProgram(cmd, stage, "./labs/scene/play", "scenes")
-			if err != nil {
-				return err
-			}
-			name := strings.TrimSuffix(filepath.Base(args[0]), ".txt")
-			page := filepath.Join(filepath.Dir(program), "scenes-"+name+".html")
-			run := exec.CommandContext(cmd.Context(), program, append([]string{page}, scripts...)...)
-			run.Stdout = cmd.OutOrStdout()
-			run.Stderr = cmd.ErrOrStderr()
-			return silentIfExited(run.Run())
+			return silentIfExited(runScenes(cmd, here, args[0], cmd.OutOrStdout(), cmd.ErrOrStderr()))
 		},
 	})
+}
+
+// runScenes runs the scenes that a word selects (see findScenes).
+func runScenes(cmd *cobra.Command, here *workspace.Tree, word string, stdout, stderr io.Writer) error {
+	stage, scripts, err := findScenes(here, word)
+	if err != nil {
+		return err
+	}
+	if len(scripts) == 0 {
+		return fmt.Errorf("stage %s has no scenes: choose a stage of project 2, 3, 4 or 6", stage)
+	}
+	program, err := buildProgram(cmd.Context(), stderr, stage, "./labs/scene/play", "scenes")
+	if err != nil {
+		return err
+	}
+	name := strings.TrimSuffix(filepath.Base(word), ".txt")
+	page := filepath.Join(filepath.Dir(program), "scenes-"+name+".html")
+	run := exec.CommandContext(cmd.Context(), program, append([]string{page}, scripts...)...)
+	run.Stdout, run.Stderr = stdout, stderr
+	return run.Run()
+}
+
+// sceneDiffers matches the player's line about a scene that differs. Its group is the title.
+var sceneDiffers = regexp.MustCompile(`(?m)^✗ (.*?) differs at `)
+
+// differingScene returns the title of the first scene of a stage that goes differently on the
+// learner's code. It returns "" if there is none, or if the scenes can't run.
+func differingScene(cmd *cobra.Command, here *workspace.Tree, s course.Stage) string {
+	var out strings.Builder
+	_ = runScenes(cmd, here, s.ID, &out, io.Discard)
+	if match := sceneDiffers.FindStringSubmatch(out.String()); match != nil {
+		return match[1]
+	}
+	return ""
 }
 
 // findScenes returns the scripts that a word selects, and the stage whose code they run on. The

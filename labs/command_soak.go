@@ -29,14 +29,15 @@ const soakDir = ".labs/soak"
 
 // soakFlags are the flags of labs soak.
 type soakFlags struct {
-	seeds, first uint64 // the number of seeds for each test (0: no limit), and the first seed
-	minutes      float64
-	limit        time.Duration // minutes as a duration; 0: no limit
-	share        time.Duration // the part of limit that the next stage gets; set by soakStages
-	jobs         int
-	failures     int    // a test is given up after this many failures
-	run          string // the only test to run; "": all seeded tests
-	race         bool
+	seeds    uint64 // the number of seeds for each test; 0: no limit
+	first    uint64 // the first seed; 0: the first that has not run yet
+	minutes  float64
+	limit    time.Duration // minutes as a duration; 0: no limit
+	share    time.Duration // the part of limit that the next stage gets; set by soakStages
+	jobs     int
+	failures int    // a test is given up after this many failures
+	run      string // the only test to run; "": all seeded tests
+	race     bool
 }
 
 func init() { register(soakCommand()) }
@@ -47,7 +48,8 @@ func soakCommand() *cobra.Command {
 		Use:   "soak STAGE...",
 		Short: "Run the seeded tests of stages with thousands of seeds",
 		Long: `Run the seeded tests of stages with thousands of seeds. Several stages run one after the other and
-share the time.
+share the time. Each soak begins with seeds that neither the graded tests nor an earlier soak have
+used. The STAGE "all" runs all of your stages together in one cluster, and says what they survived.
 
 Each failure is stored in .labs/soak, with the output of the test and a trace of the run; labs
 replay FILE replays it. The command continues after failures. Press ctrl-C to end it. The exit
@@ -56,9 +58,15 @@ status is 0 if all seeds have run and none failed.`,
 			"  labs soak 2ab --run TestClusterKeepsItsLog --first 10001 --seeds 10000",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			here, stages, err := treeAndStages(args)
+			here, err := workspace.Find(".")
 			if err != nil {
 				return err
+			}
+			stages := []course.Stage{course.Together}
+			if !slices.Equal(args, []string{course.Together.ID}) {
+				if stages, err = course.Select(args...); err != nil {
+					return err
+				}
 			}
 			if f.minutes < 0 {
 				return errors.New("--minutes can't be negative")
@@ -74,7 +82,7 @@ status is 0 if all seeds have run and none failed.`,
 	}
 	flags := command.Flags()
 	flags.Uint64Var(&f.seeds, "seeds", 1000, "number of seeds for each test")
-	flags.Uint64Var(&f.first, "first", 1, "the first seed")
+	flags.Uint64Var(&f.first, "first", 0, "the first seed (default: the first that has not run yet)")
 	flags.Float64Var(&f.minutes, "minutes", 0, "time for all stages together; then --seeds is unlimited unless set")
 	flags.IntVar(&f.jobs, "jobs", grade.DefaultJobs, "processes at a time")
 	flags.IntVar(&f.failures, "failures", 5, "give up a test after this number of failures")
@@ -171,12 +179,24 @@ func soakStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course.
 	}
 	defer binary.Close()
 	screen := soakScreen{w: w, live: canMoveCursor(w), stage: s.ID, limit: f.share}
-	for _, t := range tests {
-		screen.line("  %s", t.Name)
+	if s.ID == course.Together.ID {
+		if err := printOwnStages(w, here); err != nil {
+			return soak.Result{}, err
+		}
 	}
+	first := f.first
+	if first == 0 {
+		if first, err = soak.NextSeed(here.Root, s.ID); err != nil {
+			return soak.Result{}, err
+		}
+	}
+	for _, t := range tests {
+		screen.line("  %s, from seed %d", t.Name, first)
+	}
+	var failures []soak.Failure
 	var storeErr error // the first error of storeFailure
 	result := soak.Run(ctx, soak.Options{
-		Tests: tests, First: f.first, Seeds: f.seeds, For: screen.limit, Jobs: f.jobs, MaxFailures: f.failures,
+		Tests: tests, First: first, Seeds: f.seeds, For: screen.limit, Jobs: f.jobs, MaxFailures: f.failures,
 		RunSpan: func(ctx context.Context, span soak.Span) grade.TestResult {
 			return binary.Run(ctx, span.Test, fmt.Sprintf("-seed=%d", span.First), fmt.Sprintf("-seeds=%d", span.Seeds))
 		},
@@ -184,11 +204,40 @@ func soakStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course.
 			file, err := storeFailure(here.Root, s, failure)
 			storeErr = cmp.Or(storeErr, err)
 			screen.failure(failure, file)
+			failures = append(failures, failure)
 		},
 		Progress: screen.progress,
 	})
 	screen.end(result)
+	if f.first == 0 {
+		storeErr = cmp.Or(storeErr, soak.SetNextSeed(here.Root, s.ID, result.Next))
+	}
+	if len(failures) > 0 && failures[0].Seed != 0 && here.Learner {
+		printStageAtFault(ctx, w, binary, failures[0])
+	}
 	return result, storeErr
+}
+
+// printOwnStages says which of the learner's stages the tests of course.Together run.
+func printOwnStages(w io.Writer, here *workspace.Tree) error {
+	own, err := here.Own(course.Together.ID)
+	if err != nil {
+		return err
+	}
+	own = slices.DeleteFunc(own, func(s course.Stage) bool { return s.Project == 1 || !s.InDatabase() })
+	fmt.Fprintln(w, strings.Join(report.Wrap(whose(own), report.Columns(w)), "\n"))
+	return nil
+}
+
+// printStageAtFault says so if a failure comes from another stage than the one that is soaked.
+func printStageAtFault(ctx context.Context, w io.Writer, tests *grade.Tests, f soak.Failure) {
+	fmt.Fprintf(w, "Running seed %d with parts of the reference, to find the stage at fault ...\n", f.Seed)
+	f.Result.Blame = tests.Blame(ctx, f.Test, fmt.Sprintf("-seed=%d", f.Seed))
+	if f.Result.Blame.Stage != "" {
+		fmt.Fprintln(w, report.BlameText(f.Result))
+	} else if ctx.Err() == nil {
+		fmt.Fprintln(w, "No other stage of yours explains the failure.")
+	}
 }
 
 // soakScreen prints progress: a line that is updated on a terminal, otherwise a line every
@@ -270,6 +319,12 @@ func (s *soakScreen) end(r soak.Result) {
 	rate := float64(r.Done) / max(r.Took.Seconds(), 0.001)
 	s.line("%s  %d seeds run in %v (%.0f/s), %d failures",
 		s.stage, r.Done, r.Took.Round(time.Second/10), rate, r.Failures)
+	if r.Good() && len(r.Survived) > 0 {
+		s.line("\nNo acknowledged write was lost, no read was stale, and no transaction was torn, through:")
+		for _, count := range r.Survived {
+			s.line("%9d %s", count.Times, count.What)
+		}
+	}
 	if len(r.GivenUp) > 0 {
 		s.line("  given up: %s", strings.Join(r.GivenUp, ", "))
 	}

@@ -3,7 +3,9 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -68,19 +70,19 @@ cluster runs the stages that you have completed.`,
 func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err error) {
 	const noStage = ""
 	if !r.Real {
-		return buildProgram(cmd, noStage, "./labs/study/virtual", "study")
+		return buildProgram(cmd.Context(), cmd.ErrOrStderr(), noStage, "./labs/study/virtual", "study")
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), "The first build takes a few minutes. Then each comparison takes about 15 seconds.")
-	if r.Server, err = buildProgram(cmd, noStage, "./kv", "kv"); err != nil {
+	if r.Server, err = buildProgram(cmd.Context(), cmd.ErrOrStderr(), noStage, "./kv", "kv"); err != nil {
 		return "", err
 	}
-	return buildProgram(cmd, noStage, "./labs/study/real", "study-real")
+	return buildProgram(cmd.Context(), cmd.ErrOrStderr(), noStage, "./labs/study/real", "study-real")
 }
 
 // buildProgram builds a package as bin/NAME, and returns the path. Stages that a learner has not
 // completed come from the reference. If stage is not "", the program has the learner's code of that
 // stage, complete or not: see workspace.Tree.Overlay.
-func buildProgram(cmd *cobra.Command, stage, pkg, name string) (string, error) {
+func buildProgram(ctx context.Context, stderr io.Writer, stage, pkg, name string) (string, error) {
 	here, err := workspace.Find(".")
 	if err != nil {
 		return "", err
@@ -95,10 +97,10 @@ func buildProgram(cmd *cobra.Command, stage, pkg, name string) (string, error) {
 	}
 	defer mounted.Close()
 	program := filepath.Join(here.Root, "bin", name)
-	build := exec.CommandContext(cmd.Context(), "go", "build", "-trimpath",
+	build := exec.CommandContext(ctx, "go", "build", "-trimpath",
 		"-buildvcs=false", mounted.Flag(), "-o", program, pkg)
 	build.Dir = here.Root
-	build.Stderr = cmd.ErrOrStderr()
+	build.Stderr = stderr
 	if err := build.Run(); err != nil {
 		return "", fmt.Errorf("build %s: %w", pkg, err)
 	}

@@ -19,6 +19,7 @@ import (
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/report"
+	"tinykv/labs/internal/workspace"
 )
 
 // typed runs a command, and returns what it has printed. The slice words has the command's
@@ -79,6 +80,8 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	out, err = typed(t, statusCommand(), "")
 	require.NoError(t, err, out)
 	assert.Contains(t, out, "not implemented in "+second.ID)
+	assert.Contains(t, out, "written, not run here", "as in a clone, the first stage has code and no results")
+	assert.Contains(t, out, "next: make project"+second.ID)
 
 	// outline adds the helpers of a stage once. Project 1 has its helpers already, so use 2ab.
 	withoutHelpers := stages[3]
@@ -148,6 +151,20 @@ func TestCompletedStageNamesTheNext(t *testing.T) {
 	out.Reset()
 	printNextStage(&out, stages[len(stages)-1])
 	assert.NotContains(t, out.String(), "the next stage")
+}
+
+func TestCompleteProjectLeadsToAHuntAndASoak(t *testing.T) {
+	t.Chdir(t.TempDir())
+	here := &workspace.Tree{Root: ".", Learner: true, Setup: workspace.Setup{From: "3ca"}}
+	ending := func(passed string) string {
+		s, _ := course.ByID(passed)
+		markComplete(t, s)
+		var out bytes.Buffer
+		require.NoError(t, printEnding(&out, here, s.Project))
+		return out.String()
+	}
+	assert.Empty(t, ending("3cb"), "3ca is open")
+	assert.Regexp(t, `(?s)make hunt STAGE=3 .*make soak STAGE=all`, ending("3ca"))
 }
 
 func readFile(t *testing.T, name string) string {

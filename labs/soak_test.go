@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/soak"
 	"tinykv/labs/internal/workspace"
 )
 
@@ -95,7 +97,7 @@ func TestReplayOfASoakFailure(t *testing.T) {
 		t.Skip("builds and runs a stage: make proof")
 	}
 	here := clusterTree(t, "17")
-	f := soakFlags{seeds: 60, jobs: 2, failures: 5}
+	f := soakFlags{first: 1, seeds: 60, jobs: 2, failures: 5}
 	tests := f.tests(seededStage)
 	require.Len(t, tests, 1)
 	var out bytes.Buffer
@@ -151,6 +153,25 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	result, err = soakStage(t.Context(), &out, mended, seededStage, tests, f)
 	require.NoError(t, err, out.String())
 	assert.True(t, result.Good(), out.String())
+}
+
+// The bad seed is the 15th new one, so the second soak of ten seeds meets it.
+func TestEachSoakRunsNewSeeds(t *testing.T) {
+	here := clusterTree(t, strconv.Itoa(soak.FirstNewSeed+14))
+	f := soakFlags{seeds: 10, jobs: 1, failures: 5}
+	for _, failures := range []int{0, 1, 0} {
+		var out bytes.Buffer
+		result, err := soakStage(t.Context(), &out, here, seededStage, f.tests(seededStage), f)
+		require.NoError(t, err)
+		assert.Equal(t, failures, result.Failures, out.String())
+	}
+}
+
+func TestSoakOfAllStagesSaysWhatTheySurvived(t *testing.T) {
+	out, err := typed(t, soakCommand(), "", "all", "--first", "1", "--seeds", "2")
+	require.NoError(t, err, out)
+	assert.Regexp(t, `[1-9]\d* crashes of a store`, out)
+	assert.Regexp(t, `[1-9]\d* committed transactions`, out)
 }
 
 // There are four stages: 9a and 9d have seeded tests, 9b has none, and 9c does not compile.

@@ -54,7 +54,8 @@ func (p *prover) starterNames() (*nameTable, error) {
 		for _, content := range tree.Dir(dir) {
 			tokens, _ := tokensOf(content)
 			inCode := strings.Fields(quoted.ReplaceAllString(string(tokens), ""))
-			absent[dir] = slices.DeleteFunc(absent[dir], func(name string) bool { return slices.Contains(inCode, name) })
+			isInCode := func(name string) bool { return slices.Contains(inCode, name) }
+			absent[dir] = slices.DeleteFunc(absent[dir], isInCode)
 		}
 	}
 	p.names = &nameTable{Declarations: xref.DeclarationsOf(tree), tree: tree, absent: absent, read: map[string]bool{}}

@@ -62,12 +62,36 @@ type Options struct {
 
 // Result summarizes a run.
 type Result struct {
-	Done        uint64 // seeds that have run, of all tests
-	Total       uint64 // seeds to run; 0 without a limit
+	Done        uint64  // seeds that have run, of all tests
+	Total       uint64  // seeds to run; 0 without a limit
+	Next        uint64  // the first seed that no test has got
+	Survived    []Count // what has happened in the runs that passed, if the tests say so
 	Failures    int
 	GivenUp     []string // tests that were given up
 	Interrupted bool
 	Took        time.Duration
+}
+
+// Count says how often something has happened.
+type Count struct {
+	What  string // "network partitions"
+	Times int
+}
+
+// survived matches the line with which a test reports a count: "survived: 12 network partitions".
+var survived = regexp.MustCompile(`(?m): survived: (\d+) (.+)$`)
+
+// addCounts adds the counts in the output of a test to r.Survived.
+func (r *Result) addCounts(output string) {
+	for _, match := range survived.FindAllStringSubmatch(output, -1) {
+		times, _ := strconv.Atoi(match[1]) // the pattern admits only digits
+		what := match[2]
+		if i := slices.IndexFunc(r.Survived, func(c Count) bool { return c.What == what }); i >= 0 {
+			r.Survived[i].Times += times
+		} else {
+			r.Survived = append(r.Survived, Count{what, times})
+		}
+	}
 }
 
 // Good reports whether all seeds have run, and none failed.
@@ -101,6 +125,9 @@ func Run(ctx context.Context, opts Options) Result {
 	}
 	workers.Wait()
 	r.reportSuspects()
+	for _, p := range r.tests {
+		r.result.Next = max(r.result.Next, p.next)
+	}
 	r.result.Interrupted = ctx.Err() != nil
 	r.result.Took = time.Since(r.began)
 	return r.result
@@ -232,6 +259,7 @@ func (r *run) finish(ctx context.Context, span Span, result grade.TestResult, to
 
 	switch result.Outcome {
 	case grade.Passed:
+		r.result.addCounts(result.Output)
 		suspects := r.failSuspectsIn(p, span)
 		r.result.Done += span.Seeds - suspects // failSuspectsIn has added the suspects to Done
 		if suspects == 0 {
@@ -331,8 +359,8 @@ func (p *progress) giveUp(result *Result) {
 	}
 }
 
-// seedFlag matches a seed in a command: "-seed=7" or "-seed 7".
-var seedFlag = regexp.MustCompile(`-seed[= ](\d+)`)
+// seedFlag matches a seed in a command: "-seed=7", "-seed 7" or "SEED=7".
+var seedFlag = regexp.MustCompile(`(?:-seed[= ]|SEED=)(\d+)`)
 
 // seedsOf returns the seeds of the span in the replay commands of a failed test, sorted.
 func seedsOf(result grade.TestResult, span Span) []uint64 {

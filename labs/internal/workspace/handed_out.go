@@ -29,8 +29,8 @@ var leftOut = []string{
 	"doc/browser/", "kv/sim/workload/",
 }
 
-// gradedTests matches the files in the directory of a stage's tests.
-var gradedTests = regexp.MustCompile(`^labs/tests/[0-9]`)
+// gradedTests matches the files with the tests of a stage, or of course.Together.
+var gradedTests = regexp.MustCompile(`^labs/(tests/[0-9]|together/)`)
 
 // IsHandedOut reports whether a workspace gets the file. Of all tests, it gets the graded ones.
 func IsHandedOut(name string) bool {

@@ -98,6 +98,17 @@ func TestNameOfATestsModelDoesNotJustifyAHint(t *testing.T) {
 	assertProblems(t, tree, "1a.md:5: names addItems, which the packages of stage 1a do not have")
 }
 
+func TestWalkthroughsAreCheckedAndRenamed(t *testing.T) {
+	tree := smallTree(t)
+	file := tree.Stages[0].Walkthroughs()
+	tree.Files[file] = []byte("## `Sum`\n\nCall `countEntries` and `queue.first`.\n")
+	assertProblems(t, tree, file+":3: names queue.first")
+
+	renaming, err := tree.Rename(t.Context(), "Sum", "Total")
+	require.NoError(t, err)
+	assert.Contains(t, string(renaming.Changes[file]), "## `Total`")
+}
+
 func TestSlowBodyMustCompile(t *testing.T) {
 	tree := smallTree(t)
 	tree.Stages[0].Slow["Sum"] = "return q.first()"

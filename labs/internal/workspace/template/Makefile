@@ -35,11 +35,11 @@ status: labs ## points of all stages, and what is not implemented | STAGE=2aa
 # Without the segmented log, the stores use the log that you write in 2ba.
 play: labs ## run your code on three stores that you can kill | ENGINE=badger WITH=async-apply
 	@overlay=$$($(LABS) overlay) && $(GO) build -overlay="$$overlay" -o bin/kv ./kv
-	@./bin/kv play --without segmented-log $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
+	@./bin/kv play --log-dir .labs/play --without segmented-log $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
 
 sql: labs $(if $(TIDB),,bin/tidb-server) ## run TiDB on your code, with a SQL prompt | TIDB=path
 	@overlay=$$($(LABS) overlay) && $(GO) build -overlay="$$overlay" -o bin/kv ./kv
-	@./bin/kv sql --tidb-server '$(or $(TIDB),bin/tidb-server)' --without segmented-log $(FLAGS)
+	@./bin/kv sql --tidb-server '$(or $(TIDB),bin/tidb-server)' --log-dir .labs/play --without segmented-log $(FLAGS)
 
 bin/tidb-server: kv/tests/tidb/go.mod
 	@GO='$(GO)' sh kv/tests/tidb/build.sh $(@F) bin
@@ -83,8 +83,9 @@ catchup: labs ## the same for unfinished earlier stages: make catchup STAGE={{.S
 test: labs ## grade all stages of this workspace
 	@$(LABS) test
 
-soak: labs ## run thousands of seeds: make soak STAGE=2aa | SEEDS=10000 MINUTES=5
-	@$(call need,soak STAGE=2aa) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES))
+soak: labs ## run new seeds: make soak STAGE=2aa, or STAGE=all | SEEDS=10000 MINUTES=5 SEED=1
+	@$(call need,soak STAGE=2aa) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) \
+		$(call given,SEED,--first) $(call given,RUN,--run)
 
 replay: labs ## replay and explain a failed run: make replay FILE=...
 	@$(LABS) replay $(if $(FILE),'$(FILE)')

@@ -1,0 +1,42 @@
+// The record of the seeds that have run, so that each soak tries new ones.
+
+package soak
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"tinykv/labs/internal/jsonfile"
+)
+
+// FirstNewSeed is above all seeds of the graded tests, which count from 1.
+const FirstNewSeed = 1_000_001
+
+// seedsFile has the next new seed of each stage. The path is relative to the root of the tree.
+const seedsFile = ".labs/seeds.json"
+
+// NextSeed returns the first seed that neither the grader nor a soak has used for a stage.
+func NextSeed(root, stage string) (uint64, error) {
+	next, err := readSeeds(root)
+	return max(next[stage], FirstNewSeed), err
+}
+
+// SetNextSeed records that the seeds of a stage have been used up to, and excluding, seed.
+func SetNextSeed(root, stage string, seed uint64) error {
+	next, err := readSeeds(root)
+	if err != nil {
+		return err
+	}
+	if next == nil {
+		next = map[string]uint64{}
+	}
+	next[stage] = seed
+	return jsonfile.Write(filepath.Join(root, seedsFile), next)
+}
+
+func readSeeds(root string) (next map[string]uint64, err error) {
+	if _, err := jsonfile.Read(filepath.Join(root, seedsFile), &next); err != nil {
+		return nil, fmt.Errorf("read which seeds have run: %w: remove %s", err, seedsFile)
+	}
+	return next, nil
+}

@@ -1,0 +1,228 @@
+// The real course as one learner meets it: many stages in one workspace, with designs and mistakes
+// of the learner's own. The other checks try one stage, one design and one mistake at a time.
+
+package main
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/mutant"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/report"
+	"tinykv/labs/internal/typecheck"
+	"tinykv/labs/internal/workspace"
+)
+
+var asLearner = flag.Bool("learner", false, "run the tests that take the real course in a workspace")
+
+// learner has a workspace, and solves its stages with variants.
+type learner struct {
+	t          *testing.T
+	clone, dir string
+	reference  overlay.Files
+	module     *typecheck.Module
+	edits      []overlay.Edit // turn the reference into the learner's solutions
+}
+
+func newLearner(t *testing.T, from string) *learner {
+	t.Helper()
+	if !*asLearner {
+		t.Skip("takes minutes: make stress NAME=learner")
+	}
+	clone, err := workspace.Find(".")
+	require.NoError(t, err)
+	l := &learner{t: t, clone: clone.Root, dir: filepath.Join(t.TempDir(), "my-tinykv")}
+	require.NoError(t, clone.Create(t.Context(), l.dir, workspace.Setup{From: from}, func(string, ...any) {}))
+	l.reference, err = clone.Reference()
+	require.NoError(t, err)
+	l.module, err = typecheck.Load(t.Context(), clone.Root, l.reference)
+	require.NoError(t, err)
+	return l
+}
+
+// run runs a line of the shell in the workspace.
+func (l *learner) run(line string) (output string, err error) {
+	cmd := exec.CommandContext(l.t.Context(), "sh", "-c", line)
+	cmd.Dir = l.dir
+	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=")
+	printed, err := cmd.CombinedOutput()
+	return string(printed), err
+}
+
+func (l *learner) succeeds(line string) string {
+	l.t.Helper()
+	output, err := l.run(line)
+	require.NoError(l.t, err, "%s\n%s", line, output)
+	return output
+}
+
+func (l *learner) fails(line string) string {
+	l.t.Helper()
+	output, err := l.run(line)
+	require.Error(l.t, err, "%s\n%s", line, output)
+	l.t.Logf("%s\n%s", line, output)
+	return output
+}
+
+func (l *learner) stage(id string) course.Stage {
+	s, ok := course.ByID(id)
+	require.True(l.t, ok, "there is no stage %s", id)
+	return s
+}
+
+// write solves a stage with the reference's code and the given edits.
+func (l *learner) write(id string, edits ...overlay.Edit) {
+	l.t.Helper()
+	l.edits = append(l.edits, edits...)
+	files, err := overlay.Apply(l.reference, l.edits)
+	require.NoError(l.t, err)
+	for _, file := range l.stage(id).Files() {
+		if !files.Has(file) {
+			files[file] = l.reference[file]
+		}
+	}
+	require.NoError(l.t, files.WriteTo(l.dir))
+}
+
+// solve solves a stage with all of its variants that combine: with each other, and with what the
+// learner has written so far.
+func (l *learner) solve(s course.Stage) {
+	l.t.Helper()
+	variants, err := mutant.Load(l.clone, mutant.Variants, s)
+	require.NoError(l.t, err)
+	// The largest variants go first, because they differ most from the reference.
+	size := func(v mutant.Entry) int { return len(fmt.Sprint(v.Edits)) }
+	slices.SortStableFunc(variants, func(a, b mutant.Entry) int { return size(b) - size(a) })
+	inOtherStage := func(e overlay.Edit) bool {
+		return slices.ContainsFunc(course.Stages(), func(other course.Stage) bool {
+			return other.ID != s.ID && slices.Contains(other.Files(), e.File)
+		})
+	}
+	var names []string
+	for _, v := range variants {
+		edits := slices.Concat(l.edits, v.Edits)
+		changes, err := overlay.Apply(l.reference, edits)
+		if err == nil && !slices.ContainsFunc(v.Edits, inOtherStage) && l.module.Check(changes, nil) == nil {
+			l.edits = edits
+			names = append(names, v.Name)
+		}
+	}
+	l.t.Logf("%s is solved with %d of %d variants: %v", s.ID, len(names), len(variants), names)
+	l.write(s.ID)
+}
+
+// mistake returns the edits of a stage's mutant or variant.
+func (l *learner) mistake(id, name string) []overlay.Edit {
+	l.t.Helper()
+	for _, kind := range []mutant.Kind{mutant.Mutants, mutant.Variants} {
+		entries, err := mutant.Load(l.clone, kind, l.stage(id))
+		require.NoError(l.t, err)
+		if i := slices.IndexFunc(entries, func(e mutant.Entry) bool { return e.Name == name }); i >= 0 {
+			return entries[i].Edits
+		}
+	}
+	require.FailNow(l.t, "no such mutant or variant", "%s %s", id, name)
+	return nil
+}
+
+func TestLearnerWalksProjectsOneToFour(t *testing.T) {
+	l := newLearner(t, "1a")
+	all := course.Stages()
+	for i, s := range course.Before(all, "5a") {
+		next := all[i+1]
+		l.solve(s)
+		output := l.succeeds("make project" + s.ID)
+		assert.Contains(t, output, "✓ 100 of 100 points")
+		endsProject := course.HasEnding(s.Project) && next.Project != s.Project
+		assert.Equal(t, endsProject, strings.Contains(output, "make soak STAGE=all"), output)
+
+		status := l.succeeds("make status")
+		assert.Contains(t, status, fmt.Sprintf(" %d/", 100*(i+1)))
+		assert.Contains(t, status, "next: make project"+next.ID)
+		assert.NotContains(t, status, "edited since")
+	}
+
+	survived := l.succeeds("make soak STAGE=all SEEDS=30")
+	t.Log(survived)
+	assert.Contains(t, survived, "Your code: 2aa, 2ab")
+	assert.Regexp(t, `[1-9]\d* network partitions`, survived)
+	assert.Contains(t, l.succeeds("make hunt STAGE=4 SEED=1"), "The mistake is in")
+
+	l.succeeds("git -c user.name=me -c user.email=me@example.com commit -qam work && git clone -q . ../clone")
+	assert.Contains(t, l.succeeds("make -C ../clone status"), "next: make project5a")
+	assert.Contains(t, l.succeeds("make -C ../clone catchup STAGE=5a"), "Nothing to do")
+}
+
+// The learner begins at c.from, and solves all stages up to c.tested but one correctly.
+func TestLearnerIsToldWhichStageIsAtFault(t *testing.T) {
+	for _, c := range []struct{ from, guilty, mistake, tested string }{
+		{"2aa", "2aa", "log_is_not_compared", "2ac"},
+		{"2aa", "2ab", "appends_wait_for_the_disk", "5b"},
+		{"2ba", "2bb", "epoch_is_not_compared", "3bb"},
+		{"3bc", "3ca", "loads_only_grow", "3cb"},
+		{"3cb", "4a", "rollback_hides_the_value", "4c"},
+	} {
+		t.Run(c.guilty, func(t *testing.T) {
+			l := newLearner(t, c.from)
+			for _, s := range course.Before(course.From(course.Stages(), c.from), c.tested) {
+				if s.ID == c.guilty {
+					l.write(s.ID, l.mistake(s.ID, c.mistake)...)
+				} else {
+					l.solve(s)
+				}
+			}
+			l.solve(l.stage(c.tested))
+
+			output := l.fails("make project" + c.tested)
+			assert.Contains(t, output, "The mistake is in your stage "+c.guilty+".")
+			assert.NotContains(t, strings.ReplaceAll(output, "make solution STAGE="+c.guilty, ""), "make solution")
+			assert.Contains(t, output, "100 of 100 points")
+			assert.LessOrEqual(t, strings.Count(output, "\n"), report.ScreenLines)
+			assert.Contains(t, l.succeeds("make status"), "a mistake in "+c.guilty)
+
+			l.succeeds("echo y | make solution STAGE=" + c.guilty)
+			l.succeeds("make project" + c.tested)
+		})
+	}
+}
+
+// atStartOf returns an edit that inserts a statement at the beginning of a method of Raft.
+func atStartOf(file, signature, statement string) overlay.Edit {
+	line := "func (r *raft) " + signature + " {\n"
+	return overlay.Edit{File: file, Old: line, New: line + statement + "\n"}
+}
+
+func TestLearnerSeesThePrintsOfTheShrunkRunOnly(t *testing.T) {
+	l := newLearner(t, "2aa")
+	l.write("2aa", l.mistake("2aa", "log_is_not_compared")...)
+	l.write("2aa", atStartOf("raft/election.go", "handleVote(m *Message)", `println("vote for", m.From)`))
+	prints := strings.Count(l.fails("make project2aa RUN=TestGeneratedCalls"), "| vote for")
+	assert.Positive(t, prints)
+	assert.Less(t, prints, 20)
+}
+
+func TestLearnerIsLedToTheSceneThatDiffers(t *testing.T) {
+	l := newLearner(t, "2ab")
+	l.write("2ab", l.mistake("2ab", "heartbeats_and_appends_tell_no_commit")...)
+	assert.Contains(t, l.fails("make project2ab"), "make scenes STAGE=2ab")
+}
+
+func TestLearnerFindsPrintsAndPanicsOfPlay(t *testing.T) {
+	l := newLearner(t, "2ab")
+	l.write("2ab", atStartOf("raft/replication.go", "handleHeartbeat(m *Message)",
+		`fmt.Println("ready for a heartbeat"); _ = m.Entries[0]`))
+	output, _ := l.run(`(echo put a 1; sleep 2) | make play`) // the put may or may not succeed
+	assert.Regexp(t, `panic: runtime error: index out of range .*, at raft/replication.go:\d+`, output)
+	assert.Contains(t, l.succeeds("cat .labs/play/store*.log"), "ready for a heartbeat")
+}
