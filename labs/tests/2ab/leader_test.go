@@ -117,14 +117,18 @@ func TestLeaderCountsItselfWhenDurable(t *testing.T) {
 	committed(n, 2)
 }
 
-// Figure 8: an entry of an earlier term isn't committed by counting replicas (§5.4.2).
+// Figure 8: an entry of an earlier term isn't committed by counting replicas (§5.4.2). Nodes 3 to 5
+// may have elected node 5 in term 3. With an entry 2/3, it can still get the votes of nodes 2 to 4.
 func TestEntriesOfEarlierTermsCommitIndirectly(t *testing.T) {
 	c := newCluster(t, quorum)
-	n, _ := leader(c, 5, []uint64{1, 2})
+	disk := logOf(votersUpTo(5), 1, 2)
+	disk.SetHardState(raft.HardState{Term: 3})
+	n, _ := elect(c.Start(1, disk, noPreVote), 5)
 	term := n.Term()
-	n.Receive(ack(2, term, 2), ack(3, term, 2), ack(4, term, 2), ack(5, term, 2))
+	n.Receive(ack(2, term, 2), ack(3, term, 2))
 	if n.Commit() != 0 {
-		c.Broken("commit index 0: entry 2 of term 2 is on all nodes, but a later leader may still replace it",
+		c.Broken("commit index 0: entry 2/2 is on three of five nodes, but node 5 may have an entry 2/3, "+
+			"win an election and replace it",
 			n.Describe())
 	}
 	n.Receive(ack(2, term, 3), ack(3, term, 3)) // entry 3 is the leader's own empty entry

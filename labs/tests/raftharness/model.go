@@ -68,6 +68,9 @@ type expected struct {
 	raft.Message
 	rules string
 	upTo  uint64 // an acknowledgement may have any index from Index up to this one
+
+	// A rejection may name this entry as its hint, too.
+	otherHint raft.Entry
 }
 
 // cause is the reason that a node has to campaign.
@@ -466,16 +469,15 @@ func (m *member) followAppend(msg *raft.Message, response raft.Message) {
 		m.expect(ackRules, response)
 		m.expected[len(m.expected)-1].upTo = upTo
 	case !m.holds(msg.Index, msg.LogTerm):
-		// The node rejects the append. The hint is the last index at which the logs may match.
-		hint := min(msg.Index, m.last())
-		for m.log[hint].Term > msg.LogTerm {
-			hint--
-		}
+		// The node rejects the append. Its hint may leave out the entry at msg.Index, which is
+		// known to differ, or leave that to the leader.
+		hint := m.lastPossibleMatch(msg.Index-1, msg.LogTerm)
 		response.Reject = true
 		response.Index = msg.Index
-		response.Hint = hint
-		response.LogTerm = m.log[hint].Term
+		response.Hint = hint.Index
+		response.LogTerm = hint.Term
 		m.expect("2ab.1", response)
+		m.expected[len(m.expected)-1].otherHint = m.lastPossibleMatch(msg.Index, msg.LogTerm)
 	default:
 		// The node accepts the append, and replaces its log from the first conflict on.
 		for _, e := range msg.Entries {
@@ -488,6 +490,15 @@ func (m *member) followAppend(msg *raft.Message, response raft.Message) {
 		response.Index = end
 		m.expect(ackRules, response)
 	}
+}
+
+// lastPossibleMatch returns the node's last entry that has at most this index and this term.
+func (m *member) lastPossibleMatch(index, term uint64) raft.Entry {
+	index = min(index, m.last())
+	for m.log[index].Term > term {
+		index--
+	}
+	return m.log[index]
 }
 
 // obeyCall checks that a follower which has received TimeoutNow in this term campaigns as soon as
@@ -531,9 +542,16 @@ func (m *member) responded(msg *raft.Message) {
 		m.check(got.Inflight >= want.Inflight-1, "5a.7", "at most one append leaves the window")
 	case !msg.Reject:
 		want = m.acknowledged(msg, want)
+		if want.State == raft.ProgressProbe && got.State == raft.ProgressReplicate && msg.Index > want.Match {
+			// Any news about where the logs match may end a probe.
+			want.State = raft.ProgressReplicate
+			want.Next = msg.Index + 1
+		}
 		drained := want.Inflight == 0 || m.match[msg.From] == want.Next-1
 		m.check((got.Inflight == 0) == drained, "2ab.9 5a.6",
 			"an append to node %d is in flight until its last entry is acknowledged; %d are", msg.From, got.Inflight)
+	case msg.Index >= want.Next && got.State == want.State:
+		// No such append is in flight, so the leader may ignore the rejection.
 	case !isStaleRejection(msg, want):
 		want = m.rejected(msg, want)
 		if want.Match < got.Next && got.Next < want.Next { // the leader may step back further
@@ -596,6 +614,8 @@ func (m *member) reportSnapshot(to uint64, status raft.SnapshotStatus) {
 			m.probing |= setOf(to)
 			if status == raft.SnapshotFinish {
 				want.Next = want.Snapshot + 1
+			} else if want.Match < got.Next && got.Next < want.Next { // the leader may step back
+				want.Next = got.Next
 			}
 		}
 		m.check(got.State == want.State && got.Next == want.Next, "2ca.3",

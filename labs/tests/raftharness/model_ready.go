@@ -330,7 +330,9 @@ func (e *expected) covers(msg *raft.Message, exact bool) bool {
 	case e.Type != raft.MsgAppResp:
 		return true
 	case e.Reject: // from here on, the message is a MsgAppResp
-		return msg.Index == e.Index && msg.Hint == e.Hint && msg.LogTerm == e.LogTerm && msg.Context == e.Context
+		hasHint := msg.Hint == e.Hint && msg.LogTerm == e.LogTerm
+		hasOtherHint := msg.Hint == e.otherHint.Index && msg.LogTerm == e.otherHint.Term
+		return msg.Index == e.Index && (hasHint || hasOtherHint) && msg.Context == e.Context
 	case exact:
 		return e.Index <= msg.Index && msg.Index <= e.upTo
 	}
