@@ -4,27 +4,16 @@ import "fmt"
 
 // The commit rule (§5.3, §5.4.2).
 
-// maybeCommit raises the leader's commit index, r.log.committed, to the highest index that is safe.
+// maybeCommit raises the leader's commit index as far as the commit rule allows (§5.3, §5.4.2): no
+// future leader may lack a committed entry. If the index rises, [raft.maybeBroadcastCommit] gets
+// the old one.
 //
-// You may assume that this node is the leader. r.leader.progress has the progress of each member,
-// including the leader.
-//
-// The steps, in order:
-//  1. Find n, the highest index that a quorum has on disk. quorumValue computes n from the field
-//     match of each member's progress.
-//  2. The leader's own term begins at the index r.leader.termStart. If n < r.leader.termStart,
-//     return without a change. Entry n is of an earlier term, and a later leader can still replace
-//     such an entry (§5.4.2, figure 8).
-//  3. Remember the old commit index, and set the commit index to max(r.log.committed, n).
-//  4. If the commit index has risen, pass the old commit index to maybeBroadcastCommit, which
-//     decides when the followers learn the new one. (You can also call that function if the index
-//     has not risen. It then does nothing.)
-//
-// Example: three voters have match 9, 7 and 4, so n is 7. With termStart 6 the commit index becomes
-// 7. With termStart 8 the commit index doesn't change.
+// See [membership.quorumValue] and r.leader.termStart.
 func (r *raft) maybeCommit() {
 	list := r.leader.progress
 	index := r.members.quorumValue(func(id uint64) uint64 { return findProgress(list, id).match })
+	// A quorum doesn't protect an entry of an earlier term: a node that lacks the entry, but has a
+	// later last term, can still win an election and replace it (figure 8).
 	ofEarlierTerm := index < r.leader.termStart
 	if ofEarlierTerm {
 		return

@@ -100,7 +100,7 @@ type Config struct {
 
 	// AsyncStorage lets the caller take the next Ready before the last one is durable or applied.
 	// Advance then only accepts the Ready, and the caller reports with Persisted and Applied. See
-	// doc.go.
+	// the package documentation.
 	AsyncStorage bool
 }
 

@@ -22,15 +22,11 @@ type candidate struct {
 	votes []ballot
 }
 
-// resetElectionTimer begins a new wait for a leader. Afterwards r.electionElapsed is 0, and
-// r.electionTimeout is a random number, uniform in this range:
-//
-//	cfg.ElectionTicks <= r.electionTimeout < 2*cfg.ElectionTicks
-//
-// Each call draws a new number from r.cfg.Rand. So if several nodes have campaigned at the same
-// time and none has won, the next election will probably have a winner (§5.2).
+// resetElectionTimer begins a new wait for a leader. Its length, r.electionTimeout, is drawn
+// uniformly from r.cfg.Rand: at least Config.ElectionTicks, and less than twice that (§5.2).
 func (r *raft) resetElectionTimer() {
 	r.electionElapsed = 0
+	// Each wait has its own length, so nodes that have split a vote are unlikely to do so again.
 	r.electionTimeout = r.cfg.ElectionTicks + r.cfg.Rand.IntN(r.cfg.ElectionTicks)
 }
 
@@ -56,30 +52,14 @@ func (r *raft) promotable() bool {
 // transfers leadership. If a quorum rejects its campaign, the node isn't needed (loseElection).
 func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.log.committed }
 
-// campaign begins a new election. The responses to an earlier campaign no longer count. The
-// argument force is true if the leader has asked this node to take over.
+// campaign begins a new election, in which the responses to earlier ones don't count. The node must
+// be allowed to campaign. force means that the leader has asked it to take over.
 //
-// You may assume that this node is allowed to campaign.
+// The election begins with a pre-vote (dissertation §9.6), unless force or Config.DisablePreVote is
+// set. Afterwards the node knows no leader, has a new election timeout, and has asked each other
+// voter; [MessageType] lists the fields. A node that needs no other vote is the leader already.
 //
-// The node takes one of two roles:
-//   - If force is true or Config.DisablePreVote is true, the node becomes a candidate. The node
-//     enters the next term (enterTerm), and votes for itself. Its requests have the type MsgVote,
-//     and Force = force.
-//   - Otherwise the node becomes a pre-candidate, which only asks whether it would win. r.term and
-//     r.vote don't change. Its requests have the type MsgPreVote, and Term = r.term+1.
-//
-// In both roles:
-//   - The node knows no leader, and has a new election timeout.
-//   - r.candidate, which collects the responses of one campaign, is new.
-//   - Every other voter gets a request (members, isVoter). Index and LogTerm of the request are the
-//     index and the term of this node's last entry.
-//   - The requests must leave only after the write to disk (sendDeferred), because a crash must not
-//     undo the candidate's own vote.
-//   - r.candidate has one grant already: the node's own.
-//
-// If this node is the only voter, its own grant is a quorum, and the node wins within this call. A
-// candidate then becomes the leader. A pre-candidate first becomes a candidate in the next term,
-// and then the leader.
+// See [raft.enterTerm], [raft.sendDeferred], [membership.members] and [membership.isVoter].
 func (r *raft) campaign(force bool) {
 	if force || r.cfg.DisablePreVote {
 		r.becomeCandidate()
@@ -134,41 +114,18 @@ func (r *raft) heardFromLeader() bool { return r.role == StateLeader || r.now < 
 // followers would ignore all candidates. So DisableCheckQuorum turns stickiness off too.
 func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.heardFromLeader() }
 
-// handleVote grants or rejects the request m, a MsgPreVote or a MsgVote, and answers it. It first
-// compares the logs. The rest depends on the type of m.
+// handleVote grants or rejects a MsgVote of r.term, or a MsgPreVote of r.term or later. The request
+// can be a duplicate. The response leaves after the disk write.
 //
-// The candidate's log is up to date if one of these conditions holds. Any other log could lack
-// committed entries (§5.4.1).
-//   - The candidate's last entry has a higher term: m.LogTerm > r.log.lastTerm.
-//   - The terms are equal, and the candidate's log is at least as long: m.Index >= r.log.last().
+// A vote is granted unless that could give the term two leaders (§5.2), or a leader that lacks a
+// committed entry (§5.4.1). A node that knows the term's leader may also refuse its first vote.
+// Only a granted vote restarts the election timer.
 //
-// For a MsgPreVote, change no state. m.Term is the term that the sender would like to begin, so the
-// sender is still in m.Term-1. You may assume that m.Term >= r.term. Grant the request if all these
-// conditions hold, and otherwise reject it:
-//   - The candidate's log is up to date.
-//   - m.Term > r.term.
-//   - heardFromLeader reports false: this node knows of no leader that is alive.
+// A pre-vote changes no state. It is granted if m.Term is still to come, the sender's log would get
+// the vote, and no leader is alive. A grant carries m.Term. A rejection carries the later of the
+// two nodes' present terms.
 //
-// Answer with a MsgPreVoteResp (sendDeferred). Its Term depends on the decision:
-//   - For a grant, Term is m.Term.
-//   - For a rejection, Term is max(r.term, m.Term-1). The sender is in the term m.Term-1, and would
-//     ignore a lower Term. Example: m.Term is 6. If r.term is 6, the rejection has Term 6. If
-//     r.term is 3, the rejection has Term 5.
-//
-// For a MsgVote, you may assume that m.Term == r.term: given code refuses requests of earlier
-// terms. A node has one vote per term, r.vote, so that a term has at most one leader (§5.2). The
-// first case that fits applies:
-//  1. The candidate's log is not up to date: reject.
-//  2. This node has voted for m.From: grant again. The first response was perhaps lost.
-//  3. This node has voted for another node, or for itself: reject.
-//  4. This node has not voted, and knows no leader of this term: grant.
-//  5. This node has not voted, but knows a leader of this term: you can grant or reject. The
-//     candidate can't win anyway.
-//
-// Only if you grant the MsgVote, set r.vote to m.From, and set r.electionElapsed to 0 to restart
-// the election timer. r.electionTimeout can stay as it is. After a grant or a rejection, answer
-// with a MsgVoteResp. Use sendDeferred, which waits for the write to disk: a crash must not undo a
-// vote.
+// See [raft.heardFromLeader] and [raft.sendDeferred].
 func (r *raft) handleVote(m *Message) {
 	grant := r.log.upToDate(m.Index, m.LogTerm)
 	if m.Type == MsgPreVote {
@@ -180,6 +137,7 @@ func (r *raft) handleVote(m *Message) {
 		r.sendDeferred(answer)
 		return
 	}
+	// The same candidate gets the vote again, because the first response may have been lost.
 	voteIsFree := r.vote == None && r.lead == None
 	grant = grant && (r.vote == m.From || voteIsFree)
 	if grant {
@@ -208,18 +166,11 @@ func (r *raft) hasPriority(m *Message) bool {
 	return justBegun && m.Term == r.term+1 && equalLogs && r.id > m.From
 }
 
-// handleVoteResp counts m, the response to a request for a vote or a pre-vote. Responses can arrive
-// late or twice. m counts for the present campaign in each of these three cases:
-//   - This node is a candidate, m is a MsgVoteResp, and m.Term == r.term.
-//   - This node is a pre-candidate, and m is a MsgPreVoteResp with Reject = true. You need not
-//     check m.Term here: given code has already dropped a rejection with a term below r.term.
-//   - This node is a pre-candidate, m is a MsgPreVoteResp with Reject = false, and
-//     m.Term == r.term+1.
+// handleVoteResp counts the response to a vote or pre-vote request, which can decide the election
+// ([raft.countVotes]). m.Term is at least r.term.
 //
-// In these cases, record m in r.candidate, and check whether the election is decided (countVotes).
-// If a voter responds twice, only its first response counts.
-//
-// In all other cases nothing changes. So followers and leaders ignore all responses.
+// Responses can arrive late or twice, and in any role. Only a response to the present campaign
+// counts, and each voter counts once.
 func (r *raft) handleVoteResp(m *Message) {
 	var ofThisCampaign bool
 	switch r.role {
@@ -244,30 +195,15 @@ func (r *raft) recordVote(id uint64, granted bool) {
 	}
 }
 
-// countVotes checks whether the responses in r.candidate decide the pre-vote or the election, and
-// acts on the result. Code outside this file also calls countVotes, when the set of voters has
-// changed. Use hasQuorum to test whether a set of nodes is a quorum.
+// countVotes acts as soon as the responses so far decide the campaign under the present
+// configuration. The node must be a candidate or a pre-candidate.
 //
-// You may assume that this node is a candidate or a pre-candidate.
+// A won pre-vote begins the real election, without Force. A won election makes the node the leader
+// of r.term, with restarted timers and the invariants of [raft]. Its term begins with an empty
+// entry (§8). A node that can no longer win gives up.
 //
-// There are four cases:
-//   - This node is a pre-candidate, and a quorum has granted its request. The node begins the real
-//     election: it becomes a candidate of the next term, votes for itself, and asks for votes with
-//     Force = false. If its own vote is a quorum, it becomes the leader at once.
-//   - This node is a candidate, and a quorum has granted its request. The node becomes the leader
-//     of r.term.
-//   - A quorum is impossible, even if all missing responses are grants. The node has lost
-//     (loseElection).
-//   - Otherwise nothing changes.
-//
-// If the node becomes the leader, all of the following must hold when countVotes returns:
-//   - The timers have started again (enterTerm with the present term, which keeps the vote).
-//   - r.role is StateLeader, r.lead is r.id, and r.candidate is nil.
-//   - r.leader has the state of a new leader (initLeader).
-//   - The log ends with a new, empty entry (appendEntry). Entries of earlier terms will be
-//     committed together with this entry (§5.4.2, §8).
-//
-// Example: with 4 voters, 3 grants win the election, and 2 rejections lose the election.
+// See [membership.hasQuorum], [raft.enterTerm], [raft.initLeader], [raft.appendEntry] and
+// [raft.loseElection].
 func (r *raft) countVotes() {
 	switch r.members.tally(r.candidate.votes) {
 	case voteWon:
@@ -290,22 +226,16 @@ func (r *raft) loseElection() {
 	r.becomeFollower(r.term, None)
 }
 
-// enterLaterTerm decides whether the message m moves this node to the later term m.Term. The result
-// is true if the caller should go on to process m.
+// enterLaterTerm handles the term of m, which is above r.term, and reports whether m is to be
+// processed.
 //
-// You may assume that m.Term > r.term.
+// If m proves that its term has begun, the node becomes a follower in that term (§5.1), and knows
+// the leader if m reveals it. The exception is leader stickiness (§6): a MsgVote that it forbids
+// changes nothing, and is the only message that is not processed.
 //
-// The first case that fits applies:
-//  1. m is a MsgPreVote, or m is a MsgPreVoteResp with Reject = false. No state changes, and the
-//     result is true. In these messages, m.Term is only the term that a pre-candidate would like to
-//     begin (dissertation §9.6).
-//  2. m is a MsgVote with Force = false, and this node still trusts its present leader
-//     (sticksToLeader; §6). No state changes, and the result is false.
-//  3. In all other cases, first find the leader of m.Term. If only leaders send messages of this
-//     type (the method m.Type.fromLeader), the leader is m.From. Otherwise the leader is unknown
-//     (None). Make the node a follower in m.Term, with that leader (becomeFollower; §5.1). The
-//     result is true.
+// See [raft.becomeFollower], [raft.sticksToLeader], [MessageType.fromLeader] and Message.Force.
 func (r *raft) enterLaterTerm(m *Message) bool {
+	// A pre-vote request and its grant name a term that no node needs to have entered.
 	switch m.Type {
 	case MsgPreVote:
 		return true

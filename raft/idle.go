@@ -6,7 +6,7 @@ package raft
 
 // SkipTicks advances the clock of a node by the ticks that it didn't get while its group was idle.
 //   - A leader's lease ends as if the node had ticked. So does the time in which a follower that
-//     has heard from its leader grants no votes (noVoteBefore).
+//     has heard from its leader grants no votes.
 //   - A leader checks its quorum after a whole election timeout from now on.
 //   - On a follower the skipped ticks count towards the election timeout, so the follower may
 //     campaign at the next tick.

@@ -27,23 +27,17 @@ func (w *inflights) reset() {
 	w.bytes = 0
 }
 
-// full reports whether the window is full, so that the next append must wait.
-//   - An empty window is never full. So an entry that is larger than w.maxBytes can be sent too.
-//   - Any other window is full if w.count >= w.maxCount, or if w.bytes >= w.maxBytes.
+// full reports whether the next append must wait, because the window has reached one of its limits.
+// An empty window is never full.
 func (w *inflights) full() bool {
 	return w.count >= w.maxCount || w.count > 0 && w.bytes >= w.maxBytes
 }
 
-// add puts an append into the window. The leader has just sent that append. The argument lastIndex
-// is the index of the append's last entry. The argument size is the size of the append, in bytes.
-// w.count grows by one, and w.bytes grows by that size.
+// add records an append of size bytes that ends at lastIndex, after all appends in flight. The
+// window must not be full.
 //
-// You may assume that the window is not full, and that the new append ends at a higher index than
-// every append in flight.
-//
-// The slice w.ring stores the appends in flight. Let w.ring grow only when it needs more room: its
-// size must be in proportion to the highest w.count so far. Don't allocate room for w.maxCount
-// appends at the start, because most Raft groups are idle.
+// Most groups are idle, so the window's memory is in proportion to the highest count so far, and
+// not to the limit.
 func (w *inflights) add(lastIndex, size uint64) {
 	if w.count == len(w.ring) {
 		w.grow()
@@ -65,23 +59,16 @@ func (w *inflights) grow() {
 	w.ring, w.start = ring, 0
 }
 
-// freeTo removes acknowledged appends from the window. The argument index is the highest log index
-// that the acknowledgement covers. Remove each append that ends at or below that index. w.count and
-// w.bytes no longer include the removed appends.
-//
-// Example: the appends end at 3, 6 and 9. freeTo(7) leaves only the append that ends at 9.
-// freeTo(2), from an old acknowledgement, removes no append.
+// freeTo removes the appends that an acknowledgement of index covers completely. The
+// acknowledgement can be old.
 func (w *inflights) freeTo(index uint64) {
 	for w.count > 0 && w.ring[w.start].last <= index {
 		w.freeFirst()
 	}
 }
 
-// freeFirst removes the oldest append from the window, so w.count and w.bytes no longer include
-// that append. If the window is empty, nothing changes.
-//
-// The leader calls freeFirst to make room in a full window. Perhaps all appends in the window were
-// lost, and then no acknowledgement would ever make room.
+// freeFirst removes the oldest append, if there is one. The leader needs that if a whole window was
+// lost, because no acknowledgement would make room.
 func (w *inflights) freeFirst() {
 	if w.count == 0 {
 		return

@@ -3,19 +3,11 @@ package raft
 // Lease reads (dissertation §6.4.1): while a leader holds a lease, it serves reads without a round
 // of heartbeats.
 
-// inLease reports whether the leader is allowed to serve reads now without a round of heartbeats.
+// inLease reports whether the leader may serve reads without a heartbeat round, because no other
+// node can have been elected. The node must be the leader.
 //
-// You may assume that this node is the leader.
-//
-// The result is true if all these conditions hold. hasLease, leaseFrom and leaseRevoked are fields
-// of r.leader.reads.
-//   - hasLease is true: a quorum has answered a round of heartbeats. You don't have to check the
-//     ReadMode, because given code sets hasLease only in the mode ReadLease.
-//   - r.now - leaseFrom < Config.LeaseTicks. r.now is the present tick, and leaseFrom is the tick
-//     at which that round began.
-//   - No leadership transfer is in progress: r.leader.transferee is None.
-//   - leaseRevoked is false. The field is true if the leader has sent a MsgTimeoutNow in this term.
-//     The receiver of that message can win an election before the lease ends.
+// A lease has expired once Config.LeaseTicks ticks have passed, and is not used during a leadership
+// transfer. See [readRounds], which has a lease only with ReadLease.
 func (r *raft) inLease() bool {
 	q := &r.leader.reads
 	unexpired := r.now-q.leaseFrom < uint64(r.cfg.LeaseTicks)

@@ -113,39 +113,16 @@ func (c *membership) members() []uint64 {
 	return slices.Compact(all)
 }
 
-// apply returns the configuration that results from the change cc. The old configuration c and its
-// lists must not change (rule M4 in this file). The helpers insertSorted and [remove] return new
-// lists.
+// apply returns the configuration that results from cc, with the invariants of [membership]. c
+// doesn't change. The elements of cc.Changes take effect in order, and only their net effect
+// counts. [ConfChange] and [ConfChangeTransition] say when a joint configuration begins and ends.
 //
-// First check c and cc. The error is ErrBadConfChange in each of these cases:
-//   - c has no voters: this node doesn't know any configuration yet (rule M1).
-//   - c is joint, and cc.Changes is not empty.
-//   - c is not joint, and cc.Changes is empty.
-//   - An element of cc.Changes has the NodeID None, or an unknown Type.
+// The error is ErrBadConfChange in these cases:
+//   - c has no voters, or the result would be invalid.
+//   - c is joint and cc doesn't leave it, or cc leaves a configuration that is not joint.
+//   - A change has no node, or an unknown type.
 //
-// If cc.Changes is empty, cc asks to leave the joint configuration. The result is not joint. Its
-// voters are c.voters. Its learners are c.learners together with c.learnersNext.
-//
-// If cc.Changes is not empty, its elements take effect in their order. Each element makes one node
-// a voter, makes one node a learner, or removes one node. After the last element, the result
-// becomes a joint configuration if at least one of these conditions holds:
-//   - Two or more ids differ between c.voters and the new voters. An old and a new majority could
-//     then have no node in common. Each added voter and each removed voter counts, so {1, 2, 3} and
-//     {1, 2, 4} differ in two ids.
-//   - cc.Transition asks for a joint configuration: it is ConfChangeJointImplicit or
-//     ConfChangeJointExplicit.
-//
-// In a joint result:
-//   - voters has the new voters, and outgoing has the old voters, c.voters.
-//   - autoLeave is true, unless cc.Transition is ConfChangeJointExplicit.
-//   - An old voter that becomes a learner is in learnersNext, not in learners. That node still
-//     votes until the joint configuration ends.
-//
-// Example: the voters are 1, 2 and 3. cc adds the voter 4 and makes 3 a learner. The result has the
-// voters 1, 2, 4, the outgoing voters 1, 2, 3, and 3 in learnersNext.
-//
-// Last, check the result with [membership.check]. If the result is not valid, the error is
-// ErrBadConfChange.
+// See [insertSorted], [remove] and [membership.check].
 func (c *membership) apply(cc ConfChange) (membership, error) {
 	switch {
 	case len(c.voters) == 0:
@@ -163,6 +140,7 @@ func (c *membership) apply(cc ConfChange) (membership, error) {
 			return *c, err
 		}
 	}
+	// If two voters differ, an old and a new quorum can be disjoint. A replacement counts as two.
 	changedVoters := symmetricDifference(c.voters, next.voters)
 	if cc.Transition != ConfChangeAuto || changedVoters > 1 {
 		autoLeave := cc.Transition != ConfChangeJointExplicit
@@ -238,31 +216,20 @@ func symmetricDifference(a, b []uint64) int {
 	return n
 }
 
-// assumedConfIndex returns the index with which a new leader initializes its field
-// pendingConfIndex. The leader accepts no new configuration change until it has applied the entry
-// at that index.
-//
-// You may assume that the leader has not yet appended the empty entry with which its term begins.
-//
-// A new leader doesn't search its log for configuration changes. Any entry, committed or not, could
-// be a change from an earlier leader. Two changes in progress would allow two leaders. So the
-// result must make the leader wait for all entries that its log has now, and for no later entry.
+// assumedConfIndex returns the pendingConfIndex of a new leader, before it appends the first entry
+// of its term. It doesn't read Storage. The leader must wait for every change that an earlier
+// leader may have left, but not for an entry of its own term.
 func (r *raft) assumedConfIndex() uint64 { return r.log.last() }
 
-// checkProposedConf checks a proposed configuration change. The argument data is the encoded change
-// (DecodeConfChange). The result is nil if the leader is allowed to append the change. The check
+// checkProposedConf returns nil if the leader may append the encoded configuration change. It
 // changes no state.
 //
-// You may assume that this node is the leader.
+// The error is ErrConfChangePending while an earlier change may not have taken effect. Otherwise it
+// is ErrBadConfChange if data doesn't decode, or if the change is impossible.
 //
-// The first case that fits gives the error:
-//  1. An earlier change is perhaps not applied yet: r.leader.pendingConfIndex > r.log.applied. The
-//     error is ErrConfChangePending. The leader must wait, because each change builds on the result
-//     of the change before it (§6).
-//  2. data doesn't decode. The error is ErrBadConfChange.
-//  3. The change can't be applied to r.members. The error is ErrBadConfChange, because an
-//     impossible change must not enter the log.
+// See [DecodeConfChange] and r.leader.pendingConfIndex.
 func (r *raft) checkProposedConf(data []byte) error {
+	// Committed is not enough: the change is checked against the applied configuration.
 	if r.leader.pendingConfIndex > r.log.applied {
 		return fmt.Errorf("at index %d: %w", r.leader.pendingConfIndex, ErrConfChangePending)
 	}
@@ -285,31 +252,15 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 	return nil
 }
 
-// switchToConfig gives this node the configuration newConfig. First call noteRemoval with
-// newConfig, while r.members is still the old configuration. Then set r.members = newConfig.
+// switchToConfig puts newConfig into effect, in any role. Whatever the responses so far decide
+// under the new quorum happens now, because no further message may arrive. Nothing goes on that
+// relies on the old quorum, or on a node that has lost its vote.
 //
-// The rest depends on the node's role. The responses that have already arrived can be enough for a
-// quorum of the new configuration. The node must check that now, because perhaps no further message
-// arrives.
+// A leader has a progress for exactly the members, and seeks a successor if it is no voter. A
+// candidate that may no longer campaign becomes a follower without a leader.
 //
-// A leader does these things:
-//   - It updates r.leader.progress (progressOf). Each member of the new configuration has a
-//     progress afterwards, and no other node has one.
-//   - If the target of a leadership transfer is no longer a voter, the leader aborts the transfer
-//     (abortTransfer).
-//   - It gives up its lease (dropLease), because a quorum of the old configuration granted the
-//     lease.
-//   - It commits the entries that a quorum of the new configuration has stored (maybeCommit).
-//   - It confirms the reads that a quorum of the new configuration has acknowledged (confirmReads).
-//   - If the leader is no longer a voter, it tries to transfer its leadership
-//     (maybeTransferAfterRemoval).
-//
-// On a candidate or pre-candidate:
-//   - If the node is still [raft.promotable] (allowed to campaign), it counts its votes again
-//     (countVotes).
-//   - Otherwise the node becomes a follower without a leader, in the same term.
-//
-// A follower has nothing more to do.
+// See [raft.noteRemoval], [raft.progressOf], [raft.promotable], [raft.confirmReads],
+// [raft.abortTransfer], [raft.maybeTransferAfterRemoval] and [readRounds.dropLease].
 func (r *raft) switchToConfig(newConfig membership) {
 	r.noteRemoval(&newConfig)
 	r.members = newConfig
@@ -336,14 +287,9 @@ func (r *raft) noteRemoval(next *membership) {
 	}
 }
 
-// progressOf returns the leader's list of progress for a new configuration. The argument members
-// has the ids of all members of that configuration.
-//
-// You may assume that r.leader is not nil.
-//
-// The result has one progress for each id, in the order of members:
-//   - If r.leader.progress has a progress for the id, use that progress unchanged.
-//   - Otherwise use a new progress from newProgress, also unchanged.
+// progressOf returns the leader's progress list for these members, in their order. The leader keeps
+// all that it knows about a member in r.leader.progress. Other members begin with
+// [raft.newProgress].
 func (r *raft) progressOf(members []uint64) []progress {
 	list := make([]progress, 0, len(members))
 	for _, id := range members {
@@ -368,20 +314,11 @@ func (r *raft) leaderAfterSwitch() {
 	r.maybeTransferAfterRemoval()
 }
 
-// maybeLeaveJoint ends a joint configuration that is meant to end automatically. It runs on every
-// node whenever entries have been applied.
+// maybeLeaveJoint runs on every node whenever entries have been applied. A leader appends the
+// change that ends an automatic joint configuration, as soon as a change is allowed, and only once.
+// The limits for proposals don't apply, because a busy cluster must not stay joint.
 //
-// If all these conditions hold, the node appends an entry (appendEntry):
-//   - The node is the leader.
-//   - r.members.autoLeave is set.
-//   - No configuration change is pending: r.leader.pendingConfIndex <= r.log.applied. appendEntry
-//     raises pendingConfIndex, so the leader appends the entry only once.
-//
-// The entry has the type EntryConfChange. Its data is the encoding of an empty ConfChange, which
-// means "leave the joint configuration".
-//
-// Call appendEntry directly. The limits for clients' proposals don't apply here, because a busy
-// cluster must not stay in a joint configuration.
+// See [ConfChange] and [raft.appendEntry].
 func (r *raft) maybeLeaveJoint() {
 	if r.role != StateLeader || !r.members.autoLeave || r.leader.pendingConfIndex > r.log.applied {
 		return

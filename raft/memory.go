@@ -4,12 +4,12 @@ import "fmt"
 
 // MemoryStorage is a Storage in memory for tests, examples and benchmarks. It is not safe for
 // concurrent use.
-//
-// Layout: ents[0] is a dummy with the index and term of the last compacted entry. So ents[i] has
-// the index ents[0].Index+i, and Term works for the entry before the first.
 type MemoryStorage struct {
 	hard HardState
 	snap Snapshot
+
+	// ents[0] is a dummy with the index and term of the last compacted entry. So ents[i] has
+	// the index ents[0].Index+i, and Term works for the entry before the first.
 	ents []Entry
 }
 
@@ -103,16 +103,8 @@ func (s *MemoryStorage) Append(entries []Entry) error {
 	return nil
 }
 
-// ApplySnapshot replaces the log and the current snapshot s.snap by the argument snap, which this
-// node has received. Raft has already decided that the log must go.
-//
-// You need no copy of snap: raft has already copied its metadata, and its data never changes.
-//
-// There are two cases:
-//   - snap.Metadata.Index <= s.snap.Metadata.Index: snap is not newer than the current snapshot.
-//     Change nothing, and return an error of your choice.
-//   - Otherwise set s.snap to snap, and remove all entries. Term(snap.Metadata.Index) must now
-//     return snap.Metadata.Term. Don't change the hard state: the caller does that.
+// ApplySnapshot replaces the log and the current snapshot by the snapshot of a Ready. The hard
+// state stays. It is an error if snap is not newer than the current snapshot.
 func (s *MemoryStorage) ApplySnapshot(snap Snapshot) error {
 	if snap.Metadata.Index <= s.snap.Metadata.Index {
 		return fmt.Errorf("snapshot at %d is not newer than the one at %d", snap.Metadata.Index, s.snap.Metadata.Index)
@@ -122,21 +114,11 @@ func (s *MemoryStorage) ApplySnapshot(snap Snapshot) error {
 	return nil
 }
 
-// CreateSnapshot makes a new snapshot, which replaces the current snapshot s.snap. Followers that
-// need a snapshot will get the new one. The log doesn't change.
+// CreateSnapshot stores data and a copy of conf as the state after the entry at index. The log
+// doesn't change. The caller must not change data afterwards.
 //
-// You may assume that the argument data never changes.
-//
-// In two cases change nothing, and return an error. Check them in this order:
-//  1. Term(index) returns ErrCompacted or ErrUnavailable: the log doesn't have the entry. Your
-//     error must wrap the error of Term.
-//  2. index <= s.snap.Metadata.Index: the new snapshot would not be newer than the current one. Any
-//     error is correct here.
-//
-// Otherwise set s.snap to a snapshot with these fields:
-//   - Data: the argument data, not a copy. It is the application's state after the entry at index.
-//   - Metadata: index, the term of the entry at index, and a copy of conf. The copy is necessary
-//     because the caller can change conf later.
+// It is an error if the log lacks the entry (ErrCompacted, ErrUnavailable), or if index is not
+// after the current snapshot.
 func (s *MemoryStorage) CreateSnapshot(index uint64, conf ConfState, data []byte) error {
 	term, err := s.Term(index)
 	if err != nil {
@@ -149,18 +131,8 @@ func (s *MemoryStorage) CreateSnapshot(index uint64, conf ConfState, data []byte
 	return nil
 }
 
-// Compact deletes the entries up to and including index.
-//
-// First check index. In two cases change nothing, and return an error:
-//   - index < FirstIndex, so the entries are already deleted. The error is ErrCompacted.
-//   - index is above the index of the current snapshot. A follower could then get neither the
-//     deleted entries nor a snapshot that covers them. The error is not ErrCompacted.
-//
-// Otherwise move the entries after index to a new array. Don't change the old array, because
-// readers can still hold it. Its memory is freed when the readers are done.
-//
-// Afterwards FirstIndex must return index+1, and Term(index) must still return the term of the last
-// deleted entry.
+// Compact deletes the entries up to and including index. It returns ErrCompacted if they are
+// deleted already, and another error if the current snapshot doesn't cover them.
 func (s *MemoryStorage) Compact(index uint64) error {
 	base := s.ents[0].Index
 	if index <= base {
@@ -169,6 +141,7 @@ func (s *MemoryStorage) Compact(index uint64) error {
 	if index > s.snap.Metadata.Index {
 		return fmt.Errorf("compact to %d: the snapshot ends at %d", index, s.snap.Metadata.Index)
 	}
+	// Readers can still hold the old array.
 	kept := make([]Entry, 1, len(s.ents)) // a log usually grows to the same length again
 	kept[0] = Entry{Index: index, Term: s.ents[index-base].Term}
 	s.ents = append(kept, s.ents[index-base+1:]...)

@@ -61,7 +61,7 @@ func (rn *RawNode) ProposeConfChange(cc ConfChange) error {
 // unchanged, here and on every other node.
 //
 // A node that accepts a MsgSnap has the snapshot's configuration at once, and an older change must
-// not be applied on top of that. So apply the changes that a Ready has returned before you step a
+// not be applied on top of that. So apply the changes that a Ready has returned before stepping a
 // MsgSnap, or drop those changes if the node accepts the snapshot.
 func (rn *RawNode) ApplyConfChange(cc ConfChange) (ConfState, error) {
 	err := rn.r.applyConfChange(cc)

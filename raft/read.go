@@ -66,20 +66,14 @@ func (r *raft) readIndex(id uint64) error {
 // entries are committed (§8).
 func (r *raft) readsDue() bool { return len(r.leader.reads.asked) > 0 && r.committedInTerm() }
 
-// serveReads handles the new requests for a read index, which are in the list r.leader.reads.asked.
-// All these requests share at most one round of heartbeats.
+// serveReads gives the new requests in r.leader.reads their read index, if [raft.readsDue] allows
+// it. The node must be the leader.
 //
-// You may assume that this node is the leader.
+// If no other leader can exist, the requests are answered immediately. Otherwise they all wait for
+// one heartbeat round that can confirm them.
 //
-// If the given method readsDue reports false, nothing changes. Otherwise, for each request req, set
-// req.index to the present commit index. Then there are two cases:
-//   - The leader holds a lease (inLease), or is a quorum by itself (selfIsQuorum). Answer each
-//     request at once (answerRead).
-//   - Otherwise start one new round (startRound). Its number is then in r.leader.reads.round. For
-//     each request, set req.round to that number, and add req to r.leader.reads.waiting. After the
-//     last request, call broadcastHeartbeat once.
-//
-// In both cases, empty r.leader.reads.asked at the end.
+// See [raft.inLease], [raft.selfIsQuorum], [raft.startRound], [raft.broadcastHeartbeat] and
+// [raft.answerRead].
 func (r *raft) serveReads() {
 	if !r.readsDue() {
 		return
@@ -150,20 +144,13 @@ func (r *raft) confirmReads() {
 	q.waiting = append(q.waiting[:0], q.waiting[n:]...)
 }
 
-// answerRead gives the read index req.index to the node that has asked for it.
+// answerRead answers a request that this leader has confirmed: its own with a ReadState, and a
+// forwarded one with a MsgReadIndexResp that has req.id as Context.
 //
-// You may assume that this node is the leader, and that it has confirmed its leadership for req.
+// The follower must not have to wait for a heartbeat to apply req.index, and no other node gets a
+// message for that. The follower can have left the configuration.
 //
-// If req.from is None, the request is this node's own. Add a ReadState with RequestID = req.id and
-// Index = req.index to outbox.readStates.
-//
-// Otherwise the request comes from the follower req.from:
-//   - Send the follower a MsgReadIndexResp with Context = req.id and Index = req.index. For a
-//     follower, req.id is the number of a batch of reads.
-//   - If the follower has a progress, set progress.sendCommit for this follower, and for no other
-//     node. The leader will then send this follower an append with the commit index, so that the
-//     read doesn't wait for a heartbeat. A follower that has left the configuration has no
-//     progress, and gets only the response.
+// See [progress].
 func (r *raft) answerRead(req readRequest) {
 	if req.from == None {
 		r.outbox.readStates = append(r.outbox.readStates, ReadState{RequestID: req.id, Index: req.index})
@@ -192,19 +179,10 @@ func (r *raft) forwardReadsDue() bool {
 	return r.role != StateLeader && r.lead != None && len(f.collected) > 0 && len(f.sent) == 0
 }
 
-// forwardReads sends a follower's requests for a read index to the leader, as one batch. The given
-// method forwardReadsDue reports whether it is time to do so. If forwardReadsDue reports false,
-// nothing changes.
+// forwardReads sends all collected requests to the leader as one batch, if [raft.forwardReadsDue]
+// allows it. No response to an earlier batch may answer them.
 //
-// To send a batch:
-//  1. Move all requests from r.forwarded.collected to r.forwarded.sent.
-//  2. Increase r.forwarded.batch by one, so that each batch has its own number. The field already
-//     starts at a random value, so a restarted node doesn't reuse its old numbers.
-//  3. Send the message with sendReadBatch.
-//
-// A request that arrives later must wait in r.forwarded.collected for the next batch. It must not
-// join the batch in flight, because the leader has perhaps already chosen the read index for that
-// batch.
+// See [forwardedReads] and [raft.sendReadBatch].
 func (r *raft) forwardReads() {
 	if !r.forwardReadsDue() {
 		return
@@ -234,15 +212,8 @@ func (r *raft) tickForwardedReads() {
 	}
 }
 
-// handleReadIndexResp handles the leader's response to a batch of reads. m.Context is the number of
-// the batch that m answers.
-//
-// r.forwarded.sent has the ids of the requests in the batch that is in flight. r.forwarded.batch is
-// the number of that batch.
-//   - If r.forwarded.sent is empty, or if m.Context != r.forwarded.batch, nothing changes. m is a
-//     duplicate, or answers another batch.
-//   - Otherwise add one ReadState to outbox.readStates for each id in r.forwarded.sent, with that
-//     id as RequestID and with Index = m.Index. Afterwards r.forwarded.sent is empty.
+// handleReadIndexResp gives each request of the batch m.Context one ReadState with the leader's
+// index. m can be late or a duplicate, and counts only for the batch in flight.
 func (r *raft) handleReadIndexResp(m *Message) {
 	f := &r.forwarded
 	if len(f.sent) == 0 || m.Context != f.batch {

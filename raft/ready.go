@@ -2,10 +2,11 @@ package raft
 
 import "fmt"
 
-// Ready is the output of a node: the work that its caller must do. Zero fields mean no work. doc.go
-// lists the rules for the order.
+// Ready is the output of a node: the work that its caller must do. Zero fields mean no work. The
+// package documentation lists the rules for the order.
 //
-// A Ready belongs to the caller. This package never changes its slices.
+// A Ready belongs to the caller. This package never changes its slices, and the caller may append
+// to them.
 type Ready struct {
 	// Number counts the Readies of this RawNode from 1. Persisted refers to it.
 	Number uint64
@@ -29,7 +30,7 @@ type Ready struct {
 	MustSync bool
 
 	// CommittedEntries must be applied in order, after Snapshot and Entries are written. For an
-	// entry of type EntryConfChange call ApplyConfChange.
+	// entry of type EntryConfChange call ApplyConfChange. Config.MaxApplyBytes limits their size.
 	CommittedEntries []Entry
 
 	// ReadStates are the responses to ReadIndex.
@@ -51,15 +52,8 @@ type write struct {
 	snapshot *Snapshot // the pending snapshot, even if an earlier Ready has returned it
 }
 
-// HasReady reports whether Ready would return any work:
-//   - Between a call of Ready and the next call of Advance, the result is false.
-//   - At other times, the result is true if Ready would set any field other than Number.
-//
-// Some messages, such as a leader's appends, are not in the outbox yet, because they are built only
-// during Ready. These messages count as work too. outputDue reports whether Ready would build any.
-//
-// The answer must be exact. After a wrong false, the node makes no progress. After a wrong true,
-// the caller loops forever. HasReady changes no state and doesn't read Storage.
+// HasReady reports whether Ready would return any work. It is false between Ready and Advance. It
+// changes nothing, and doesn't read Storage.
 func (rn *RawNode) HasReady() bool {
 	r := rn.r
 	if rn.outstanding {
@@ -99,53 +93,16 @@ func (r *raft) outputDue() bool {
 	return false
 }
 
-// Ready returns the work that is new since the last Ready. No piece of work is returned twice.
-// Ready first takes the steps that can fail, and then fills the result. Last, it notes what the
-// caller must write to disk.
+// Ready returns the work that is new since the last Ready; the type [Ready] says what to do with
+// it. No work is returned twice, and the node never changes what it has returned.
 //
-// If the caller has not called Advance for the previous Ready, panic with ErrReadyTwice.
-//
-// Begin with the two steps below. If Storage fails in one of them, return the wrapped error. No
-// work may be lost then: the next call must return all the work.
-//  1. Call buildOutput. It adds messages to the outbox, where the node collects its output.
-//  2. Read the entries to apply: the entries after the index log.applying, up to and including the
-//     index that applyLimit returns. Config.MaxApplyBytes limits their total size in one Ready.
-//
-// Then fill the result. For entries that the log has in memory, return a slice of the log's array,
-// not a copy (U3 in unstable.go). Limit the capacity of such a slice to its length, because the
-// caller is allowed to append to it. Set these fields, in this order:
-//   - CommittedEntries: the entries to apply. If there are any, set log.applying to the index of
-//     the last one. Also pass them to releaseUncommitted, which lowers a leader's count of
-//     uncommitted bytes.
-//   - Number: 1 for the first Ready, 2 for the second, and so on.
-//   - SoftState: only if the soft state (the node's leader and role) differs from rn.lastSoft. Then
-//     also store the new soft state in rn.lastSoft.
-//   - Entries and Snapshot: the entries and the snapshot of the log's unstable part, which is not
-//     on disk yet. Leave out what an earlier Ready has returned. The fields log.inProgress and
-//     log.snapshotInProgress remember what was returned, so update them.
-//   - MustSync: true if the result has Entries or a Snapshot, or if the node's term or vote differs
-//     from the one in rn.lastHard.
-//   - HardState: only if the hard state differs from rn.lastHard. Then also store the new hard
-//     state in rn.lastHard.
-//   - ReadStates: the read states in the outbox. Afterwards the outbox has none.
-//   - Messages: the list outbox.immediate, followed by the list outbox.deferred. Afterwards both
-//     lists are empty. Later messages and read states must not overwrite the result, so the outbox
-//     needs new arrays.
-//
-// Also set the result's private field rd.immediate, which is a count. The first rd.immediate
-// messages can leave before the write to disk. Normally the count is the number of messages that
-// came from outbox.immediate. In two cases the count is 0:
-//   - Config.SequentialAppend is set.
-//   - The node's term is not on disk yet (durableTerm != term). If the node sent messages before
-//     the write, and crashed during the write, it could lead the same term a second time.
-//
-// Last, add one record to log.writes. The record says what the caller will write for this Ready,
-// and the comments of its type explain each field. The node's state can change during the write, so
-// the node later needs the record to know what has become durable.
+// If Storage fails, Ready returns the wrapped error, and the next call returns all the work. Ready
+// panics with ErrReadyTwice if the caller has not called Advance for the previous Ready.
 func (rn *RawNode) Ready() (Ready, error) {
 	if rn.outstanding {
 		panic(ErrReadyTwice)
 	}
+	// The steps that can fail come first, so that an error loses no work.
 	if err := rn.r.buildOutput(); err != nil {
 		return Ready{}, err
 	}
@@ -224,6 +181,7 @@ func (rn *RawNode) take(committed []Entry) Ready {
 	rd.Snapshot = r.log.takeSnapshot()
 	rd.MustSync = rd.MustSync || len(rd.Entries) > 0 || rd.Snapshot != nil
 	rd.Messages, rd.immediate = r.outbox.take()
+	// A leader that showed its term and then lost it in a crash could lead that term a second time.
 	if r.durableTerm != r.term || r.cfg.SequentialAppend {
 		rd.immediate = 0
 	}
@@ -276,17 +234,11 @@ func (u *unstable) takeSnapshot() *Snapshot {
 	return u.snapshot
 }
 
-// Advance tells the node that the caller is done with the last Ready.
+// Advance tells the node that the last Ready is written and applied, and allows the next one. Input
+// that has arrived since that Ready is not covered. With Config.AsyncStorage, Advance only allows
+// the next Ready: the caller reports its progress with Persisted and Applied.
 //
-// The steps, in order:
-//  1. If there was no Ready since the last Advance, panic with ErrAdvanceWithoutReady.
-//  2. Record that the caller is allowed to call Ready again.
-//  3. If Config.AsyncStorage is set, return.
-//  4. Record that the write of the last Ready is durable (persistedTo). That call also clears
-//     log.snapshot, if the last Ready contained it.
-//  5. If log.snapshot is still not nil, return. A newer snapshot has arrived, and the caller has
-//     not applied it yet.
-//  6. Record that the entries up to log.applying are applied (appliedTo).
+// Advance panics with ErrAdvanceWithoutReady if there was no Ready since the last Advance.
 func (rn *RawNode) Advance() {
 	if !rn.outstanding {
 		panic(ErrAdvanceWithoutReady)
@@ -296,6 +248,7 @@ func (rn *RawNode) Advance() {
 		return
 	}
 	rn.r.persistedTo(rn.number)
+	// A snapshot that arrived after the Ready has raised applying, but is not applied yet.
 	if rn.r.log.snapshot == nil {
 		rn.r.appliedTo(rn.r.log.applying)
 	}
@@ -324,25 +277,16 @@ func (rn *RawNode) Applied(index uint64) {
 	rn.r.appliedTo(index)
 }
 
-// persistedTo records that the caller has finished the write of every Ready rd with
-// rd.Number <= number.
+// persistedTo records that the writes of all Readies up to number are durable. The report can be
+// old or repeated. Afterwards the term, the entries and the snapshot of these writes count as
+// durable, and nothing that the node has got since. A durable snapshot is no longer pending, and
+// counts as applied. A leader counts its own durable entries for the quorum.
 //
-// Each Ready has added one record to log.writes, oldest first. The record says what the caller
-// writes for that Ready, and stays in log.writes until persistedTo removes it.
+// r.log.writes keeps the other writes. A truncation or a newer snapshot has corrected that list
+// already.
 //
-// You may assume that the records are up to date. Other code corrects the records when the log is
-// truncated, or when a newer snapshot arrives.
-//
-// For each record w with w.number <= number:
-//   - The term w.term is durable: store it in r.durableTerm.
-//   - The entries up to w.last are durable (stableTo). Don't use the log's last index here: the log
-//     can have grown since that Ready.
-//   - If w has a snapshot, that snapshot is no longer pending: log.snapshot becomes nil. The
-//     snapshot's index counts as applied (appliedTo).
-//   - w is removed from log.writes.
-//
-// At the end, always call [raft.persisted]. That function lets a leader count its own durable
-// entries for the quorum.
+// See [unstable.stableTo], [raft.appliedTo] and [raft.persisted]. For the other half of the cycle,
+// see [raft.outputDue], [raft.buildOutput], [raftLog.applyLimit] and [raft.releaseUncommitted].
 func (r *raft) persistedTo(number uint64) {
 	writes := r.log.writes
 	n := 0

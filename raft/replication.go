@@ -69,39 +69,19 @@ func (r *raft) sendAppends() error {
 	return nil
 }
 
-// sendAppend sends one MsgApp to the follower p.id. The argument p is what the leader knows about
-// that follower. sendAppend reads from the log, sends the message, and records in p what was sent.
+// sendAppend sends the follower p one MsgApp with its next entries, or with none if it has them
+// all. The node must be the leader, and p must not wait for a snapshot.
 //
-// You may assume that this node is the leader, and that the caller has decided to send an append
-// now. So p.state is not ProgressSnapshot.
+// Config.MaxMessageBytes limits the entries. The message carries the commit index, and
+// r.leader.reads.round as Context. It may leave before the leader's own disk write.
 //
-// First read two things from the log:
-//   - The term of entry p.next-1.
-//   - The entries from p.next up to and including r.log.last(), limited by Config.MaxMessageBytes
-//     (raftLog.slice). There are none if p.next > r.log.last().
+// Afterwards p describes what is in flight: see [ProgressState] and the invariants of [progress].
+// An empty append takes no room in the window.
 //
-// If one of these reads fails, send no MsgApp:
-//   - If the error is ErrCompacted, the follower needs a snapshot instead. Return the result of
-//     sendSnapshot.
-//   - Return any other error of Storage.
+// If the message needs a compacted entry, the follower gets a snapshot instead. Any other Storage
+// error is returned, and no message leaves.
 //
-// Then send the MsgApp with [raft.send], because it can leave before the leader's write to disk.
-// Its fields are:
-//   - Index and LogTerm: the index and the term of entry p.next-1. With these two fields the
-//     follower checks that the logs are equal up to that entry (§5.3).
-//   - Entries: the entries that you have read.
-//   - Commit: the leader's commit index.
-//   - Context: r.leader.reads.round. The leader numbers its rounds of heartbeats for reads (stage
-//     2bc).
-//
-// Last, update p. One of these cases applies, depending on p.state:
-//   - ProgressProbe: don't change p.next, which is a guess. Set p.probeSent to true, so that the
-//     leader waits for a response before the next append.
-//   - ProgressReplicate, and the append has entries: set p.next to the index after the last sent
-//     entry. Add the append to p.inflights, the list of the appends that are not acknowledged yet.
-//     inflights.add takes the index of the last sent entry, and the size of the sent entries
-//     (totalBytes).
-//   - ProgressReplicate, and the append has no entries: change nothing.
+// See [raftLog.slice], [raft.send], [raft.sendSnapshot], [inflights.add] and [totalBytes].
 func (r *raft) sendAppend(p *progress) error {
 	prev := p.next - 1
 	prevTerm, err := r.log.term(prev)
@@ -135,42 +115,22 @@ func (p *progress) sent(entries []Entry) {
 	}
 }
 
-// handleAppend is the follower's side of AppendEntries (figure 2). It rejects or accepts the append
-// m, and answers with one MsgAppResp. If any read of Storage fails, it sends nothing and returns
-// the error.
+// handleAppend is the follower's side of AppendEntries (figure 2). m comes from the leader of
+// r.term, but can be late or a duplicate. The follower sends one MsgAppResp, after its disk write.
 //
-// You may assume that m comes from the leader of r.term.
+// If the follower accepts m, its log equals the leader's log up to the end of m. It never loses an
+// entry that agrees with the leader. It acknowledges and commits as much as m proves. If m begins
+// below the commit index, it is enough to acknowledge that index.
 //
-// You can begin with an optional shortcut: if m.Index < r.log.committed, only acknowledge
-// r.log.committed (ackAppend), and return. Committed entries are equal in both logs.
+// A rejection repeats m.Index and m.Context. Its Hint and LogTerm name the follower's last entry at
+// which the two logs can still be equal, given that terms never fall along a log (end of §5.3).
 //
-// m.Index and m.LogTerm describe the leader's entry just before m.Entries. Check whether the
-// follower's log matches at m.Index ([raftLog.matches]). It matches if one of these conditions
-// holds:
-//   - The log has an entry with the index m.Index and the term m.LogTerm.
-//   - The entry at m.Index is compacted (deleted from the log), and its term is no longer known.
-//     Such an entry was committed, so the leader has the same entry.
+// A Storage error is returned, and no response leaves.
 //
-// If the log doesn't match, reject the append in two steps:
-//  1. Find k, the last index at which the two logs can still be equal. With k, the leader can skip
-//     whole terms (end of §5.3). Let term(k) be the term of the follower's entry k. Start at
-//     k = min(m.Index, r.log.last()). Decrease k until term(k) <= m.LogTerm, or until term(k) is
-//     unknown because of compaction.
-//  2. Send the response (sendDeferred) with Reject = true, Index = m.Index, Context = m.Context and
-//     Hint = k. Its LogTerm is term(k), or 0 if term(k) is unknown.
-//
-// Example: the follower's entries 1 to 5 have the terms 1 1 2 4 4. m has Index 5 and LogTerm 3.
-// Entry 3 is the last entry with a term <= 3, so the rejection has Hint 3 and LogTerm 2.
-//
-// If the log matches at m.Index, accept the append. Take these steps in order:
-//  1. Find the first conflict: an entry of the log that has the same index as an entry of m, but a
-//     different term. Remove that entry and all later entries ([unstable.truncate]). Without a
-//     conflict, remove nothing: m can be old, and the log can have correct entries after m.Entries.
-//  2. Append the entries of m whose index is now > r.log.last() ([raftLog.push]).
-//  3. Let end = m.Index + len(m.Entries). Raise the commit index to min(m.Commit, end) (commitTo).
-//  4. Acknowledge the index end (ackAppend), even if the log is longer. The entries after end could
-//     be from another leader.
+// See [raftLog.matches], [unstable.truncate], [raftLog.push], [raftLog.commitTo], [raft.ackAppend]
+// and [raft.sendDeferred].
 func (r *raft) handleAppend(m *Message) error {
+	// Committed entries are equal in both logs.
 	if m.Index < r.log.committed {
 		r.ackAppend(m, r.log.committed)
 		return nil
@@ -185,6 +145,7 @@ func (r *raft) handleAppend(m *Message) error {
 	if err := r.log.maybeAppend(m.Entries); err != nil {
 		return err
 	}
+	// The entries after lastNew can be from another leader, so m proves nothing about them.
 	lastNew := m.Index + uint64(len(m.Entries))
 	r.log.commitTo(min(m.Commit, lastNew))
 	r.ackAppend(m, lastNew)
@@ -270,42 +231,20 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 	}
 }
 
-// handleAppendResp updates p, the progress of the follower that has sent the MsgAppResp m. The
-// response is an acknowledgement or a rejection, and can arrive late, twice or out of order. Even
-// then p.match must never fall, and p.next must stay > p.match (invariant P1 in progress.go).
+// handleAppendResp updates the progress p with a follower's response. The node must be the leader
+// of m.Term. Responses can arrive late, twice or out of order; the invariants of [progress] hold
+// all the same.
 //
-// You may assume that this node is the leader of m.Term.
+// An acknowledgement proves that the logs are equal up to m.Index. That can commit entries, make
+// room in the window, and end a probe or a pending snapshot ([ProgressState]).
 //
-// An acknowledgement (m.Reject is false) proves that the two logs are equal up to m.Index. Take
-// these steps in order. Each step uses the values that the earlier steps have set.
-//  1. Set p.match = max(p.match, m.Index). If p.match has risen, try to commit more entries
-//     (maybeCommit).
-//  2. Set p.next = max(p.next, p.match+1).
-//  3. Remove the appends that end at an index <= m.Index from p.inflights (inflights.freeTo). They
-//     are no longer in flight.
-//  4. If p.state is ProgressProbe and m.Index >= p.next-1, the probe has succeeded: change to
-//     ProgressReplicate ([progress.become]).
-//  5. If p.state is ProgressSnapshot and p.match >= p.pendingSnapshot, change to ProgressReplicate.
-//     p.pendingSnapshot is the index of the snapshot for this follower.
+// A rejection that is out of date changes nothing. If the append was still in flight, a new probe
+// is due, after the leader's last entry at which the two logs can still be equal. A compacted entry
+// can be equal.
 //
-// A rejection (m.Reject is true) says that the follower lacks the leader's entry m.Index. If one of
-// these conditions holds, the rejection is out of date, so change nothing:
-//   - m.Index <= p.match.
-//   - p.state is ProgressProbe, and m.Index != p.next-1. So m doesn't answer the present probe.
-//   - p.state is ProgressSnapshot.
+// A Storage error is returned.
 //
-// For any other rejection, take these steps in order:
-//  1. Find k, the last index at which the two logs can still be equal. Let term(k) be the term of
-//     the leader's entry k. Start at k = min(m.Hint, r.log.last()). Decrease k until
-//     term(k) <= m.LogTerm, or until term(k) is unknown because the entry is compacted (deleted
-//     from the log). If Storage fails, return its error.
-//  2. Call [progress.become] with ProgressProbe, even if p is in that state already. So a new
-//     append is due.
-//  3. Decrease p.next to max(p.match+1, min(m.Index, k+1)).
-//
-// Example: the leader's entries 1 to 5 have the terms 1 1 4 4 5, and p.match is 0. A rejection has
-// Index 5, Hint 4 and LogTerm 2. Entry 2 is the last entry with a term <= 2, so k is 2, and p.next
-// becomes 3.
+// See [raft.maybeCommit], [inflights.freeTo] and [progress.become].
 func (r *raft) handleAppendResp(p *progress, m *Message) error {
 	if m.Reject {
 		return r.handleRejection(p, m)
@@ -361,32 +300,24 @@ func (p *progress) rejected(prev, hint uint64) {
 	p.next = max(p.match+1, min(prev, hint+1))
 }
 
-// broadcastHeartbeat sends one MsgHeartbeat to each member except this node ([raft.send]).
-//
-// You may assume that this node is the leader.
-//
-// For a member with the progress p, the message has these fields:
-//   - Context = r.leader.reads.round. The leader numbers its rounds of heartbeats for reads (stage
-//     2bc).
-//   - Commit = min(p.match, r.log.committed). The member's entries with an index > p.match can
-//     differ from the leader's entries. With a higher Commit, the member would commit such entries
-//     without a check.
+// broadcastHeartbeat sends a MsgHeartbeat to each other member ([raft.send]). The node must be the
+// leader. Context is r.leader.reads.round. Commit is the highest index that this member can commit
+// without checking its log.
 func (r *raft) broadcastHeartbeat() {
 	for i := range r.leader.progress {
 		p := &r.leader.progress[i]
 		if p.id == r.id {
 			continue
 		}
+		// After p.match, the member's entries can differ from the leader's.
 		r.send(Message{Type: MsgHeartbeat, To: p.id, Commit: min(p.match, r.log.committed),
 			Context: r.leader.reads.round})
 	}
 }
 
-// handleHeartbeat raises the commit index to m.Commit if that is higher (commitTo). Then it answers
-// with a MsgHeartbeatResp that has Context = m.Context. The response must leave only after the
-// write to disk (sendDeferred).
-//
-// You may assume that m comes from the leader of r.term, and that m.Commit <= r.log.last().
+// handleHeartbeat takes over the commit index of a heartbeat from the leader of r.term. m.Commit is
+// within the log, but m can be late. The MsgHeartbeatResp repeats m.Context, and leaves after the
+// disk write ([raft.sendDeferred]).
 func (r *raft) handleHeartbeat(m *Message) {
 	r.log.commitTo(m.Commit)
 	r.sendDeferred(Message{Type: MsgHeartbeatResp, To: m.From, Context: m.Context})

@@ -4,28 +4,15 @@ import "fmt"
 
 // Restart: the log state that a node derives from Storage.
 
-// newRaftLog returns the log that storage holds, for a start or a restart. The argument hard is the
-// stored hard state. The argument applied is the index up to which the application has applied the
-// entries.
+// newRaftLog returns the log that storage holds, with the invariants of [raftLog] and [unstable].
+// hard is the stored hard state. The application has the entries up to applied, and all compacted
+// entries; it gets none of them again.
 //
-// If any read of storage fails, return an error that wraps the error of storage and says which read
-// failed.
+// hard.Commit can be out of date, because it isn't always synced. The result counts every entry as
+// committed that is known to be. Any entry can be a configuration change.
 //
-// Let first be storage's FirstIndex, and let last be storage's LastIndex. If hard.Commit > last or
-// applied > last, return ErrBadConfig. No crash can cause such a state.
-//
-// Let start = max(applied, first-1). The application has the entries up to first-1 from the
-// snapshot, and must not apply them again. Set these fields of the result:
-//   - applied and applying: start.
-//   - committed: max(hard.Commit, start). hard.Commit can be lower than start, because the caller
-//     doesn't always sync a new commit index.
-//   - lastConfIndex: last. This field is an upper bound for the index of the last configuration
-//     change, so don't search the log for that change.
-//   - The other fields: set them so that the invariants in the comments of the types raftLog and
-//     unstable hold. All entries are durable, so the log's unstable part has no entries.
-//
-// Example: first is 6, the argument applied is 0, and hard.Commit is 3. Then start is 5, and the
-// fields applied, applying and committed are all 5.
+// For indexes that no crash can explain, the error is ErrBadConfig. A Storage error is wrapped, and
+// says which read failed.
 func newRaftLog(storage Storage, hard HardState, applied uint64) (raftLog, error) {
 	first, err := storage.FirstIndex()
 	if err != nil {

@@ -2,8 +2,9 @@ package raft
 
 // Storage provides the durable state to this package, which only reads it; Ready tells the caller
 // what to write. Storage must contain everything that Advance (or Persisted) has acknowledged. The
-// returned slices are immutable (see doc.go, "Ownership"). Errors not named here are returned to
-// the caller of NewRawNode, Step or Ready, and leave the node's state unchanged.
+// returned slices are immutable (see "Ownership" in the package documentation). Errors not named
+// here are returned to the caller of NewRawNode, Step or Ready, and leave the node's state
+// unchanged.
 type Storage interface {
 	// InitialState returns the hard state, and the configuration as of the applied index. If the
 	// application stores no configuration, InitialState returns the snapshot's configuration.

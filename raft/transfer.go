@@ -6,28 +6,16 @@ import "fmt"
 // log to the target, and tells it to campaign at once. If the target hasn't won after an election
 // timeout, the leader aborts the transfer.
 
-// transferLeader handles a request to move the leadership to another node, the target. The argument
-// target is the id of that node.
+// transferLeader handles a request to move the leadership to target. A node that doesn't lead
+// forwards it in a MsgTransferLeader. It returns ErrNoLeader if it knows no leader, or
+// Config.DisableForwarding is set.
 //
-// On a node that is not the leader, there are two cases:
-//   - The node knows no leader, or Config.DisableForwarding is set. Return ErrNoLeader.
-//   - Otherwise send the leader a MsgTransferLeader with Context = target, and return nil.
+// The leader returns ErrBadTransfer if target is no voter, and changes nothing. Otherwise the last
+// request counts, and the leader as target means no transfer. Each transfer has its own timeout,
+// which a repeated request can't extend. The transfer proceeds without waiting for a tick, even if
+// earlier appends to target were lost.
 //
-// On the leader, the first case that fits applies:
-//  1. The target is not a voter. Change nothing, and return ErrBadTransfer.
-//  2. The target is the leader itself. Abort the transfer in progress, if there is one
-//     (abortTransfer). Return nil.
-//  3. A transfer to this target is in progress already: r.leader.transferee is the target. Change
-//     nothing, and return nil. Don't even reset r.leader.transferElapsed, which counts the ticks
-//     since that transfer began. If each request reset it, a client that repeats its request could
-//     block all writes forever.
-//  4. Otherwise begin a new transfer, which replaces any earlier one, and return nil.
-//
-// To begin a new transfer, set r.leader.transferee to the target, and r.leader.transferElapsed to
-// 0. Then there are two cases:
-//   - The target has the leader's whole log. Tell the target to campaign now (maybeSendTimeoutNow).
-//   - Otherwise set sendIfEmpty in the target's progress. The leader will then send an append even
-//     without new entries, because earlier appends can be lost.
+// See [raft.abortTransfer], [raft.maybeSendTimeoutNow] and [progress].
 func (r *raft) transferLeader(target uint64) error {
 	switch {
 	case r.role != StateLeader && (r.lead == None || r.cfg.DisableForwarding):
@@ -64,32 +52,23 @@ func (r *raft) transferring() bool {
 	return r.leader.transferee != None || !r.members.isVoter(r.id)
 }
 
-// maybeSendTimeoutNow tells the member p.id to campaign, with a MsgTimeoutNow ([raft.send]), if
-// both conditions hold:
-//   - p.id is the target of the leadership transfer, r.leader.transferee.
-//   - p.match == r.log.last(), so no voter will reject the target because of its log.
+// maybeSendTimeoutNow sends p a MsgTimeoutNow if p is the transferee, and no voter can refuse it
+// because of its log. The node must be the leader. It runs whenever p.match has risen.
 //
-// You may assume that this node is the leader. Given code calls this function whenever p.match has
-// risen.
+// The message can arrive at any later time, and lease reads must stay safe all the same.
 //
-// When you send the message, also set r.leader.reads.leaseRevoked. The leader then has no lease for
-// the rest of its term. The reason: the message can arrive at any later time, even after the
-// transfer was aborted. The target can then become the leader while a lease still runs.
+// See [raft.send] and [readRounds].
 func (r *raft) maybeSendTimeoutNow(p *progress) {
 	if p.id != r.leader.transferee || p.match != r.log.last() {
 		return
 	}
+	// The target can win at any time from now on, even after the transfer was aborted.
 	r.leader.reads.leaseRevoked = true
 	r.send(Message{Type: MsgTimeoutNow, To: p.id})
 }
 
-// tickTransfer ends a leadership transfer that takes too long, so that the leader accepts proposals
-// again. It runs at each tick, even if no transfer is in progress.
-//
-// You may assume that this node is the leader.
-//
-// First add one to r.leader.transferElapsed. Then abort the transfer (abortTransfer) if
-// transferElapsed >= Config.ElectionTicks.
+// tickTransfer runs at each tick of a leader. It aborts a transfer that has lasted
+// Config.ElectionTicks ticks, this one included ([raft.abortTransfer]).
 func (r *raft) tickTransfer() {
 	r.leader.transferElapsed++
 	if r.leader.transferElapsed >= r.cfg.ElectionTicks {
@@ -121,15 +100,9 @@ func (r *raft) maybeTransferAfterRemoval() {
 // abortTransfer ends the transfer in progress. The leader accepts proposals again.
 func (r *raft) abortTransfer() { r.leader.transferee = None }
 
-// handleTimeoutNow handles m, a MsgTimeoutNow. With this message a leader asks this node to
-// campaign at once.
-//
-// You may assume that m.Term == r.term.
-//
-// There are two cases:
-//   - m.From is not r.lead, the leader that this node follows. Nothing changes.
-//   - Otherwise remember the request: set r.timeoutNowTerm to m.Term. Then call
-//     maybeCampaignForTransfer, which campaigns now if the node can.
+// handleTimeoutNow handles a MsgTimeoutNow of r.term. It counts only if it comes from the leader
+// that this node follows. The request holds for the rest of the term, and the node obeys as soon as
+// it can ([raft.maybeCampaignForTransfer]).
 func (r *raft) handleTimeoutNow(m *Message) {
 	if r.lead != m.From {
 		return
@@ -138,17 +111,12 @@ func (r *raft) handleTimeoutNow(m *Message) {
 	r.maybeCampaignForTransfer()
 }
 
-// maybeCampaignForTransfer begins a campaign with force = true if all these conditions hold:
-//   - The leader of the current term has asked for the campaign: r.timeoutNowTerm == r.term and
-//     r.timeoutNowTerm != 0. The value 0 means that no leader has asked.
-//   - This node is a follower and a voter.
-//   - This node is allowed to campaign: [raft.promotable] reports true.
+// maybeCampaignForTransfer begins a campaign if the leader of the present term has asked for one
+// (r.timeoutNowTerm), and this node is a follower with a vote that may campaign now. Leader
+// stickiness must not stop that campaign. It also runs on every node whenever entries have been
+// applied.
 //
-// The campaign needs force = true because the other nodes still trust the old leader, and would
-// ignore normal vote requests.
-//
-// Given code also calls this function whenever entries have been applied. A node that is not
-// promotable now can become promotable when it applies a configuration change.
+// See [raft.promotable] and [raft.campaign].
 func (r *raft) maybeCampaignForTransfer() {
 	called := r.timeoutNowTerm != 0 && r.timeoutNowTerm == r.term && r.role == StateFollower
 	if !called || !r.members.isVoter(r.id) || !r.promotable() {

@@ -93,22 +93,15 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 	return a, a.err
 }
 
-// byLease tries to serve a read with the leader's lease, without the store's loop. rc names the
-// region of the read. If byLease returns false, the caller passes the read to the store's loop,
-// which serves the read or returns an error.
+// byLease tries to serve a read with the leader's lease, without the store's loop. The result is a
+// [regionSnapshot] with the view's region and term. It has every write that was acknowledged before
+// the call, and all data of the region.
 //
-// Do these steps in order:
-//  1. Get the region's view from s.views, which has the newest view of each region. If the region
-//     has no view, return false.
-//  2. Return false unless the view fits the request and has a lease now (View.Serves). For this
-//     check, contextOf converts rc to the type that the view needs, and [RaftStore.now] returns the
-//     present time.
-//  3. Take an engine snapshot. If the engine fails, return false.
-//  4. Get the region's view again, because a split or the installation of a Raft snapshot can have
-//     changed the region's data since step 1. If the view is gone, or if View.Unchanged returns
-//     false for the two views, close the engine snapshot, and return false.
-//  5. Return a [regionSnapshot] and true. The regionSnapshot has the engine snapshot, and the
-//     region and the term of the first view.
+// The loop runs concurrently, and can split the region or install a snapshot at any moment. If
+// byLease can't be sure of its result, or the engine fails, it returns false and leaves nothing
+// open.
+//
+// See [replica.View], s.views, [contextOf] and [RaftStore.now].
 func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
 	view := s.views.of(rc.GetRegionId())
 	if view == nil || !view.Serves(contextOf(rc), s.opts.ClusterID, rc.GetTerm(), s.now()) {
@@ -118,6 +111,7 @@ func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
 	if err != nil {
 		return nil, false // the loop returns the error
 	}
+	// A split or an installation can have changed the data since the first look at the view.
 	if !view.Unchanged(s.views.of(view.Region.ID)) {
 		_ = snap.Close()
 		return nil, false

@@ -30,22 +30,8 @@ type regionLog struct {
 // cache is empty.
 func (r *regionLog) cacheFrom() uint64 { return r.state.Last.Index + 1 - uint64(len(r.cache)) }
 
-// cacheAppend adds new entries (the argument entries) to r.cache, which keeps the region's newest
-// entries in memory. cacheAppend runs after the new entries have been written to the engine.
-// lastBefore is the index of the log's last entry before the write.
-//
-// You may assume that entries is not empty, and that r.cache is empty or ends at lastBefore.
-//
-// Afterwards:
-//   - r.cache has the old entries with an index < entries[0].Index, followed by the new entries.
-//     The other old entries are dropped.
-//   - No element of the old r.cache has been overwritten in its array (G4 in doc.go). Callers of
-//     Entries can still hold slices of that array.
-//   - r.cacheBytes (for this region) and l.cacheBytes (for all regions) are again the size of the
-//     cached entries. The helpers cacheCount and cacheDrop update both counters.
-//
-// Example: the cache has 6 to 10. After an append of 7 and 8, the cache has the old 6 and the new 7
-// and 8.
+// cacheAppend adds written entries to r.cache, and drops the entries that they replace. lastBefore
+// is the log's last index before the write.
 func (l *engineLog) cacheAppend(r *regionLog, lastBefore uint64, entries []raft.Entry) {
 	from := lastBefore + 1 - uint64(len(r.cache))
 	first := entries[0].Index
@@ -58,6 +44,7 @@ func (l *engineLog) cacheAppend(r *regionLog, lastBefore uint64, entries []raft.
 		for i := range replaced {
 			l.cacheCount(r, &replaced[i], -1)
 		}
+		// Callers of Entries can still hold the old array (G4 in doc.go).
 		r.cache = slices.Clip(slices.Clone(kept))
 	}
 	r.cache = append(r.cache, entries...)

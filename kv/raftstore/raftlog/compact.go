@@ -6,16 +6,13 @@ package raftlog
 
 import "fmt"
 
-// stageCompact deletes the entries of the region's log r up to and including upTo.Index, but writes
-// nothing to the engine yet. It only adds operations to l.batch, the engine batch that l is
-// building. r.staged is the state that the log will have when that batch is written.
+// stageCompact adds the deletion of the region's entries up to and including upTo to l.batch, and
+// updates r.staged. The start of a log never moves back (G3 in doc.go).
 //
-// There are three cases:
-//   - upTo.Index <= r.staged.Truncated.Index. These entries are deleted already, and nothing
-//     changes (G3 in doc.go).
-//   - upTo.Index > r.staged.Last.Index. This is a bug of the caller, and stageCompact panics. The
-//     text of the panic has the region's id, upTo.Index and r.staged.Last.Index.
-//   - Otherwise add the deletion of the entries to the batch, and set r.staged.Truncated to upTo.
+// stageCompact panics if upTo is after the last entry. The message names the region and both
+// indexes.
+//
+// See [engineLog.deleteEntries].
 func (l *engineLog) stageCompact(r *regionLog, upTo Position) {
 	if upTo.Index <= r.staged.Truncated.Index {
 		return

@@ -1,4 +1,4 @@
-// Damaged logs and sizes. What every log must do is tested in labs/tests/2ba and 2cb.
+// Damaged logs and sizes. Appends and compactions are also tested in labs/tests/2ba and 2cb.
 
 package raftlog_test
 

@@ -28,32 +28,8 @@ func (l *engineLog) Bytes(region uint64) uint64 {
 	return 0
 }
 
-// Entries implements Log. It returns consecutive entries of the region, with lo <= index < hi:
-//   - The result always has entry lo, even if that entry is larger than maxBytes.
-//   - Further entries follow as long as the total size (sizeOf) is at most maxBytes.
-//
-// Example: the entries 5, 6 and 7 have the sizes 40, 80 and 10. With maxBytes 100 the result is
-// only entry 5. With maxBytes 120 the result is 5 and 6.
-//
-// You may assume that lo < hi. First call regionWith, which finds the region's log and checks that
-// the log has all entries from lo to hi-1. If regionWith fails, return its error.
-//
-// The newest entries are also in a cache in memory. Let cacheFrom be the index of the first cached
-// entry (regionLog.cacheFrom), or the index after the log's last entry if the cache is empty. There
-// are two cases:
-//   - lo >= cacheFrom. Return a part of the cache's slice (limitSize), not a copy.
-//   - lo < cacheFrom. Read the entries below cacheFrom from the engine (entryKey, decodeEntry), and
-//     continue with entries from the cache. hi and maxBytes limit the whole result.
-//
-// Never write to the array of the cache, because a result must never change later (G4 in doc.go).
-//
-// When you read from the engine, close every snapshot and iterator that you open, also after an
-// error. An entry must not share memory with an iterator, because the iterator reuses its memory.
-// If an entry can't be read, return an error, and never a shorter result:
-//   - If the engine lacks the entry, return corruptEntry(..., "is missing").
-//   - If the entry is damaged, return the error of decodeEntry.
-//   - If the engine fails, return the engine's error. For an error of the iterator, add the entry's
-//     index and the region to the text.
+// Entries implements Log. It reads only the entries before the cache from the engine. An entry that
+// can't be read gives an error, and never a shorter result.
 func (l *engineLog) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 	r, err := l.regionWith(region, lo, hi)
 	if err != nil {

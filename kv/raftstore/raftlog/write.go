@@ -107,28 +107,14 @@ func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 	}
 }
 
-// stageAppend appends new entries (the argument entries) to the region's log r. They replace all
-// old entries with an index >= entries[0].Index. stageAppend writes nothing to the engine yet: it
-// only adds operations to l.batch, the engine batch that is being built.
+// stageAppend adds an append to l.batch, and updates r.staged. entries is not empty, and has
+// consecutive indexes. Once the batch is written, the region's log ends with these entries, also
+// after a restart (G2 in doc.go).
 //
-// Example: the log has the entries 6 to 10. After an append of 7 and 8, the log has 6 to 8.
+// stageAppend panics if the entries would leave a gap or replace a compacted entry. The message
+// names the region, the first new index, and the log's first and last index.
 //
-// You may assume that entries is not empty and has consecutive indexes.
-//
-// r.staged is the state that the region's log will have when l.batch is written. First check that
-// the new entries come after the compacted entries, and leave no gap after the log's last entry:
-//
-//	r.staged.Truncated.Index < entries[0].Index <= r.staged.Last.Index+1
-//
-// If this condition is false, panic. The text of the panic has the region's id, entries[0].Index,
-// and the first and the last index of the log.
-//
-// Then add operations to l.batch, so that both conditions hold once the batch is written:
-//   - The engine has each new entry under its key.
-//   - The engine has no entry of the region after the last new entry. Otherwise a restart would
-//     find old entries of an earlier leader (G2 in doc.go).
-//
-// At the end, set r.staged.Last to the position (index and term) of the last new entry.
+// See [entryKey], [encodeEntry], [engineLog.put] and [engineLog.deleteEntries].
 func (l *engineLog) stageAppend(r *regionLog, entries []raft.Entry) {
 	first := entries[0].Index
 	last := &entries[len(entries)-1]
@@ -140,6 +126,7 @@ func (l *engineLog) stageAppend(r *regionLog, entries []raft.Entry) {
 		key := entryKey(r.id, entries[i].Index)
 		l.put(key, encodeEntry(key, &entries[i]))
 	}
+	// A restart takes the last key for the end of the log, so a longer old tail must go.
 	if last.Index < r.staged.Last.Index {
 		l.deleteEntries(r.id, last.Index+1, r.staged.Last.Index)
 	}

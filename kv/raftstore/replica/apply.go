@@ -36,40 +36,18 @@ func (r *Replica) newApplier(w *Work) applier {
 	return applier{writeApplier: writes, replica: r, w: w}
 }
 
-// apply applies the committed entries in their order. It adds the changes of the data and the
-// answers for the clients to w. An entry's changes and its answer must be the same on every
-// replica, so they must depend only on the log (R1 in doc.go).
+// apply applies committed entries in order, and adds their data and their proposers' answers to w.
+// Both depend only on the log (R1 in doc.go). A normal entry without data has no effect.
 //
-// If entries is empty, do nothing. Otherwise call newApplier once, and use that applier for all
-// entries. applyConfChange, applyWrite, applyAdmin and finishBatch are its methods.
+// A crash between any two batches neither loses nor repeats an entry (R4). Afterwards r.applied and
+// r.inProgress.applied are at the last entry. Without entries, nothing is written.
 //
-// An entry can end in two ways:
-//   - The entry is applied, and has a result: the answer for the client that proposed it. A result
-//     has the type error, and nil means success. apply goes on even if the result is not nil.
-//   - The entry can't be applied. apply returns an error at once, and applies no later entry. The
-//     store then stops, because a replica that skipped an entry would differ from the others.
+// An entry that is refused counts as applied, and its proposer gets the reason. apply returns an
+// error only for an entry that can't be applied, and the store then stops. If a command doesn't
+// decode, the error wraps ErrCorrupt and the decoder's error.
 //
-// For each entry, first check that it is the next one after r.applied (checkNext). If it isn't,
-// return the error of checkNext. Then handle the entry with the first case that fits:
-//  1. The entry is a configuration change. Pass the entry to applyConfChange, which returns
-//     (result, err). If err is not nil, return err.
-//  2. The entry has no data. It has no effect, and its result is nil. A new leader appends such an
-//     entry (Raft §8).
-//  3. The entry's data doesn't decode as a command (command.Decode). Return an error that wraps
-//     both ErrCorrupt and the error of the decoder.
-//  4. The command is a write. Pass the write to applyWrite, which checks it and returns the result.
-//  5. The command is of any other kind. Pass the command to applyAdmin, which returns
-//     (result, err). If err is not nil, return err.
-//
-// Before you go on to the next entry, set r.applied to the position (index and term) of this entry,
-// even if it has changed no data. Then pass its result to entryApplied, which answers the waiting
-// proposals.
-//
-// After the last entry, take two steps:
-//  1. Call finishBatch, even if no entry has changed any data. finishBatch stores r.applied
-//     together with the data, so that a crash neither loses nor repeats an entry (R4).
-//  2. Set r.inProgress.applied to the index of the last entry. Raft learns the applied index from
-//     that field.
+// See [Replica.newApplier], [appliedState.checkNext], [applier.applyConfChange],
+// [applier.applyAdmin], [writeApplier.finishBatch] and [proposalQueue.entryApplied].
 func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 	if len(entries) == 0 {
 		return nil
@@ -81,6 +59,7 @@ func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 		if err != nil {
 			return fmt.Errorf("applying entry %d of term %d: %w", e.Index, e.Term, err)
 		}
+		// The position rises only now: a batch that this entry found full ends at the entry before.
 		r.applied = raftlog.Position{Index: e.Index, Term: e.Term}
 		r.proposals.entryApplied(e.Index, e.Term, result, w)
 	}
@@ -131,18 +110,15 @@ func (a *applier) applyAdmin(c command.Command, e *raft.Entry) (result, err erro
 	return nil, nil
 }
 
-// applyWrite applies the committed write c. The returned error is the answer for the client, and
-// nil means success.
+// applyWrite adds all operations of the committed write c to one batch, or none of them. It returns
+// the answer for the client.
 //
-// The region can change between the proposal of a write and this call, so the write is checked
-// again. The first case that fits applies:
-//  1. c.Epoch.Version differs from a.region.Epoch.Version. The write has no effect, and the error
-//     is an EpochNotMatchError with a.region. Don't compare ConfVer: a change of the members
-//     doesn't change which keys the region has.
-//  2. checkBatch returns an error. The write has no effect, and applyWrite returns that error.
-//  3. Otherwise add all operations of c to one batch of data (batchFor, engine.Batch.Append), and
-//     return nil. Never add only some of the operations.
+// The region can have changed since c was proposed. If its range has changed, the answer is an
+// EpochNotMatchError with a.region. Otherwise the write succeeds unless [checkBatch] refuses it.
+//
+// See [writeApplier.batchFor].
 func (a *writeApplier) applyWrite(c *command.Write) error {
+	// ConfVer doesn't matter: a membership change leaves the region its keys.
 	if c.Epoch.Version != a.region.Epoch.Version {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
 	}

@@ -75,22 +75,12 @@ func (t *ApplyTask) End() { t.ended = true }
 // that has not ended. The store doesn't destroy such a peer.
 func (r *Replica) Applying() bool { return r.queue.task != nil && !r.queue.task.ended }
 
-// countForTask returns how many entries at the beginning of r.queue.entries can go into a new task
-// now.
-//
-// The result is 0 in each of these cases:
-//   - r.queue.task is not nil. That task has earlier entries, which must be applied first.
-//   - r.merge.postponed is not nil. That list also has earlier entries.
-//   - r.merging is not nil: this region is being merged into another region. The other region can
-//     delete this peer's applied position from the data store in any turn. A running task would
-//     then write the applied position again.
-//
-// Otherwise count the entries before the first entry that is not a write (isWrite). If all entries
-// are writes, count them all. A task takes only writes, because a write doesn't change the region's
-// range or members.
-//
-// Example: for the queue [write, write, split, write] the result is 2.
+// countForTask returns how many entries at the head of r.queue.entries a new task can take now.
+// Entries are applied in log order ([applyQueue]), and a task never changes the region ([isWrite]).
+// A region that is being merged into another one (r.merging) gets no task.
 func (r *Replica) countForTask() int {
+	// The target of a merge can delete this peer's applied position in any turn, and a running task
+	// would write it again.
 	if r.queue.task != nil || r.merge.postponed != nil || r.merging != nil {
 		return 0
 	}
@@ -120,16 +110,8 @@ func (r *Replica) StartApply() *ApplyTask {
 	return r.queue.task
 }
 
-// finishApply copies the results of the task r.queue.task into the peer. It is the first step of
-// each turn. If r.queue.task is nil, or if r.queue.task.ended is false, nothing changes.
-//
-// Otherwise the entries of the task now count as applied, just as if the loop had applied them:
-//   - For each entry of the task, in order, call proposalQueue.entryApplied on r.proposals. Pass
-//     the entry's result from r.queue.task.results. That call adds the proposer's answer to w.
-//   - Set r.applied to the position of the task's last entry.
-//   - Set r.inProgress.applied to the index of that entry. Raft will learn the applied index from
-//     this field.
-//   - Set r.queue.task to nil.
+// finishApply runs first in each turn. If the peer's task has ended, the task is removed, and its
+// entries count as applied for the peer, raft and the proposers, just as after [Replica.apply].
 func (r *Replica) finishApply(w *Work) {
 	t := r.queue.task
 	if t == nil || !t.ended {

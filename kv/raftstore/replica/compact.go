@@ -4,7 +4,7 @@
 //	leader         the log is too long ──► proposes CompactLog{Index, Term}
 //	each replica   1. applies the command: target = Index              (the log stays as it is)
 //	               2. asks for a sync of the data: durable = applied   (NeedsDataSync, DataSynced)
-//	               3. truncates the log up to min(target, durable)
+//	               3. truncates the log as far as both allow
 //
 // The log is the redo log of the data store, which does not sync its writes. An entry must stay
 // until its effect is durable in the data store (R6): otherwise a crash could lose the effect and
@@ -85,27 +85,11 @@ func (r *Replica) CompactableBytes() uint64 {
 	return r.compact.bytes
 }
 
-// applyCompactLog applies cmd, a command that allows a later compaction of the log up to cmd.Index.
-// applyCompactLog itself deletes no entry. It raises r.compact.target, the index up to which
-// compaction is allowed so far.
+// applyCompactLog applies cmd, which is in the entry at entryIndex. It deletes nothing, and only
+// raises r.compact.target. r.compact.bytes shrinks as if all entries had the same size.
 //
-// The argument entryIndex is the index of the entry that contains cmd. The first case that fits
-// applies:
-//  1. cmd.Index <= r.compact.target. The command allows nothing new. Change nothing, and return
-//     nil.
-//  2. cmd.Index >= entryIndex. A command can cover only earlier entries. Change nothing, and return
-//     nil.
-//  3. TermOf(cmd.Index) fails. Return its error.
-//  4. The result of TermOf differs from cmd.Term. Change nothing, and return nil.
-//  5. Otherwise set r.compact.target to cmd.Index.
-//
-// In case 5, also reduce r.compact.bytes, which estimates the size of the entries after the target.
-// With last as the last index of the log:
-//
-//	new bytes = old bytes * (last - new target) / (last - old target)
-//
-// Example: last is 100, and the target rises from 20 to 80. r.compact.bytes falls from 4000 to
-// 1000.
+// A command changes nothing if it is out of date, or doesn't name an earlier entry of this log.
+// Only a failed read of the log (RawNode.TermOf) is an error.
 func (r *Replica) applyCompactLog(cmd *command.CompactLog, entryIndex uint64) error {
 	c := &r.compact
 	if cmd.Index <= c.target || cmd.Index >= entryIndex {
@@ -126,26 +110,12 @@ func (r *Replica) applyCompactLog(cmd *command.CompactLog, entryIndex uint64) er
 	return nil
 }
 
-// tickCompaction lets a leader propose a compaction. It runs at each tick, and does nothing on a
-// peer that is not the leader.
+// tickCompaction runs at each tick. A leader whose log is too long proposes a command.CompactLog
+// for the entry that [Replica.compactionIndex] chooses, if there is one.
 //
-// r.compact.proposed is the index of the entry that holds this leader's last CompactLog, or 0.
-//
-// On a leader, first call [compaction.enterTerm]. In a new term, that call sets r.compact.proposed
-// to 0, because a proposal of an earlier term is perhaps lost.
-//
-// Then propose a new command.CompactLog if all these conditions hold:
-//   - The last CompactLog is applied: r.compact.proposed <= r.applied.Index. Without this
-//     condition, the leader would propose again at each tick.
-//   - The log is too long (logTooLong).
-//   - The result of compactionIndex is not 0.
-//
-// The command's Index is the result of compactionIndex. Its Term is the term of the entry at that
-// index.
-//
-// If raft accepts the proposal, r.compact.proposed becomes the index of the new entry that holds
-// the command. If raft drops the proposal, or if the term can't be read, r.compact.proposed doesn't
-// change. A later tick then tries again.
+// A leader has at most one such proposal that is not applied yet. If a proposal fails, or is lost
+// with its term, a later tick tries again. See [compaction] for the state that each tick of a
+// leader keeps up to date, and [compaction.enterTerm] and [Replica.logTooLong].
 func (r *Replica) tickCompaction() {
 	c := &r.compact
 	if !r.node.IsLeader() {
@@ -184,33 +154,21 @@ func (r *Replica) logTooLong() bool {
 	return r.applied.Index > r.compact.target+limits.CompactEntries || r.compact.bytes > limits.CompactBytes
 }
 
-// compactionIndex returns the index up to which the leader should compact its log, or 0 for no
-// compaction. The compaction should not delete entries that a member still needs, unless that
-// member lags too far.
+// compactionIndex returns the highest applied index up to which this leader can compact without
+// deleting an entry that a member will need. Members that lag too far don't count. A member of
+// which the leader knows nothing is taken to have the log up to r.compact.floor.
 //
-// You may assume that this peer is the leader. leaderStatus returns the last index of the log, and
-// the progress of each member.
+// The result is 0 if the compaction isn't worth an entry: it would free less than one eighth of the
+// entries after r.compact.target.
 //
-// Below, last is the last index, and target is r.compact.target. Compute the result in four steps:
-//  1. For each member, let m = max(Match, Snapshot), from the member's progress. The member has the
-//     entries up to m, or is receiving them in a snapshot. If m is 0, the member has not responded
-//     in this term: use m = r.compact.floor instead. (floor is the value of target at the leader's
-//     first tick in this term.)
-//  2. Each member lacks last - m entries, or 0 entries if m > last. Pass that number to lagsTooFar,
-//     and ignore the member if lagsTooFar reports true.
-//  3. Let n be the lowest of these values: r.applied.Index, and the m of each remaining member.
-//  4. The result is n if n >= target and 8*(n - target) >= last - target. Otherwise the result is
-//     0: a compaction must delete at least one eighth of the entries after target.
-//
-// Example: target is 20, last and r.applied.Index are 100, and no member is ignored. If the lowest
-// m is 60, the result is 60, because 8*40 >= 80. If the lowest m is 25, the result is 0, because
-// 8*5 < 80.
+// See [Replica.leaderStatus] and [Replica.lagsTooFar].
 func (r *Replica) compactionIndex() uint64 {
 	status := r.leaderStatus()
 	last, target := status.LastIndex, r.compact.target
 	upTo := r.applied.Index
 	for i := range status.Progress {
 		p := &status.Progress[i]
+		// A member that is receiving a snapshot will need the entries after it.
 		has := max(p.Match, p.Snapshot)
 		if has == 0 {
 			has = r.compact.floor
@@ -253,19 +211,11 @@ func (r *Replica) DataSynced(applied uint64) {
 	r.compact.durable = max(r.compact.durable, applied)
 }
 
-// truncateLog removes the entries that the log no longer needs. It runs in each turn.
+// truncateLog runs in each turn. It compacts the log in w.Log as far as the leader has allowed and
+// no crash can need the entries (R6 in doc.go), and updates r.compact. It causes no sync, and no
+// write if there is nothing new to delete.
 //
-// Let n = min(r.compact.target, r.compact.durable). The leader has allowed the removal of the
-// entries up to n, and the data that these entries wrote is durable in the data store (R6 in
-// doc.go).
-//   - If n <= r.compact.truncated.Index, these entries are gone already, and nothing changes.
-//   - Otherwise call Batch.Compact on w.Log, to remove the entries up to and including n. Set
-//     r.compact.truncated to the position (index and term) of entry n.
-//
-// The removal needs no sync. A crash that undoes the removal leaves a longer log, which does no
-// harm.
-//
-// truncateLog returns the errors of the log (TermOf).
+// An error of the log (RawNode.TermOf) is returned.
 func (r *Replica) truncateLog(w *Work) error {
 	c := &r.compact
 	upTo := min(c.target, c.durable)
@@ -277,6 +227,7 @@ func (r *Replica) truncateLog(w *Work) error {
 		return err
 	}
 	c.truncated = raftlog.Position{Index: upTo, Term: term}
+	// This needs no sync: a crash that undoes it only leaves a longer log.
 	w.Log.Compact(r.id, c.truncated)
 	return nil
 }

@@ -26,24 +26,11 @@ type followerReads struct {
 	asLeader   uint64 // set by Replica.heard, when a follower asks for a read index
 }
 
-// ReplicaRead accepts a read from a client that allows any replica to serve the read. An accepted
-// read is pending until the method answerReads answers it later.
+// ReplicaRead is like [Replica.Read], but a follower or learner accepts the read too. Such a read
+// is served only in the term in which it was accepted.
 //
-// r.reads.count is the number of pending reads. r.followerReads.asFollower is the term in which the
-// peer has accepted them.
-//
-// The first case that fits applies:
-//  1. This peer is the leader. Do the same as the method Read.
-//  2. The request fails [Replica.check]. Return the error of the check.
-//  3. This peer knows no leader. Return a NotLeaderError.
-//  4. Reads of an earlier term are still pending: r.reads.count > 0, and asFollower is not the
-//     current term. Return a NotLeaderError, because accepting the new read would overwrite
-//     asFollower. Given code fails the old reads in the next turn.
-//  5. r.reads.count has reached Limits.MaxReads. Return a region.BusyError.
-//  6. Otherwise accept the read. Add id to r.reads.queued, and count the read in r.reads.count, as
-//     Read does. Set asFollower to the current term. Return nil.
-//
-// You don't have to change answerReads.
+// In place of the leader check, it returns a NotLeaderError if this peer knows no leader, or if
+// reads of an earlier term are still pending.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)
@@ -64,15 +51,10 @@ func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	return nil
 }
 
-// servesFollowerReads reports whether this peer, which is not the leader, is still allowed to
-// answer its pending reads. The result is true if both conditions hold:
-//   - followerReads.asFollower is the current term. That field has the term in which the peer last
-//     accepted a follower read.
-//   - The peer knows the leader.
+// servesFollowerReads reports whether this peer, which doesn't lead, may still answer its pending
+// reads: it has a leader, and that leader learns of them. Otherwise the next turn fails them.
 //
-// If the result is false, the next turn answers the pending reads with an error. Follower reads are
-// safe only if the leader knows about them, because the leader must suspend its lease for them. A
-// new leader doesn't know about the reads that began under an earlier leader.
+// See [followerReads].
 func (r *Replica) servesFollowerReads() bool {
 	return r.followerReads.asFollower == r.node.Term() && r.node.Lead() != raft.None
 }
@@ -88,19 +70,11 @@ func (r *Replica) failFollowerReads(w *Work) {
 	}
 }
 
-// followersMayShow reports whether a follower could show clients newer data than this leader does.
-// The argument appliedIndex is the applied index that readers on the leader see. Newer data comes
-// from the entries after that index.
+// followersMayShow reports whether a follower read of this term could see an entry after
+// appliedIndex, which is what readers on this leader see. While it could, they get no lease: a
+// client could read a new value on a follower, and then an older one here.
 //
-// The result is true if both conditions hold:
-//   - r.followerReads.asLeader == the current term. This means that a follower has asked this
-//     leader for a read index in this term. Without such a request, no follower serves reads.
-//   - Raft's commit index is higher than appliedIndex. A follower can apply each committed entry
-//     before the leader does.
-//
-// While the result is true, the callers of this function give the readers on the leader no lease.
-// With a lease, a client could read a new value on a follower, and then an older value on the
-// leader.
+// See [followerReads].
 func (r *Replica) followersMayShow(appliedIndex uint64) bool {
 	return r.followerReads.asLeader == r.node.Term() && r.node.HardState().Commit > appliedIndex
 }

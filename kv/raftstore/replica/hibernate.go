@@ -72,20 +72,13 @@ func (r *Replica) wakeMembers(w *Work) {
 // postpones the hibernation of a leader.
 func (r *Replica) Touch() { r.idle.ticks = 0 }
 
-// CanHibernate reports whether this peer is a leader that needs no more ticks. The result is true
-// if all these conditions hold:
-//   - Hibernation is on: Config.HibernateTicks is not 0.
-//   - This peer is the leader.
-//   - The region has been idle long enough: r.idle.ticks >= HibernateTicks.
-//   - This peer has no work left (isSettled).
-//   - The log has not grown since the last tick: the log's last index equals r.idle.last.
-//   - Every other member, voter or learner, is active and has the whole log. raft.Status has the
-//     progress of each member. For a member that is silent or lags, the leader needs ticks to
-//     repeat its messages.
-//   - r.followers.down and r.followers.pending are empty. Only ticks take members off these lists.
-//   - No leadership transfer is in progress. Only ticks end a transfer that fails.
-//   - No compaction is due. A compaction is due if logTooLong is true and compactionIndex is not 0.
-//     Only a tick starts a compaction.
+// CanHibernate reports whether this peer is a leader that needs no more ticks. It is false if
+// Config.HibernateTicks is 0.
+//
+// The region must have been idle for that many ticks and up to now ([idleness]), and the peer must
+// have no work left ([Replica.isSettled]). Nothing may be outstanding that only a tick would
+// repeat, end or start: replication to a silent or lagging member, a member that is reported as
+// down or pending, a transfer, or a compaction.
 func (r *Replica) CanHibernate() bool {
 	idleLongEnough := r.cfg.HibernateTicks != 0 && r.idle.ticks >= r.cfg.HibernateTicks
 	if !idleLongEnough || !r.node.IsLeader() || !r.isSettled() {
@@ -137,68 +130,33 @@ func (r *Replica) addIncarnation(messages []Message) {
 	}
 }
 
-// CanFollow reports whether this peer, as a follower, can hibernate after the message m. A leader
-// that begins to hibernate sends one last append. Only that append allows a follower to hibernate.
-//
-// You may assume that the peer has just processed m.
-//
-// The result is true if all these conditions hold:
-//   - m.Raft is a MsgApp of the current term.
-//   - m comes from this peer's present leader.
-//   - m.Incarnation is not 0. That marks the last append: in other appends the field is 0.
-//   - The last index of the peer's log equals m.Raft.Index. A hibernating leader sends nothing, so
-//     missing entries would never arrive.
-//   - The peer has no work left (isSettled).
+// CanFollow reports whether this follower can hibernate after m. m must be the last append of its
+// present leader and term, which Message.Incarnation marks. The follower must need nothing more
+// from that leader, and have no work left ([Replica.isSettled]).
 func (r *Replica) CanFollow(m *Message) bool {
 	isLastAppend := m.Incarnation != 0 && m.Raft.Type == raft.MsgApp
 	fromLeader := m.Raft.Term == r.node.Term() && r.node.Lead() == m.From.ID
 	return isLastAppend && fromLeader && m.Raft.Index == r.node.LastIndex() && r.isSettled()
 }
 
-// IsWokenBy reports whether the message m ends the hibernation of this peer. Every message does,
-// with two exceptions.
-//
-// The result is false if checkMessage returns an error for m. The peer refuses such a message.
-//
-// The result is also false if m is an expected response, which means that all these conditions
-// hold:
-//   - This peer is the leader.
-//   - m.Raft has the current term.
-//   - m.Raft is one of these two: a MsgHeartbeatResp, or a MsgAppResp with Reject = false.
-//
-// Followers always send such responses to the leader's last messages before the hibernation. If
-// these responses woke the leader, no region could hibernate for long.
+// IsWokenBy reports whether m ends the hibernation of this peer. Every message does, unless the
+// peer refuses it ([Replica.checkMessage]), or it is a response that a leader expects to its last
+// appends and heartbeats when all is well.
 func (r *Replica) IsWokenBy(m *Message) bool {
 	response := m.Raft.Type == raft.MsgHeartbeatResp || m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject
+	// If these responses woke the leader, no region could hibernate for long.
 	expected := response && r.node.IsLeader() && m.Raft.Term == r.node.Term()
 	return !expected && r.checkMessage(m) == nil
 }
 
-// Wake ends the hibernation of this peer. The store has gone on ticking while the peer got no
-// ticks, so Wake tells raft how much time has passed.
+// Wake ends the hibernation of this peer, and moves its clock to latestTickAt, the time of the
+// store's latest tick. silentTicks counts the ticks since the leader's store gave a sign of life.
 //
-// You may assume that Wake runs before the peer processes anything else, and that
-// latestTickAt >= r.tickedAt.
-//
-// Wake uses three values:
-//   - r.tickedAt is the time of the last tick that the peer got before it hibernated.
-//   - latestTickAt is the time of the store's latest tick.
-//   - silentTicks is the number of ticks since the leader's store last gave a sign of life.
-//
-// The number of ticks that the peer has missed is:
-//
-//	missed = (latestTickAt - r.tickedAt) / Config.TickInterval
-//
-// Tell raft that n ticks have passed, with SkipTicks(n):
-//   - On a leader, n = missed. With a smaller n the leader would trust an old lease.
-//   - On any other peer, n = min(silentTicks, missed). A follower's timeouts start when its
-//     leader's store becomes silent.
-//
-// Example: missed is 100, and silentTicks is 3. A leader skips 100 ticks, and a follower skips 3.
-//
-// Afterwards r.tickedAt is latestTickAt, and both r.idle.ticks and r.idle.incarnation are 0. The
-// incarnation must be cleared, because otherwise each later append of a leader would tell the
+// A leader's lease ends as if the leader had ticked. For any other peer, a missed tick counts only
+// if the leader's store was silent. The idle time starts again, and appends no longer tell
 // followers to hibernate.
+//
+// See [raft.RawNode.SkipTicks].
 func (r *Replica) Wake(latestTickAt time.Duration, silentTicks int) {
 	missed := int((latestTickAt - r.tickedAt) / r.cfg.TickInterval)
 	if !r.node.IsLeader() {

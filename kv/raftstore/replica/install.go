@@ -134,31 +134,18 @@ func checkHeader(header *snapshot.Header) error {
 	return nil
 }
 
-// acceptSnapshot begins the installation of the snapshot that raft has accepted, and discards all
-// other received snapshots. The pointer accepted is nil if raft has accepted no snapshot.
+// acceptSnapshot disposes of all snapshots in r.install.received. accepted is the one that raft has
+// taken, with the name of its file as Data, or nil. The other files are discarded.
 //
-// r.install.received has the snapshots that have arrived since the last turn. If accepted != nil,
-// you may assume that one element has File == string(accepted.Data): on the receiving side, Data is
-// the name of the snapshot's file. Call that element s.
+// The installation starts in this turn. Once w.Log is written, the old log is gone, and a restart
+// can finish the installation. The region may have no log yet; the caller asks for the sync. The
+// peer has the snapshot's region, and applies nothing until it has the data. No proposal keeps
+// waiting for an entry that the snapshot has replaced.
 //
-// Discard every element other than s: add its File to w.Discards. If accepted == nil, there is no
-// s, so discard all elements. Afterwards r.install.received is empty.
+// An error of [snapshot.EncodeHeader] is returned.
 //
-// If there is an s, begin its installation, with these steps in order:
-//  1. Encode s.Header (snapshot.EncodeHeader). If that fails, return the error.
-//  2. Make sure that the region has a log (ensureLogExists), because the log stores the install
-//     record.
-//  3. Add the install record, with s.File and the encoded header, to w.Log (Batch.Install).
-//     Batch.Install also removes the log's old entries. You don't need to ask for a sync: a Ready
-//     with a snapshot already has MustSync.
-//  4. Call r.proposals.snapshotAccepted with s.Header.Position. That call answers the waiting
-//     proposals whose entries this peer will now never apply.
-//  5. Pass s to [Replica.adopt], which sets r.install.current and gives the replica the snapshot's
-//     region.
-//  6. Stop raft from returning committed entries (PauseApply). The replica doesn't have the data
-//     yet, so it must apply no entries until the installation has ended.
-//  7. Start the installation in this turn: set r.install.startPending to true, and call
-//     startInstall.
+// See [raftlog.Batch.Install], [Replica.ensureLogExists], [Replica.adopt], [Replica.startInstall],
+// [proposalQueue.snapshotAccepted] and [raft.RawNode.PauseApply].
 func (r *Replica) acceptSnapshot(accepted *raft.Snapshot, w *Work) error {
 	received := r.install.received
 	r.install.received = nil
@@ -173,6 +160,7 @@ func (r *Replica) acceptSnapshot(accepted *raft.Snapshot, w *Work) error {
 			return err
 		}
 		r.ensureLogExists(w)
+		// This write is the point of no return: from here on, each restart installs the file.
 		w.Log.Install(r.id, in.Header.Position, raftlog.Install{File: in.File, Header: encoded})
 		r.proposals.snapshotAccepted(in.Header.Position, w)
 		r.adopt(in)
@@ -197,24 +185,14 @@ func (r *Replica) adopt(in *Install) {
 	r.compact = compactedTo(header.Position)
 }
 
-// startInstall asks the store to install the snapshot r.install.current. It runs in each turn. If
-// r.install.startPending is false, nothing happens. Otherwise:
-//   - Set r.install.startPending to false, so that each installation starts only once.
-//   - Increase the counter r.install.started by one. The code that serves reads uses the counter to
-//     notice an installation, during which the data store has a mix of old and new data.
-//   - Append a copy of r.install.current to w.Installs. In the copy, set the field Records to a new
-//     batch, and fill it as described below.
-//
-// The store adds the operations of Records after the snapshot's last pair, to mark the data as
-// valid. The snapshot's region, configuration and position are in r.install.current.Header. Put two
-// things into the batch:
-//   - A Record with r.peer, and with the snapshot's region and configuration (PutRecord).
-//   - The snapshot's position as the applied position (PutApplied).
+// startInstall asks the store to install r.install.current, if r.install.startPending is set. It
+// runs in each turn.
 func (r *Replica) startInstall(w *Work) {
 	if !r.install.startPending {
 		return
 	}
 	r.install.startPending = false
+	// Readers notice by this counter that the data can be a mix of two states.
 	r.install.started++
 	in := *r.install.current
 	in.Records = new(engine.Batch)
@@ -223,17 +201,11 @@ func (r *Replica) startInstall(w *Work) {
 	w.Installs = append(w.Installs, in)
 }
 
-// Installed tells the peer that a snapshot is installed and durable in the data store. The argument
-// file is the name of that snapshot's file.
+// Installed tells the peer that the snapshot in file is installed and durable. The peer goes on
+// applying after the snapshot's position, and its next turn clears the install record and deletes
+// the file.
 //
-// If r.install.current is nil, or has another File, Installed changes nothing and returns false.
-//
-// Otherwise Installed returns true, and afterwards:
-//   - r.applied is the position of the snapshot.
-//   - r.install.current is nil.
-//   - Raft is no longer paused (PauseApply), and returns committed entries again.
-//   - r.install.installed is the name of the file. The next turn then clears the install record and
-//     deletes the file.
+// If the peer is not installing that file, Installed changes nothing and returns false.
 func (r *Replica) Installed(file string) bool {
 	in := r.install.current
 	if in == nil || in.File != file {
@@ -259,27 +231,15 @@ func (r *Replica) clearInstalled(w *Work) {
 	r.install.installed = ""
 }
 
-// resumeInstall continues an installation after a restart. The argument record is the install
-// record that the log has stored. If record is nil, there is nothing to do.
+// resumeInstall handles the log's install record after a restart; record is nil if there is none.
+// r.applied comes from the data store, and the raft node doesn't exist yet.
 //
-// You may assume that r.applied comes from the data store, and that the raft node doesn't exist
-// yet.
+// The crash can have come at any time until the record's removal was durable. The next turn starts
+// an unfinished installation again, or cleans up after a finished one. No applied entry is undone.
 //
-// Decode record.Header (snapshot.DecodeHeader), and call the result h. If that fails, return the
-// error.
+// An error of [snapshot.DecodeHeader] is returned.
 //
-// The record can still exist although the installation has finished. An installation writes the
-// applied position last, so compare r.applied.Index with h.Position.Index, the index of the
-// snapshot. There are two cases:
-//   - r.applied.Index >= h.Position.Index: the installation has finished. It must not run again,
-//     because it would overwrite the data of later entries. Set r.install.installed to record.File.
-//     A later turn then clears the record and deletes the file.
-//   - Otherwise the installation must start again from the beginning.
-//
-// To start the installation again, take three steps:
-//  1. Make a value of the type [Install] of this package, with the region's id, record.File and h.
-//  2. Pass that value to [Replica.adopt].
-//  3. Set r.install.startPending to true, so that the next turn starts the installation.
+// See [installation] and [Replica.adopt].
 func (r *Replica) resumeInstall(record *raftlog.Install) error {
 	if record == nil {
 		return nil
@@ -288,6 +248,8 @@ func (r *Replica) resumeInstall(record *raftlog.Install) error {
 	if err != nil {
 		return fmt.Errorf("region %d: recorded snapshot: %w", r.id, err)
 	}
+	// The applied position is written last, so it shows a finished installation. A second run would
+	// overwrite the data of later entries.
 	if r.applied.Index >= header.Position.Index {
 		r.install.installed = record.File
 		return nil

@@ -32,22 +32,15 @@ func (q *proposalQueue) len() int { return len(q.queue) }
 // push adds a new proposal.
 func (q *proposalQueue) push(p proposal) { q.queue = append(q.queue, p) }
 
-// entryApplied runs just after an entry has been applied. The arguments are the index, the term and
-// the result (err) of that entry. entryApplied answers the proposals whose outcome is now known
-// (Work.answer), and removes them from the queue.
+// entryApplied answers and removes every proposal whose outcome is known now that the entry with
+// this index and term is applied. The entry's proposer gets the result err and the term. A proposal
+// that can no longer be committed gets a region.StaleCommandError.
 //
-// For each proposal p in the queue:
-//   - p.index == index and p.term == term: the applied entry is the entry of p. Answer p with the
-//     entry's result (err) and the entry's term.
-//   - p.term < term: answer p with a region.StaleCommandError, whatever p.index is. Terms never
-//     fall along the log, so the entry of p can no longer be committed: p is lost.
-//   - Otherwise p keeps waiting.
-//
-// Example: the proposals (index 7, term 2), (9, 2) and (10, 4) wait, and entry (7, 3) is applied.
-// The first two proposals are lost, and the third keeps waiting.
+// See [Work.answer].
 func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 	// n counts the answered proposals, which are at the front of the queue.
 	n := 0
+	// Terms never fall along the log, so a proposal of an earlier term is lost, whatever its index.
 	for n < len(q.queue) && q.queue[n].term < term {
 		w.answer(q.queue[n].id, &region.StaleCommandError{}, 0)
 		n++
@@ -59,20 +52,12 @@ func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 	q.queue = q.queue[n:]
 }
 
-// snapshotAccepted runs when a snapshot has replaced the log up to the position upTo. This peer
-// will never apply the replaced entries, so some proposals must get their answers now.
+// snapshotAccepted runs when a snapshot has replaced the log up to upTo, so that this peer will
+// never apply those entries.
 //
-// For each proposal p in the queue, the first case that fits applies:
-//  1. p.index <= upTo.Index and p.term <= upTo.Term. Answer p with a region.UndeterminedError, and
-//     remove p from the queue. The peer can't know whether the snapshot includes p's entry.
-//  2. p.index > upTo.Index and p.term < upTo.Term. Answer p with a region.StaleCommandError, and
-//     remove p from the queue. Terms never fall along the log, so p's entry can't follow the
-//     snapshot's last entry: p is lost.
-//  3. Otherwise keep p in the queue. This includes every p with p.term > upTo.Term. Entries that
-//     the peer applies later will decide p's answer.
-//
-// Example: upTo has index 10 and term 4. The proposal (index 9, term 3) is undetermined, (12, 3) is
-// lost, and both (12, 4) and (9, 5) keep waiting.
+// A proposal that the snapshot may include gets a region.UndeterminedError. Otherwise, a proposal
+// that can't follow the snapshot because of its term gets a region.StaleCommandError. The rest stay
+// in the queue.
 func (q *proposalQueue) snapshotAccepted(upTo raftlog.Position, w *Work) {
 	kept := q.queue[:0]
 	for _, p := range q.queue {
@@ -127,21 +112,13 @@ func (q *proposalQueue) cancel(id uint64) bool {
 	return false
 }
 
-// expireCancelled answers each proposal that its client has cancelled, unless this peer still leads
-// in the term of that proposal. leadTerm is the term in which this peer is the leader, or 0 if the
-// peer is not the leader.
+// expireCancelled answers cancelled proposals with a region.UndeterminedError, and removes them.
+// leadTerm is the term in which this peer leads, or 0.
 //
-// Each turn of each peer calls expireCancelled. So the call must be cheap when no proposal is
-// cancelled. If the counter q.cancelled is 0, you may assume that no proposal is cancelled. After
-// the call, q.cancelled is the number of cancelled proposals that stay in the queue.
+// An answer releases the caller's latches. So a cancelled proposal stays for as long as this peer
+// can serve another request in the proposal's term.
 //
-// For each proposal p in the queue, one of these cases applies:
-//   - p is not cancelled: keep p in the queue.
-//   - p is cancelled, and p.term != leadTerm: answer p with UndeterminedError, and remove p from
-//     the queue.
-//   - p is cancelled, and p.term == leadTerm: keep p in the queue, because its outcome will be
-//     known soon. The request perhaps holds latches, which must protect its keys until then. Leave
-//     p marked as cancelled, so that a later call with another leadTerm answers p.
+// Each turn calls expireCancelled, so it must be cheap if no proposal is cancelled.
 func (q *proposalQueue) expireCancelled(leadTerm uint64, w *Work) {
 	if q.cancelled == 0 {
 		return

@@ -8,33 +8,25 @@ import (
 	"tinykv/raft"
 )
 
-// persist adds the Ready rd to w, the work of a turn: first what to write, then the messages. w can
-// already contain the work of other peers. Don't remove that work.
+// persist adds the log writes and the messages of rd to w, which can already hold the work of other
+// peers. No promise leaves before it is durable, and rd causes no sync that it doesn't need.
 //
-// Add three things to w.Log, in this order. The order matters because a large w.Log is written in
-// several parts. After a crash, perhaps only the first parts are on disk.
-//  1. The snapshot (acceptSnapshot). Call acceptSnapshot even if rd.Snapshot is nil, because that
-//     call also discards the received snapshots that raft has refused. If the call fails, return
-//     its error.
-//  2. The entries (appendEntries).
-//  3. The hard state, if rd.HardState is not empty. Before you add it, call ensureLogExists,
-//     because the region perhaps has no log yet.
+// A large w.Log is written in parts, so each prefix must be a state from which raft can restart.
+// The region may have no log yet. [Replica.acceptSnapshot] must also learn that rd has no snapshot;
+// its error is returned.
 //
-// Then set the durability, and add the messages. A deferred message, such as a vote, leaves only
-// after the state that it reports is on disk.
-//   - If rd.MustSync is true, set w.Durability to engine.Synced. Otherwise don't change
-//     w.Durability, because another peer's Ready can need the sync.
-//   - Append the messages of rd.Immediate() to w.Immediate (buildMessages).
-//   - Append the messages of rd.Deferred() to w.Deferred (buildMessages).
+// See [Replica.appendEntries], [Replica.ensureLogExists] and [Replica.buildMessages].
 func (r *Replica) persist(rd *raft.Ready, w *Work) error {
 	if err := r.acceptSnapshot(rd.Snapshot, w); err != nil {
 		return err
 	}
 	r.appendEntries(rd.Entries, w)
+	// The hard state comes last, because its commit index can refer to the new entries.
 	if !rd.HardState.IsEmpty() {
 		r.ensureLogExists(w)
 		w.Log.SetHard(r.id, rd.HardState)
 	}
+	// The durability only rises: another peer's Ready can need the sync.
 	if rd.MustSync {
 		w.Durability = engine.Synced
 	}

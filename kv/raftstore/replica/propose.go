@@ -12,25 +12,13 @@ import (
 	"tinykv/raft"
 )
 
-// Propose asks raft to replicate a client's write. The argument batch has the operations of the
-// write, and id identifies the client's request. Only checkWrite needs the arguments rc and term.
+// Propose asks raft to replicate batch, as a command.Write of the region's present epoch. The
+// caller must not change batch afterwards. A later turn answers the request id, unless Propose
+// returns an error or done is true. done means that the write was valid and empty, and needs no
+// entry.
 //
-// You may assume that the caller doesn't change batch afterwards.
-//
-// The first case that fits applies:
-//  1. checkWrite(rc, term, batch) returns an error. Return false and that error. The write is
-//     refused, and never takes effect.
-//  2. batch is empty. Return true and nil. The write has succeeded, and needs no entry. This is the
-//     only case in which the result done is true.
-//  3. Otherwise the write needs an entry in the log.
-//
-// In case 3, first encode a command.Write, with batch and the region's present epoch. The command
-// carries the epoch because the region can change before the entry is applied. If the command can't
-// be encoded, return false and an error that wraps engine.ErrTooLarge.
-//
-// Give the encoded command to raft with RawNode.Propose. Call [Replica.trackProposal] with id and
-// raft's error, even if that error is nil. Return false and the error of trackProposal. If
-// trackProposal returns nil, the request waits, and gets its answer in a later turn.
+// After an error the write never takes effect. The errors come from [Replica.checkWrite] and
+// [Replica.trackProposal], or wrap engine.ErrTooLarge if the command can't be encoded.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {
 	if err := r.checkWrite(rc, term, batch); err != nil {
 		return false, err
@@ -73,19 +61,11 @@ func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batc
 	return nil
 }
 
-// trackProposal makes a client's request wait for the entry that the caller has just proposed to
-// raft. The argument id identifies the request. The argument err is what RawNode.Propose has
-// returned for the entry.
+// trackProposal makes the request id wait in r.proposals for the entry that this leader has just
+// proposed. err is the result of RawNode.Propose.
 //
-// One of three cases applies:
-//   - err wraps raft.ErrProposalDropped. Return a region.BusyError, because the client can try
-//     again.
-//   - err is another error. Return err.
-//   - err is nil. You may assume that this peer is the leader, and that the new entry is the last
-//     one in its log. Add the request to r.proposals, with the index and the term of that entry.
-//     Return nil.
-//
-// If trackProposal returns an error, the request doesn't wait, and the client gets that error.
+// If raft has refused the entry, the request doesn't wait. trackProposal then returns a
+// region.BusyError for raft.ErrProposalDropped, and any other error as it is.
 func (r *Replica) trackProposal(id uint64, err error) error {
 	switch {
 	case errors.Is(err, raft.ErrProposalDropped):

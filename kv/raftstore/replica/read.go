@@ -51,19 +51,10 @@ func (r *Replica) Read(id uint64, rc *RequestContext) error {
 	return nil
 }
 
-// requestReadIndex asks raft for one read index for all reads in r.reads.queued. The function runs
-// in each turn, and does nothing if no read is queued.
+// requestReadIndex asks raft for a read index for the queued reads, if there are any: see
+// [pendingReads]. No answer to an earlier request may confirm them.
 //
-// Each request needs a number that no earlier request had. Raft's answer carries the number, so a
-// late answer can't confirm the wrong reads. r.reads.number is the last number that was used:
-// increase it, and pass the new value to RawNode.ReadIndex.
-//
-// There are two cases:
-//   - RawNode.ReadIndex succeeds. Move the queued reads to r.reads.requested, as one new batch with
-//     the new number. Never add the reads to an earlier batch: raft has perhaps chosen the read
-//     index of that batch before these reads arrived.
-//   - RawNode.ReadIndex returns an error, because this peer is no longer the leader. The reads stay
-//     in r.reads.queued. Given code (handleRoleChange) refuses them in the next turn.
+// If RawNode.ReadIndex fails, the reads stay queued, and [Replica.handleRoleChange] refuses them.
 func (r *Replica) requestReadIndex() {
 	q := &r.reads
 	if len(q.queued) == 0 {
@@ -73,18 +64,13 @@ func (r *Replica) requestReadIndex() {
 	if err := r.node.ReadIndex(q.number); err != nil {
 		return
 	}
+	// The batch is new, because an earlier one may have got its index before these reads arrived.
 	q.requested = append(q.requested, readBatch{number: q.number, ids: q.queued})
 	q.queued = nil
 }
 
-// confirmReads handles raft's answers to requestReadIndex. Each element of states is one answer.
-// Answers can come in any order.
-//
-// For each answer, look in r.reads.requested for the batch of reads whose number is the answer's
-// RequestID:
-//   - If there is such a batch, set its index to the answer's Index. Move the batch to the end of
-//     r.reads.confirmed, where the batch waits until that index is applied.
-//   - If there is no such batch, ignore the answer. The reads were refused or cancelled.
+// confirmReads makes the requested batches that states answers wait for their read indexes. Raft's
+// answers can come in any order, and can be for batches that no longer exist.
 func (r *Replica) confirmReads(states []raft.ReadState) {
 	q := &r.reads
 	for _, state := range states {
@@ -101,22 +87,11 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 	}
 }
 
-// answerReads answers the reads whose read index this peer has applied.
+// answerReads answers the confirmed reads that the data can serve once w.Data is written, with the
+// term r.leadTerm. They are no longer pending afterwards. A batch may wait for the batches before
+// it.
 //
-// Each element of r.reads.confirmed is a batch of reads with one read index. Take the batches from
-// the front of that list. For a batch with index <= r.applied.Index:
-//   - Answer each read of the batch (Work.answerRead, with the term r.leadTerm).
-//   - Subtract these reads from r.reads.count.
-//   - Remove the batch from r.reads.confirmed.
-//
-// You are allowed to stop at the first batch with index > r.applied.Index. The batches behind it
-// then wait for another call, even if their index is lower.
-//
-// You may assume two things:
-//   - The data store has all applied entries when the answers leave, because the store writes
-//     w.Data before it sends w.Answers.
-//   - r.applied doesn't rise while a snapshot is being installed, so an installation needs no check
-//     here.
+// See [Work.answerRead].
 func (r *Replica) answerReads(w *Work) {
 	q := &r.reads
 	n := 0

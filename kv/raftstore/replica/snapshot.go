@@ -80,29 +80,15 @@ func (t *OutgoingSnapshots) Release() {
 	t.live = nil
 }
 
-// makeSnapshot implements raft's Storage.Snapshot: it returns a raft.Snapshot for a follower. The
-// result doesn't contain the region's pairs. Other code sends the pairs later, from an engine
-// snapshot that makeSnapshot opens.
+// makeSnapshot implements raft's Storage.Snapshot. The pairs are streamed later, from an engine
+// snapshot of cfg.Data that stays open in cfg.Outgoing. The result's Data is its id there, as 8
+// bytes in big endian. Metadata describes exactly the state that will be streamed.
 //
-// In each of these cases, return raft.ErrSnapshotTemporarilyUnavailable:
-//   - cfg.Outgoing, the set of open engine snapshots, has reached its limit.
-//   - This peer still waits for its first snapshot, and so has no data (Initialized reports false).
-//   - This peer is installing a snapshot.
-//   - This peer was removed from the region.
+// The error is raft.ErrSnapshotTemporarilyUnavailable if cfg.Outgoing is full, if this peer was
+// removed, or if it has no complete data. Errors of the data store and of [readState] are returned.
+// After an error nothing stays open.
 //
-// Otherwise:
-//  1. Open one new engine snapshot of the data store, cfg.Data.
-//  2. Read the applied position and the peer's Record from that engine snapshot (readState). Don't
-//     use the fields of r instead: they can be newer than the data that will be sent.
-//  3. Leave the engine snapshot open, and store it in cfg.Outgoing. OutgoingSnapshots.add does
-//     that, and returns an id.
-//
-// The result has two fields:
-//   - Data is the id from step 3, as 8 bytes in big endian.
-//   - Metadata has the applied position and the Record's configuration, both from step 2.
-//
-// makeSnapshot also returns the errors of readState and of the data store. After an error no engine
-// snapshot stays open.
+// See [OutgoingSnapshots.add].
 func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
 	outgoing := r.cfg.Outgoing
 	if len(outgoing.live) >= outgoing.limit || r.installing() || !r.Initialized() || r.removed != nil {
@@ -112,6 +98,7 @@ func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
 	if err != nil {
 		return raft.Snapshot{}, err
 	}
+	// The fields of r can be a turn ahead of the data store.
 	applied, rec, err := readState(source, r.id)
 	if err != nil {
 		source.Close()

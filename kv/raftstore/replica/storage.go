@@ -18,12 +18,8 @@ type storage struct {
 	replica *Replica // makes the snapshots
 }
 
-// InitialState returns the state with which raft starts:
-//   - The hard state of s.region in s.log. The hard state is empty if the log doesn't know the
-//     region.
-//   - s.conf, the configuration with which the peer was opened.
-//
-// InitialState returns the errors of the log.
+// InitialState returns the region's hard state, and the configuration with which the peer was
+// opened.
 func (s *storage) InitialState() (raft.HardState, raft.ConfState, error) {
 	state, _, err := s.log.State(s.region)
 	return state.Hard, s.conf, err

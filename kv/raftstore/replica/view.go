@@ -11,21 +11,16 @@ import (
 	"tinykv/raft"
 )
 
-// publish prepares a new view of this peer for the readers outside the store's loop. publish runs
-// in each turn, after the peer has added its other work to w. r.published is the view that the
-// readers have now. Don't change r.published: Replica.Done does that later.
+// publish stores the peer's present view in r.next, and adds it to w if it differs from
+// r.published, which readers have now. It runs at the end of the peer's work in each turn, and
+// leaves r.published to [Replica.Done].
 //
-// publish does three things:
-//   - Store the present view ([Replica.view]) in r.next.
-//   - If r.next differs from r.published (sameView reports false), add r.next to w.Views.
-//   - If r.next.LeaseUntil < r.published.LeaseUntil, the lease has become shorter or is gone. Then
-//     also revoke the published lease with RevokeLease, which adds a view to w.Revoked.
+// When this turn's messages leave, readers must not have a longer lease than r.next grants.
 //
-// Adding r.next to w.Views is not enough to end a lease. A turn first publishes w.Revoked, then
-// sends the messages, and only then publishes w.Views. A message can make another peer the leader,
-// so the old lease must end before the messages leave.
+// See [Replica.view], [sameView] and [Replica.RevokeLease].
 func (r *Replica) publish(w *Work) {
 	r.next = r.view()
+	// w.Views would be too late: it follows the messages, which can make another peer the leader.
 	if r.next.LeaseUntil < r.published.LeaseUntil {
 		r.RevokeLease(w)
 	}
@@ -89,25 +84,14 @@ func (r *Replica) view() View {
 	}
 }
 
-// leaseUntil returns the time until which readers are allowed to use the data store without asking
-// this peer. No other peer can become the leader before this time. The only exception is a
-// leadership transfer, and in that case [Replica.publish] revokes the lease first.
+// leaseUntil returns the time until which readers may use the data store without asking this peer,
+// or 0 if they may not. Until then no other peer can lead, except by a leadership transfer, and the
+// data has every write that any leader has acknowledged. A removed peer has no lease.
 //
-// In each of these cases there is no lease, and the result is 0:
-//   - Raft has no lease: r.node.LeaseTicks() returns 0.
-//   - The peer has applied no entry of raft's current term yet. The data store could lack writes
-//     that earlier leaders have acknowledged.
-//   - The peer was removed from the region: r.removed is not nil.
-//
-// Otherwise raft's lease lasts r.node.LeaseTicks() more ticks. Count them from r.tickedAt, the time
-// at which the last tick was due. Don't count from the present time: it can be later, and the lease
-// would be too long. The result is:
-//
-//	r.tickedAt + r.node.LeaseTicks() * Config.TickInterval
-//
-// Example: r.tickedAt is 5s, LeaseTicks is 8, and TickInterval is 100ms. The result is 5.8s.
+// See [raft.RawNode.LeaseTicks], r.tickedAt and r.applied.
 func (r *Replica) leaseUntil() time.Duration {
 	ticks := r.node.LeaseTicks()
+	// Until an entry of this term is applied, the data can lack writes of earlier leaders.
 	if ticks == 0 || r.applied.Term != r.node.Term() || r.removed != nil {
 		return 0
 	}

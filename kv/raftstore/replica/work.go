@@ -83,14 +83,9 @@ type Answer struct {
 // View is the state of a peer for readers and reporters that don't go through the loop. It is a
 // value; its slices are immutable.
 //
-// A reader may serve a read without asking the peer if it follows these steps:
-//
-//  1. check that the view serves the request (View.Serves);
-//  2. take an engine snapshot;
-//  3. get the newest view, and check that the data is still valid (View.Unchanged).
-//
-// The lease may end after step 1: the engine snapshot still holds every write that was acknowledged
-// before the read began.
+// A reader may use an engine snapshot without asking the peer if View.Serves and View.Unchanged
+// allow it. The lease may end in between: the engine snapshot still holds every write that was
+// acknowledged before the read began.
 type View struct {
 	Region region.Region
 	Peer   region.Peer

@@ -1,7 +1,7 @@
-// The fixture for tests of package snapshot alone: a region with the keys from "d" to "m", in an
+// The fixture for tests of whole streams: a region with the keys from "d" to "m", in an
 // engine that also holds keys of other regions and the store's own metadata (its records).
 
-package stage2cc_test
+package snapshot_test
 
 import (
 	"bytes"
@@ -13,54 +13,29 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
 	"tinykv/kv/sim/simstore"
-	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
 
-// fixture records the steps of a test, and prints them with the rule when a check fails.
+// fixture makes the engines, streams and files of a test.
 type fixture struct {
-	t     *testing.T
-	rule  explain.Rule
-	steps []string
-	disk  uint64 // counts the disks of engineWith; the count is each new disk's seed
+	t    *testing.T
+	disk uint64 // counts the disks of engineWith; the count is each new disk's seed
 }
 
-func newFixture(t *testing.T, rule explain.Rule) *fixture { return &fixture{t: t, rule: rule} }
+func newFixture(t *testing.T) *fixture { return &fixture{t: t} }
 
-// logf records a step.
-func (f *fixture) logf(format string, args ...any) {
-	f.steps = append(f.steps, fmt.Sprintf(format, args...))
-}
-
-// check ends the test unless ok.
+// check ends the test unless ok. The format and its arguments say what has happened instead.
 func (f *fixture) check(ok bool, want, format string, args ...any) {
 	f.t.Helper()
-	if !ok {
-		f.rule.Broken(f.t, f.done(), want, fmt.Sprintf(format, args...))
-	}
-}
-
-// done returns the last steps, one on each line.
-func (f *fixture) done() string {
-	steps := f.steps
-	if n := len(steps); n > 30 {
-		steps = slices.Concat([]string{fmt.Sprintf("(%d earlier steps)", n-30)}, steps[n-30:])
-	}
-	return strings.Join(steps, "\n")
-}
-
-// must ends the test if an operation fails that the test relies on.
-func (f *fixture) must(what string, err error) {
-	f.t.Helper()
-	if err != nil {
-		f.rule.Interrupted(f.t, "A call fails", f.done(), what+" succeeds", explain.Error(err))
-	}
+	require.True(f.t, ok, "expected: %s; got: %s", want, fmt.Sprintf(format, args...))
 }
 
 // testRange is the region's range.
@@ -92,7 +67,7 @@ type pair struct {
 }
 
 func (p pair) String() string {
-	return fmt.Sprintf("%v %s=%s", p.cf, explain.Bytes([]byte(p.key)), explain.Bytes([]byte(p.value)))
+	return fmt.Sprintf("%v %.40q=%.40q", p.cf, p.key, p.value)
 }
 
 func comparePairs(a, b pair) int {
@@ -107,16 +82,16 @@ func (f *fixture) engineWith(pairs ...pair) *simstore.Engine {
 	f.t.Helper()
 	f.disk++
 	e, err := storetest.NewDisk(f.disk).Open()
-	f.must("opening an engine", err)
+	require.NoError(f.t, err, "opening an engine")
 	batch := new(engine.Batch)
 	for _, p := range pairs {
 		if batch.Size()+len(p.key)+len(p.value)+engine.OpOverhead > engine.MaxBatchSize {
-			f.must("writing pairs", e.Write(batch, engine.Synced))
+			require.NoError(f.t, e.Write(batch, engine.Synced), "writing pairs")
 			batch.Reset()
 		}
 		batch.Put(p.cf, []byte(p.key), []byte(p.value))
 	}
-	f.must("writing pairs", e.Write(batch, engine.Synced))
+	require.NoError(f.t, e.Write(batch, engine.Synced), "writing pairs")
 	return e
 }
 
@@ -124,16 +99,16 @@ func (f *fixture) engineWith(pairs ...pair) *simstore.Engine {
 func (f *fixture) pairsOf(e engine.Engine) []pair {
 	f.t.Helper()
 	s, err := e.Snapshot()
-	f.must("taking an engine snapshot", err)
+	require.NoError(f.t, err, "taking an engine snapshot")
 	defer s.Close()
 	var all []pair
 	for _, cf := range engine.CFs {
 		it, err := s.Iterator(cf, engine.IterOptions{})
-		f.must("opening an iterator", err)
+		require.NoError(f.t, err, "opening an iterator")
 		for ok := it.First(); ok; ok = it.Next() {
 			all = append(all, pair{cf, string(it.Key()), string(it.Value())})
 		}
-		f.must("reading all pairs", it.Close())
+		require.NoError(f.t, it.Close(), "reading all pairs")
 	}
 	return all
 }
@@ -175,21 +150,20 @@ const defaultSize = 0
 func (f *fixture) chunks(e engine.Engine, h snapshot.Header, chunkBytes int) []snapshot.Chunk {
 	f.t.Helper()
 	snap, err := e.Snapshot()
-	f.must("taking an engine snapshot", err)
+	require.NoError(f.t, err, "taking an engine snapshot")
 	defer snap.Close()
 	source := snapshot.NewSource(snap, h, chunkBytes)
 	var all []snapshot.Chunk
-	f.logf("a source reads the region in chunks of %d bytes (0: the default)", chunkBytes)
+	f.t.Logf("a source reads the region in chunks of %d bytes (0: the default)", chunkBytes)
 	for range 100_000 {
 		c, err := source.Next()
 		if errors.Is(err, io.EOF) {
-			f.logf("the stream has %d pairs in %d chunks", len(inside(f.pairsOf(e), h.Region.Range)), len(all))
+			f.t.Logf("the stream has %d pairs in %d chunks", len(inside(f.pairsOf(e), h.Region.Range)), len(all))
 			return all
 		}
-		f.must("reading the next chunk", err)
+		require.NoError(f.t, err, "reading the next chunk")
 		all = append(all, c)
 	}
-	f.rule = streamIsComplete
 	f.check(false, "the stream ends: Next returns io.EOF", "100000 chunks and no io.EOF")
 	return nil
 }
@@ -209,7 +183,6 @@ func (f *fixture) stream() (snapshot.Header, []snapshot.Chunk) {
 	chunks := f.chunks(f.engineWith(all...), h, chunkBytes)
 	// The minimum is a header, two chunks for each column family, and an end.
 	if len(chunks) < 8 {
-		f.rule = streamIsComplete
 		f.check(false, "a header, several chunks for each of three column families, and an end",
 			"%d chunks", len(chunks))
 	}
@@ -294,7 +267,7 @@ func (f *fixture) checkRefused(what string, expect snapshot.Expected, chunks []s
 			return
 		}
 	}
-	f.check(false, fmt.Sprintf("the receiver refuses %s with one of %v", what, want), "%s", explain.Error(err))
+	f.check(false, fmt.Sprintf("the receiver refuses %s with one of %v", what, want), "%v", err)
 }
 
 // joined returns the bytes of a file with these chunks.
@@ -346,7 +319,7 @@ func (i *installation) step() (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	i.f.logf("the installer returns a batch of %d operations, %d bytes: %s", batch.Len(), batch.Size(),
+	i.f.t.Logf("the installer returns a batch of %d operations, %d bytes: %s", batch.Len(), batch.Size(),
 		storetest.FormatBatch(batch))
 	return true, i.e.Write(batch, engine.Buffered)
 }

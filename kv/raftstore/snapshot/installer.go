@@ -46,45 +46,16 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 	return &Installer{file: bufio.NewReader(file), header: h, records: records, limit: batchBytes}
 }
 
-// Next returns the next batch of writes for the data store, or io.EOF after the last batch. A batch
-// is valid until the next call. Together, the batches replace the region's data: afterwards its
-// range has exactly the key-value pairs of the snapshot's file, in each column family of
-// snapshotCFs.
+// Next returns the next batch for the data store, or io.EOF after the last one. A batch is valid
+// until the next call. Together, the batches replace the region's range by the snapshot's pairs.
+// The records come last, after the whole file is verified.
 //
-// You may assume that:
-//   - The caller writes the batches in their order, with engine.Buffered.
-//   - After io.EOF, the caller makes everything durable with an empty engine.Synced batch.
-//   - After a crash, the caller starts again with a new Installer, unless the installation was
-//     complete.
+// The caller writes the batches in order, and syncs after io.EOF. After a crash it starts again
+// with a new Installer, unless the records were written.
 //
-// Whenever reading the file fails, return the error. A damaged file gives ErrCorrupt, ErrVersion,
-// ErrOutOfOrder, ErrKeyNotInRange or ErrTooLarge. After an error the region's data is incomplete,
-// and must not be served.
-//
-// The installation has three parts, in this order: the deletions, the pairs, and the records. Add
-// no other operations. A new part doesn't start a new batch: a small snapshot fits into one batch,
-// and a large one needs many.
-//
-// Part 1: the deletions. In the first call of Next, read and check the file's header with
-// Installer.begin. Return any error of begin. It is ErrMismatch if the file's header differs from
-// in.header. Then start the first batch with the deletion of the region's range in each column
-// family of snapshotCFs.
-//
-// Part 2: the pairs. First take the pairs in in.rest, which the previous call has left over. Then
-// read chunks until the batch is full or the file ends. Installer.read returns the next chunk, and
-// verifies it. The file's last chunk is the end chunk, which has no pairs. If a chunk is not the
-// end chunk, get its pairs with openPairs. For each pair, from in.rest or from a chunk, use the
-// first case that fits:
-//  1. The batch has no operation yet (no pair and no deletion). Add the pair, however large it is.
-//     So no batch is empty.
-//  2. With the pair, Batch.Size would be at most in.limit bytes. Add the pair. It takes
-//     len(key) + len(value) + engine.OpOverhead bytes.
-//  3. Otherwise the batch is full. Keep this pair and the later pairs of its chunk in in.rest, and
-//     return the batch.
-//
-// Part 3: in.records, the operations that mark the installation as complete. Add them only after
-// Installer.read has returned the end chunk, because only then is the whole file verified. Add them
-// at the end of the present batch, even if it then exceeds in.limit. That batch is the last one.
+// The error is ErrMismatch for the file of another snapshot. A corrupt file gives ErrCorrupt,
+// ErrVersion, ErrOutOfOrder, ErrKeyNotInRange or ErrTooLarge. After any error the region's data may
+// be incomplete, and must not be served.
 func (in *Installer) Next() (*engine.Batch, error) {
 	if in.done {
 		return nil, io.EOF

@@ -1,10 +1,10 @@
 // Tests of snapshot.Installer, which turns a snapshot file into the batches that replace a region's
-// data. The fixture is in snapshots_test.go.
+// data. The fixture is in fixture_test.go.
 //
 // "The records" are the store's own metadata, which mark the snapshot as the applied state. In
 // these tests they are the single pair recordKey=42 in engine.Meta.
 
-package stage2cc_test
+package snapshot_test
 
 import (
 	"bytes"
@@ -15,12 +15,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/mem"
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/region"
 	"tinykv/kv/sim/simstore"
-	"tinykv/labs/tests/explain"
 )
 
 // An installation replaces the region's old pairs by the snapshot's, and leaves other regions and
@@ -30,15 +31,15 @@ func TestRegionIsReplaced(t *testing.T) {
 		{engine.Default, "e", "new"}, {engine.Default, "f", ""}, {engine.Write, "d", "new"}, {engine.Write, "l", "new"},
 	}
 	for _, keys := range []region.Range{testRange, {}, {Start: testRange.Start}, {End: testRange.End}} {
-		f := newFixture(t, onlyRegionChanges)
-		f.logf("a snapshot with the range %v is installed in an engine with old data", keys)
+		f := newFixture(t)
+		t.Logf("a snapshot with the range %v is installed in an engine with old data", keys)
 		h := headerOf(keys)
 		const chunkBytes = 50
 		chunks := f.chunks(f.engineWith(fresh...), h, chunkBytes)
 		old := pairsAround("old")
 		e := f.engineWith(old...)
 		_, err := f.install(e, h, joined(chunks))
-		f.must("installing the snapshot", err)
+		require.NoError(t, err, "installing the snapshot")
 		got := f.pairsOf(e)
 		f.samePairs("inside the region", inside(got, keys), inside(fresh, keys))
 		f.samePairs("outside of the region", outside(got, keys),
@@ -50,13 +51,13 @@ func TestRegionIsReplaced(t *testing.T) {
 func TestEmptyRegionsAreInstalled(t *testing.T) {
 	for _, old := range [][]pair{nil, pairsAround("old")} {
 		for _, fresh := range [][]pair{nil, {{engine.Lock, "e", "new"}}} {
-			f := newFixture(t, onlyRegionChanges)
-			f.logf("a snapshot of %d pairs replaces %d old ones", len(fresh), len(inside(old, testRange)))
+			f := newFixture(t)
+			t.Logf("a snapshot of %d pairs replaces %d old ones", len(fresh), len(inside(old, testRange)))
 			h := headerOf(testRange)
 			e := f.engineWith(old...)
 			file := f.fileOf(h, fresh)
 			_, err := f.install(e, h, file)
-			f.must("installing the snapshot", err)
+			require.NoError(t, err, "installing the snapshot")
 			f.samePairs("inside the region", inside(f.pairsOf(e), testRange), slices.Clone(fresh))
 			f.check(hasRecords(f.pairsOf(e)), "the installation writes the records", "the records are missing")
 		}
@@ -78,7 +79,7 @@ func largeRegion(mark string, keys, values int) (all []pair) {
 
 // The size of a batch limits the memory of an installation, and how long other writes wait for it.
 func TestBatchesAreBounded(t *testing.T) {
-	f := newFixture(t, onlyRegionChanges)
+	f := newFixture(t)
 	h := headerOf(testRange)
 	fresh := largeRegion("new", 100, 14) // about 10 MiB
 	file := f.fileOf(h, fresh)
@@ -94,11 +95,11 @@ func TestBatchesAreBounded(t *testing.T) {
 		}
 		batches++
 		f.check(batches < 100, "about one batch for each MiB of the snapshot", "%d batches, and another one", batches)
-		f.logf("batch %d: %d operations of %d bytes", batches, batch.Len(), batch.Size())
+		t.Logf("batch %d: %d operations of %d bytes", batches, batch.Len(), batch.Size())
 		f.check(batch.Size() <= snapshot.DefaultBatchBytes+engine.MaxKeySize+1024,
 			fmt.Sprintf("a batch has at most about %d bytes", snapshot.DefaultBatchBytes),
 			"%d bytes", batch.Size())
-		f.must("writing a batch", e.Write(batch, engine.Buffered))
+		require.NoError(t, e.Write(batch, engine.Buffered), "writing a batch")
 	}
 	f.check(batches >= 5, "about one batch for each MiB of the snapshot", "%d batches", batches)
 	f.samePairs("inside the region", inside(f.pairsOf(e), testRange), fresh)
@@ -106,7 +107,7 @@ func TestBatchesAreBounded(t *testing.T) {
 
 // The records make the snapshot the applied state. Only the last batch contains them.
 func TestRecordsComeWithTheLastBatch(t *testing.T) {
-	f := newFixture(t, onlyRegionChanges)
+	f := newFixture(t)
 	h := headerOf(testRange)
 	file := f.fileOf(h, largeRegion("new", 10, 14))
 	e := f.engineWith(pairsAround("old")...)
@@ -115,7 +116,7 @@ func TestRecordsComeWithTheLastBatch(t *testing.T) {
 		f.check(batches < 100, "about one batch for each MiB of the snapshot", "%d batches, and another one", batches)
 		hadRecords := hasRecords(f.pairsOf(e))
 		more, err := in.step()
-		f.must("writing the next batch", err)
+		require.NoError(t, err, "writing the next batch")
 		if !more {
 			f.check(hadRecords && batches > 2, "the last of several batches contains the records",
 				"records written: %v, after %d batches", hadRecords, batches)
@@ -128,7 +129,7 @@ func TestRecordsComeWithTheLastBatch(t *testing.T) {
 // The disk damaged the file after it was received. The installation ends with an error before it
 // writes the records, even if only the end of the file is damaged.
 func TestDamagedFileIsNotInstalled(t *testing.T) {
-	f := newFixture(t, onlyRegionChanges)
+	f := newFixture(t)
 	h, chunks := f.stream()
 	file := joined(chunks)
 
@@ -138,7 +139,7 @@ func TestDamagedFileIsNotInstalled(t *testing.T) {
 		e := f.engineWith(pairsAround("old")...)
 		_, err := f.install(e, h, bad)
 		f.check(slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) }),
-			fmt.Sprintf("the installer refuses a file %s with one of %v", what, kinds), "%s", explain.Error(err))
+			fmt.Sprintf("the installer refuses a file %s with one of %v", what, kinds), "%v", err)
 		f.check(!hasRecords(f.pairsOf(e)), fmt.Sprintf("the installer doesn't return the records for a file %s", what),
 			"they are written")
 	}
@@ -158,24 +159,24 @@ func TestDamagedFileIsNotInstalled(t *testing.T) {
 
 // The file contains a snapshot that differs from the accepted one.
 func TestFileOfOtherSnapshotIsNotInstalled(t *testing.T) {
-	for name, change := range explain.InOrder(map[string]func(h *snapshot.Header){
+	for name, change := range map[string]func(h *snapshot.Header){
 		"position":      func(h *snapshot.Header) { h.Position.Index++ },
 		"receiver":      func(h *snapshot.Header) { h.To.ID++ },
 		"region":        func(h *snapshot.Header) { h.RegionID, h.Region.ID = 2, 2 },
 		"epoch":         func(h *snapshot.Header) { h.Region.Epoch.Version++ },
 		"configuration": func(h *snapshot.Header) { h.ConfState.Voters = []uint64{11, 12} },
 		"term":          func(h *snapshot.Header) { h.Term++ },
-	}) {
-		f := newFixture(t, onlyRegionChanges)
+	} {
+		f := newFixture(t)
 		_, chunks := f.stream()
 		h := headerOf(testRange)
 		change(&h)
-		f.logf("the accepted header and the header in the file differ in the %s", name)
+		t.Logf("the accepted header and the header in the file differ in the %s", name)
 		old := pairsAround("old")
 		e := f.engineWith(old...)
 		batches, err := f.install(e, h, joined(chunks))
 		f.check(errors.Is(err, snapshot.ErrMismatch), "the installer refuses the file with ErrMismatch",
-			"%s", explain.Error(err))
+			"%v", err)
 		f.check(batches == 0, "the installer refuses the file before it returns a batch", "%d batches", batches)
 		f.samePairs("the unchanged engine", f.pairsOf(e), old)
 	}
@@ -188,7 +189,7 @@ func TestInstallationCanStartAgain(t *testing.T) {
 	fresh := largeRegion("new", 10, 8)
 	old := append(largeRegion("old", 550, 1), pairsAround("around")...)
 	old = append(old, pair{engine.Default, "ghost", "old"}) // in the region, but not in the snapshot
-	f := newFixture(t, crashIsSafe)
+	f := newFixture(t)
 	h := headerOf(testRange)
 	file := f.fileOf(h, fresh)
 	want := inside(fresh, testRange)
@@ -196,7 +197,6 @@ func TestInstallationCanStartAgain(t *testing.T) {
 
 	finished := false
 	for batchesBeforeCrash := 0; !finished; batchesBeforeCrash++ {
-		f.steps = nil
 		rng := rand.New(rand.NewPCG(uint64(batchesBeforeCrash), 3))
 		disk := mem.NewDisk(rng, mem.Options{})
 		e := f.mount(disk)
@@ -204,19 +204,19 @@ func TestInstallationCanStartAgain(t *testing.T) {
 		for _, p := range old {
 			batch.Put(p.cf, []byte(p.key), []byte(p.value))
 		}
-		f.must("writing the old data", e.Write(batch, engine.Synced))
+		require.NoError(t, e.Write(batch, engine.Synced), "writing the old data")
 
 		in := f.startInstall(e, h, file)
 		for range batchesBeforeCrash {
 			more, err := in.step()
-			f.must("writing the next batch", err)
+			require.NoError(t, err, "writing the next batch")
 			if !more {
 				finished = true
 				break
 			}
 		}
 
-		f.logf("the store crashes after %d batches", batchesBeforeCrash)
+		t.Logf("the store crashes after %d batches", batchesBeforeCrash)
 		disk.Crash()
 		e = f.mount(disk)
 		got := f.pairsOf(e)
@@ -226,7 +226,7 @@ func TestInstallationCanStartAgain(t *testing.T) {
 		}
 
 		_, err := f.install(e, h, file)
-		f.must("installing the snapshot again", err)
+		require.NoError(t, err, "installing the snapshot again")
 		got = f.pairsOf(e)
 		f.samePairs("inside the region, after the second installation", inside(got, testRange), want)
 		isRecord := func(p pair) bool { return p.key == recordKey }
@@ -239,6 +239,6 @@ func TestInstallationCanStartAgain(t *testing.T) {
 func (f *fixture) mount(disk *mem.Disk) *simstore.Engine {
 	f.t.Helper()
 	e, err := mem.Open(disk)
-	f.must("opening an engine", err)
+	require.NoError(f.t, err, "opening an engine")
 	return &simstore.Engine{Engine: e}
 }

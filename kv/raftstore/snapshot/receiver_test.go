@@ -1,8 +1,8 @@
 // Tests of snapshot.Receiver: which chunks it refuses, and which files it keeps. The fixture is in
-// snapshots_test.go. The first chunk of f.stream() is the header, the last chunk is the end with
+// fixture_test.go. The first chunk of f.stream() is the header, the last chunk is the end with
 // the totals, and the chunks between them hold pairs.
 
-package stage2cc_test
+package snapshot_test
 
 import (
 	"encoding/binary"
@@ -12,22 +12,23 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/region"
-	"tinykv/labs/tests/explain"
 )
 
 // Once Accept has returned true for the last chunk, the file exists and survives a crash. A crash
 // before that leaves nothing.
 func TestFileExistsWhenComplete(t *testing.T) {
-	f := newFixture(t, badStreamIsRefused)
+	f := newFixture(t)
 	_, chunks := f.stream()
 	for chunksBeforeCrash := range len(chunks) + 1 {
 		storage := f.newStorage()
 		r := snapshot.NewReceiver(storage, expected)
 		for i, c := range chunks[:chunksBeforeCrash] {
 			complete, err := r.Accept(slices.Clone(c))
-			f.must(fmt.Sprintf("accepting chunk %d", i), err)
+			require.NoError(t, err, "accepting chunk %d", i)
 			isLast := i == len(chunks)-1
 			f.check(complete == isLast, fmt.Sprintf("Accept returns true for the last of %d chunks only", len(chunks)),
 				"%v for chunk %d", complete, i)
@@ -45,7 +46,7 @@ func TestFileExistsWhenComplete(t *testing.T) {
 				"%v, %d bytes", names, storage.Used())
 		} else {
 			f.check(slices.Equal(names, []string{r.Name()}), "a complete file survives a crash", "files: %v", names)
-			f.must("closing the receiver", r.Close())
+			require.NoError(t, r.Close(), "closing the receiver")
 			names, _ = storage.List()
 			f.check(len(names) == 1, "Close keeps a complete file", "files: %v", names)
 		}
@@ -56,21 +57,21 @@ func TestFileExistsWhenComplete(t *testing.T) {
 	r := snapshot.NewReceiver(storage, expected)
 	for _, c := range chunks[:3] {
 		_, err := r.Accept(slices.Clone(c))
-		f.must("accepting a chunk", err)
+		require.NoError(t, err, "accepting a chunk")
 	}
-	f.must("closing the receiver", r.Close())
+	require.NoError(t, r.Close(), "closing the receiver")
 	f.check(storage.Used() == 0, "Close discards an incomplete file", "%d bytes are left", storage.Used())
 }
 
 // The file contains the chunks that were sent.
 func TestFileHoldsTheStream(t *testing.T) {
-	f := newFixture(t, badStreamIsRefused)
+	f := newFixture(t)
 	h, chunks := f.stream()
 	storage := f.newStorage()
 	r := snapshot.NewReceiver(storage, expected)
 	for i, c := range chunks {
 		_, err := r.Accept(slices.Clone(c))
-		f.must("accepting a chunk", err)
+		require.NoError(t, err, "accepting a chunk")
 		if i == 0 {
 			got := r.Header()
 			f.check(got.Position == h.Position && got.To == h.To && r.Name() != "",
@@ -79,7 +80,7 @@ func TestFileHoldsTheStream(t *testing.T) {
 		}
 	}
 	file, err := storage.Open(r.Name())
-	f.must("opening the snapshot file", err)
+	require.NoError(t, err, "opening the snapshot file")
 	want := joined(chunks)
 	got := make([]byte, len(want)+1) // the extra byte shows a file that is too long
 	n, _ := file.Read(got)
@@ -90,7 +91,7 @@ func TestFileHoldsTheStream(t *testing.T) {
 
 // A receiver detects any flipped bit in any chunk, and truncated chunks.
 func TestDamagedChunkIsRefused(t *testing.T) {
-	f := newFixture(t, badStreamIsRefused)
+	f := newFixture(t)
 	_, chunks := f.stream()
 	for i := range chunks {
 		for at := range chunks[i] {
@@ -110,7 +111,7 @@ func TestDamagedChunkIsRefused(t *testing.T) {
 
 // Intact chunks that are missing, repeated or exchanged.
 func TestChunksOutOfOrderAreRefused(t *testing.T) {
-	f := newFixture(t, badStreamIsRefused)
+	f := newFixture(t)
 	_, chunks := f.stream()
 	last := len(chunks) - 1
 	for i := range last {
@@ -130,12 +131,12 @@ func TestChunksOutOfOrderAreRefused(t *testing.T) {
 	r := snapshot.NewReceiver(storage, expected)
 	for _, c := range chunks {
 		_, err := r.Accept(slices.Clone(c))
-		f.must("accepting a chunk", err)
+		require.NoError(t, err, "accepting a chunk")
 	}
 	for _, c := range []snapshot.Chunk{chunks[last], chunks[0], chunks[1]} {
 		complete, err := r.Accept(slices.Clone(c))
 		f.check(!complete && err != nil, "the receiver refuses a chunk after the last one",
-			"complete %v, %s", complete, explain.Error(err))
+			"complete %v, %v", complete, err)
 	}
 	names, _ := storage.List()
 	f.check(len(names) == 1, "the refused chunks don't affect the complete file", "files: %v", names)
@@ -156,7 +157,7 @@ func renumbered(c snapshot.Chunk, number int) snapshot.Chunk {
 // Chunks of different streams, each intact and with the right number. Only the order of the keys
 // and the totals at the end show the error.
 func TestMixedStreamsAreRefused(t *testing.T) {
-	f := newFixture(t, badStreamIsRefused)
+	f := newFixture(t)
 	_, chunks := f.stream()
 	last := len(chunks) - 1
 	for i := 1; i < last; i++ {
@@ -194,10 +195,10 @@ func TestKeysOutsideAreRefused(t *testing.T) {
 		{Start: []byte("f"), End: []byte("m")},
 		{Start: []byte("d"), End: []byte("e05")},
 	} {
-		f := newFixture(t, badStreamIsRefused)
+		f := newFixture(t)
 		_, chunks := f.stream()
 		h := headerOf(keys)
-		f.logf("the header says that the region has the range %v", keys)
+		t.Logf("the header says that the region has the range %v", keys)
 		emptySnapshot := f.chunks(f.engineWith(), h, defaultSize)
 		mixed := slices.Clone(chunks)
 		mixed[0] = emptySnapshot[0]
@@ -206,7 +207,7 @@ func TestKeysOutsideAreRefused(t *testing.T) {
 		e := f.engineWith(pairsAround("old")...)
 		_, err := f.install(e, h, joined(mixed))
 		f.check(errors.Is(err, snapshot.ErrKeyNotInRange), "the installer refuses the same file with ErrKeyNotInRange",
-			"%s", explain.Error(err))
+			"%v", err)
 		f.check(!hasRecords(f.pairsOf(e)), "the installer doesn't return the records", "they are written")
 	}
 }
@@ -214,27 +215,27 @@ func TestKeysOutsideAreRefused(t *testing.T) {
 // The stream is for cluster 7, store 3, region 1 and peer 13. A receiver that expects anything else
 // refuses the stream, already at its header chunk.
 func TestStreamForOtherStoreIsRefused(t *testing.T) {
-	f := newFixture(t, badStreamIsRefused)
+	f := newFixture(t)
 	_, chunks := f.stream()
-	for name, expect := range explain.InOrder(map[string]snapshot.Expected{
+	for name, expect := range map[string]snapshot.Expected{
 		"of another cluster": {ClusterID: 8, StoreID: 3},
 		"for another store":  {ClusterID: 7, StoreID: 2},
 		"of another region":  {ClusterID: 7, StoreID: 3, RegionID: 2},
 		"for another peer":   {ClusterID: 7, StoreID: 3, PeerID: 12},
-	}) {
+	} {
 		f.checkRefused("a stream "+name, expect, chunks[:1], snapshot.ErrMismatch)
 		f.checkRefused("a stream "+name, expect, chunks, snapshot.ErrMismatch)
 	}
 	_, complete, err := receive(f.newStorage(),
 		snapshot.Expected{ClusterID: 7, StoreID: 3, RegionID: 1, PeerID: 13}, chunks...)
 	f.check(complete && err == nil, "the receiver accepts a stream for this cluster, store, region and peer",
-		"complete %v, %s", complete, explain.Error(err))
+		"complete %v, %v", complete, err)
 }
 
 // A faulty sender must not fill the disk. The test sets Expected.MaxBytes to limits around the
 // size of the stream.
 func TestLargeStreamIsRefused(t *testing.T) {
-	f := newFixture(t, badStreamIsRefused)
+	f := newFixture(t)
 	_, chunks := f.stream()
 	size := uint64(len(joined(chunks)))
 	for _, tt := range []struct {
@@ -256,7 +257,7 @@ func TestLargeStreamIsRefused(t *testing.T) {
 		_, complete, err := receive(f.newStorage(), expect, chunks...)
 		f.check(complete && err == nil,
 			fmt.Sprintf("the receiver accepts %d bytes with a limit of %d", size, tt.most),
-			"%s", explain.Error(err))
+			"%v", err)
 	}
 }
 
@@ -281,19 +282,19 @@ func (f *fixture) checkTooLarge(chunks []snapshot.Chunk, maxBytes uint64) {
 	}
 	f.check(errors.Is(err, snapshot.ErrTooLarge) && storage.Used() == 0,
 		"a chunk that exceeds the limit is ErrTooLarge, even if it is damaged, and the file is discarded",
-		"%s, %d bytes are left", explain.Error(err), storage.Used())
+		"%v, %d bytes are left", err, storage.Used())
 }
 
 // After its first error, a receiver discards the file and refuses all further chunks.
 func TestReceiverStopsAfterRefusal(t *testing.T) {
-	f := newFixture(t, badStreamIsRefused)
+	f := newFixture(t)
 	_, chunks := f.stream()
 	for i := range chunks {
 		storage := f.newStorage()
 		r := snapshot.NewReceiver(storage, expected)
 		for _, c := range chunks[:i] {
 			_, err := r.Accept(slices.Clone(c))
-			f.must("accepting a chunk", err)
+			require.NoError(t, err, "accepting a chunk")
 		}
 		bad := slices.Clone(chunks[i])
 		bad[len(bad)/2] ^= 1
@@ -304,9 +305,9 @@ func TestReceiverStopsAfterRefusal(t *testing.T) {
 			complete, err := r.Accept(slices.Clone(c))
 			f.check(!complete && err != nil && err.Error() == firstErr.Error(),
 				"Accept returns the first error for each further chunk",
-				"complete %v, %s", complete, explain.Error(err))
+				"complete %v, %v", complete, err)
 		}
-		f.must("closing the receiver", r.Close())
+		require.NoError(t, r.Close(), "closing the receiver")
 		names, _ := storage.List()
 		f.check(len(names) == 0 && storage.Used() == 0, "the receiver has discarded the file",
 			"files %v, %d bytes", names, storage.Used())
@@ -315,7 +316,7 @@ func TestReceiverStopsAfterRefusal(t *testing.T) {
 
 // The disk fails or is full at any chunk.
 func TestFailedFileIsDeleted(t *testing.T) {
-	f := newFixture(t, badStreamIsRefused)
+	f := newFixture(t)
 	_, chunks := f.stream()
 	diskErr := errors.New("disk failure")
 	for i := range chunks {
@@ -323,14 +324,14 @@ func TestFailedFileIsDeleted(t *testing.T) {
 		r := snapshot.NewReceiver(storage, expected)
 		for j, c := range chunks {
 			if j == i {
-				f.logf("the disk fails at chunk %d of %d", i, len(chunks))
+				t.Logf("the disk fails at chunk %d of %d", i, len(chunks))
 				storage.Fail(diskErr)
 			}
 			complete, err := r.Accept(slices.Clone(c))
 			diskHasFailed := j >= i
 			f.check(errors.Is(err, diskErr) == diskHasFailed && !complete,
 				fmt.Sprintf("Accept returns the disk's error from chunk %d on", i),
-				"chunk %d: complete %v, %s", j, complete, explain.Error(err))
+				"chunk %d: complete %v, %v", j, complete, err)
 		}
 		names, _ := storage.List()
 		f.check(len(names) == 0 && storage.Used() == 0, "the receiver has discarded the file",
@@ -339,22 +340,22 @@ func TestFailedFileIsDeleted(t *testing.T) {
 
 	storage := f.newStorage()
 	storage.failCommit = diskErr
-	f.logf("the disk stores all chunks, and fails at Commit")
+	t.Logf("the disk stores all chunks, and fails at Commit")
 	_, complete, err := receive(storage, expected, chunks...)
 	f.check(errors.Is(err, diskErr) && !complete, "Accept returns the error of Commit",
-		"complete %v, %s", complete, explain.Error(err))
+		"complete %v, %v", complete, err)
 }
 
 // A repeated snapshot gets a file name of its own, because the store may be installing the first
 // one.
 func TestSameSnapshotTwiceIsTwoFiles(t *testing.T) {
-	f := newFixture(t, oneInstallation)
+	f := newFixture(t)
 	_, chunks := f.stream()
 	storage := f.newStorage()
 	first, _, err := receive(storage, expected, chunks...)
-	f.must("receiving a snapshot", err)
+	require.NoError(t, err, "receiving a snapshot")
 	second, _, err := receive(storage, expected, chunks...)
-	f.must("receiving the same snapshot again", err)
+	require.NoError(t, err, "receiving the same snapshot again")
 	names, _ := storage.List()
 	f.check(first != second && len(names) == 2, "the two snapshots have two files", "files: %v", names)
 }
@@ -362,7 +363,7 @@ func TestSameSnapshotTwiceIsTwoFiles(t *testing.T) {
 // The test changes the kind of a chunk, which also breaks its checksum. Then renumbered repairs the
 // checksum, so that only the kind is wrong.
 func TestWrongChecksumOrKindIsErrCorrupt(t *testing.T) {
-	f := newFixture(t, badStreamIsRefused)
+	f := newFixture(t)
 	_, chunks := f.stream()
 	bad := slices.Clone(chunks[1])
 	bad[1] = 9 // byte 1 of a chunk is its kind

@@ -49,16 +49,12 @@ func (s *Source) Next() (Chunk, error) {
 	}
 	for s.family < len(snapshotCFs) {
 		s.chunk = append(beginChunk(s.chunk, kindPairs, s.totals.chunks), byte(snapshotCFs[s.family]))
-		family := s.family
 		count, err := s.fillChunk()
 		if err != nil {
 			return nil, err
 		}
 		if count > 0 {
 			return s.finishChunk(count), nil
-		}
-		if s.family == family {
-			panic("snapshot: fillChunk has taken no pair, and has not moved to the next column family")
 		}
 	}
 	if s.ended {
@@ -83,26 +79,8 @@ func (s *Source) first() (Chunk, error) {
 	return s.finishChunk(0), nil
 }
 
-// fillChunk reads key-value pairs from s.snap, and appends them to s.chunk (appendPair). s.chunk is
-// the chunk under construction. The result count is the number of appended pairs.
-//
-// You may assume that s.chunk has no pairs yet.
-//
-// Read the column family snapshotCFs[s.family] with an iterator, in the order of the keys. Read
-// only keys that are >= s.next, and in the region's range, s.header.Region.Range. If the engine
-// fails, return its error. No iterator may stay open when fillChunk returns.
-//
-// Always append the first pair, even if it is too large for a chunk. Append each further pair as
-// long as the chunk, with its checksum, still fits:
-//
-//	len(s.chunk) + pairBytes(key, value) + sumBytes <= s.chunkBytes
-//
-// Reading ends in one of two cases. In each, record where the next chunk begins:
-//   - A pair doesn't fit. Set s.next to the key of that pair. s.next must share no memory with the
-//     iterator.
-//   - The iterator has no more pairs. Increase s.family by one, and set s.next to the start of the
-//     region's range. Return the error of Iterator.Err, because an iterator that has failed looks
-//     like an iterator at its end.
+// fillChunk appends the next pairs of the current column family to s.chunk: as many as fit, and at
+// least one if any is left. It returns their number, and records where the next chunk begins.
 func (s *Source) fillChunk() (count int, err error) {
 	keys := s.header.Region.Range
 	it, err := s.snap.Iterator(snapshotCFs[s.family], engine.IterOptions{Lower: s.next, Upper: keys.End})

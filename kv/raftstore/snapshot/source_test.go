@@ -1,7 +1,7 @@
 // Tests of snapshot.Source, which turns a region's data into a stream of chunks. To see what a
-// stream contains, the tests install it in another engine. The fixture is in snapshots_test.go.
+// stream contains, the tests install it in another engine. The fixture is in fixture_test.go.
 
-package stage2cc_test
+package snapshot_test
 
 import (
 	"errors"
@@ -11,10 +11,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/region"
-	"tinykv/labs/tests/explain"
 )
 
 // A stream contains all pairs of the region's range in the transactional and raw column families,
@@ -30,15 +31,15 @@ func TestStreamHoldsTheRegion(t *testing.T) {
 	}
 	for _, keys := range ranges {
 		for _, chunkBytes := range []int{1, 40, 100, defaultSize} {
-			f := newFixture(t, streamIsComplete)
-			f.logf("a source streams a region with the range %v, in chunks of %d bytes (0: the default)",
+			f := newFixture(t)
+			t.Logf("a source streams a region with the range %v, in chunks of %d bytes (0: the default)",
 				keys, chunkBytes)
 			all := pairsAround("new")
 			h := headerOf(keys)
 			chunks := f.chunks(f.engineWith(all...), h, chunkBytes)
 			to := f.engineWith()
 			_, err := f.install(to, h, joined(chunks))
-			f.must("installing the stream", err)
+			require.NoError(t, err, "installing the stream")
 			got := f.pairsOf(to)
 			f.check(hasRecords(got), "the installation writes the records", "the records are missing")
 			// The empty range means all keys, so a pair outside of the region would show here.
@@ -51,11 +52,11 @@ func TestStreamHoldsTheRegion(t *testing.T) {
 // chunks. The source must also copy keys and values, because the test's engine overwrites the bytes
 // that an iterator has returned when that iterator moves.
 func TestStreamIsConsistent(t *testing.T) {
-	f := newFixture(t, streamIsComplete)
+	f := newFixture(t)
 	all := pairsAround("old")
 	e := f.engineWith(all...)
 	snap, err := e.Snapshot()
-	f.must("taking an engine snapshot", err)
+	require.NoError(t, err, "taking an engine snapshot")
 	h := headerOf(testRange)
 	const chunkBytes = 1 // each pair gets a chunk of its own
 	source := snapshot.NewSource(snap, h, chunkBytes)
@@ -66,7 +67,7 @@ func TestStreamIsConsistent(t *testing.T) {
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		f.must("reading the next chunk", err)
+		require.NoError(t, err, "reading the next chunk")
 		f.check(n < 100, "a few chunks for a few pairs", "%d chunks, and another one", n)
 		file = append(file, c...)
 		f.check(e.OpenIterators == 0, "no iterator is open between two chunks",
@@ -75,13 +76,13 @@ func TestStreamIsConsistent(t *testing.T) {
 		later := new(engine.Batch)
 		later.DeleteRange(engine.Lock, []byte("d"), []byte("m"))
 		later.Put(engine.Default, fmt.Appendf(nil, "k%d", n), []byte("later"))
-		f.must("writing between two chunks", e.Write(later, engine.Buffered))
+		require.NoError(t, e.Write(later, engine.Buffered), "writing between two chunks")
 	}
-	f.must("closing the engine snapshot", snap.Close())
+	require.NoError(t, snap.Close(), "closing the engine snapshot")
 
 	to := f.engineWith()
 	_, err = f.install(to, h, file)
-	f.must("installing the stream", err)
+	require.NoError(t, err, "installing the stream")
 	f.samePairs("the installed region", inside(f.pairsOf(to), testRange), inside(all, testRange))
 }
 
@@ -89,7 +90,7 @@ func TestStreamIsConsistent(t *testing.T) {
 // must also be well filled, because each chunk has a cost.
 func TestChunksAreBounded(t *testing.T) {
 	const chunkLimit = 4096
-	f := newFixture(t, streamIsComplete)
+	f := newFixture(t)
 
 	// The region has 300 pairs of various sizes below the limit, and one pair of ten times the
 	// limit.
@@ -125,7 +126,7 @@ func TestChunksAreBounded(t *testing.T) {
 
 	to := f.engineWith()
 	_, err := f.install(to, headerOf(testRange), joined(chunks))
-	f.must("installing the stream", err)
+	require.NoError(t, err, "installing the stream")
 	f.samePairs("the installed region", inside(f.pairsOf(to), testRange), inside(all, testRange))
 }
 
@@ -133,7 +134,7 @@ func TestChunksAreBounded(t *testing.T) {
 // in turn.
 func TestEngineErrorEndsStream(t *testing.T) {
 	diskErr := errors.New("disk failure")
-	f := newFixture(t, streamIsComplete)
+	f := newFixture(t)
 	e := f.engineWith(pairsAround("new")...)
 	const chunkBytes = 1 // each pair gets a chunk of its own
 	allChunks := len(f.chunks(e, headerOf(testRange), chunkBytes))
@@ -144,17 +145,17 @@ func TestEngineErrorEndsStream(t *testing.T) {
 
 	for chunksRead := 1; chunksRead < allChunks-1; chunksRead++ {
 		snap, err := e.Snapshot()
-		f.must("taking an engine snapshot", err)
+		require.NoError(t, err, "taking an engine snapshot")
 		source := snapshot.NewSource(snap, headerOf(testRange), chunkBytes)
 		for range chunksRead {
 			_, err := source.Next()
-			f.must("reading the next chunk", err)
+			require.NoError(t, err, "reading the next chunk")
 		}
 
-		f.logf("the disk fails after %d of %d chunks", chunksRead, allChunks)
+		t.Logf("the disk fails after %d of %d chunks", chunksRead, allChunks)
 		e.FailRead = diskErr
 		if chunksRead%2 == 0 {
-			f.logf("Iterator itself returns the error")
+			t.Logf("Iterator itself returns the error")
 			e.FailIterator = diskErr
 		}
 
@@ -165,9 +166,9 @@ func TestEngineErrorEndsStream(t *testing.T) {
 			}
 		}
 		e.FailRead, e.FailIterator = nil, nil
-		f.check(errors.Is(nextErr, diskErr), "Next returns the disk's error", "%s", explain.Error(nextErr))
+		f.check(errors.Is(nextErr, diskErr), "Next returns the disk's error", "%v", nextErr)
 		f.check(e.OpenIterators == 0, "the source has closed its iterators", "%d are open", e.OpenIterators)
-		f.must("closing the engine snapshot", snap.Close())
+		require.NoError(t, snap.Close(), "closing the engine snapshot")
 	}
 }
 
@@ -175,7 +176,7 @@ func TestEngineErrorEndsStream(t *testing.T) {
 func TestRandomRegionsArrive(t *testing.T) {
 	for seed := range uint64(60) {
 		rng := rand.New(rand.NewPCG(seed, 7))
-		f := newFixture(t, streamIsComplete)
+		f := newFixture(t)
 		ranges := []region.Range{testRange, {}, {Start: testRange.Start}, {End: testRange.End}}
 		keys := ranges[rng.IntN(len(ranges))]
 		h := headerOf(keys)
@@ -206,24 +207,24 @@ func TestRandomRegionsArrive(t *testing.T) {
 		sent := random(rng.IntN(200))
 		old := random(rng.IntN(200))
 		chunkBytes := 30 + rng.IntN(1000)
-		f.logf("seed %d: %d pairs, in chunks of %d bytes, replace %d old ones; range %v",
+		t.Logf("seed %d: %d pairs, in chunks of %d bytes, replace %d old ones; range %v",
 			seed, len(sent), chunkBytes, len(old),
 			keys)
-		f.logf("the keys have up to %d bytes", len(middle)+3)
+		t.Logf("the keys have up to %d bytes", len(middle)+3)
 
 		chunks := f.chunks(f.engineWith(sent...), h, chunkBytes)
 		storage := f.newStorage()
 		name, complete, err := receive(storage, expected, chunks...)
-		f.must("receiving the stream", err)
+		require.NoError(t, err, "receiving the stream")
 		f.check(complete, "Accept returns true for the last chunk", "false")
 		file, err := storage.Open(name)
-		f.must("opening the snapshot file", err)
+		require.NoError(t, err, "opening the snapshot file")
 		content, err := io.ReadAll(file)
-		f.must("reading the snapshot file", err)
+		require.NoError(t, err, "reading the snapshot file")
 
 		to := f.engineWith(old...)
 		_, err = f.install(to, h, content)
-		f.must("installing the file", err)
+		require.NoError(t, err, "installing the file")
 		got := f.pairsOf(to)
 		f.samePairs("inside the region", inside(got, keys), inside(sent, keys))
 		f.samePairs("outside of the region", outside(got, keys),
@@ -234,7 +235,7 @@ func TestRandomRegionsArrive(t *testing.T) {
 // The limit is one byte too small for a chunk with both pairs. A source that doesn't count the
 // checksum would put both pairs into one chunk.
 func TestChunkLimitIncludesTheChecksum(t *testing.T) {
-	f := newFixture(t, streamIsComplete)
+	f := newFixture(t)
 	value := strings.Repeat("v", 100)
 	e := f.engineWith(pair{engine.Default, "e1", value}, pair{engine.Default, "e2", value})
 	const (

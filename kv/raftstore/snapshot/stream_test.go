@@ -1,5 +1,4 @@
-// Tests of streams from faulty senders, of large pairs, and of the use of memory. What every
-// Source, Receiver and Installer must do is tested in labs/tests/2cc.
+// Tests of streams from faulty senders, of large pairs, and of the use of memory.
 
 package snapshot
 

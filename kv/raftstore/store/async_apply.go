@@ -46,23 +46,13 @@ func (s *Store) takeWaiting() []*peer {
 	return slices.DeleteFunc(waiting, func(p *peer) bool { return s.peer(p.RegionID()) != p })
 }
 
-// startApply starts a job with the tasks of the waiting peers. The argument effects is the list of
-// the effects of this turn. startApply returns that list, with one more effect if a job starts.
+// startApply starts a job with the tasks of the waiting peers, unless a job is running or there is
+// no task. It returns this turn's effects with an Apply for s.applying.job among them.
 //
-// If a job is already running (s.applying.running is not empty), return the list unchanged. The
-// peers keep waiting. Otherwise:
-//  1. Get the waiting peers from takeWaiting, and call Replica.StartApply for each of them.
-//  2. For each peer that returns a task, add the task to s.applying.job, and add the peer to
-//     s.applying.running.
-//  3. If no peer has returned a task, return the list unchanged. Otherwise insert an Apply effect
-//     for s.applying.job into the list, at the place described below.
+// Each region's entries must reach the engine in log order. In a turn that writes no data, the job
+// doesn't wait for the log write.
 //
-// The driver carries out the effects in their order, so the place of Apply in the list matters:
-//   - Usually the list has no WriteData. Then put Apply before every WriteLog, for example at the
-//     start of the list. So the job doesn't wait for the sync of the log.
-//   - If the list has a WriteData, put Apply after the last WriteData, even if the job must then
-//     wait for a sync. The reason is that a WriteData can contain earlier entries of a task's
-//     region, which must reach the engine first.
+// See [Store.takeWaiting] and [replica.Replica.StartApply].
 func (s *Store) startApply(effects []Effect) []Effect {
 	q := &s.applying
 	if len(q.running) > 0 {
@@ -78,19 +68,16 @@ func (s *Store) startApply(effects []Effect) []Effect {
 	case len(q.running) == 0:
 		return effects
 	case slices.ContainsFunc(effects, is[WriteData]):
+		// A WriteData can hold earlier entries of a task's region.
 		return append(effects, Apply{&q.job})
 	}
 	return slices.Insert(effects, 0, Effect(Apply{&q.job}))
 }
 
-// applied handles the end of the running job. All work that has waited for the job must continue
-// now, and not only at the next tick:
-//   - End each task of the job (ApplyTask.End), and queue the task's peer for a turn (enqueue). The
-//     peers are in s.applying.running.
-//   - Record that no job is running: s.applying.running is empty, and s.applying.job has no tasks.
-//   - Pass each delayed snapshot in s.applying.snapshots to receiveSnapshot exactly once, in the
-//     order of that list. Do this last: while s.applying.running is not empty, receiveSnapshot
-//     would delay the snapshot again. Afterwards the list is empty.
+// applied handles the end of the running job. Everything in [asyncApply] that has waited for the
+// job continues, once and in its order, without waiting for a tick.
+//
+// See [replica.ApplyTask.End], [Store.enqueue] and [Store.receiveSnapshot].
 func (s *Store) applied() {
 	q := &s.applying
 	for i, p := range q.running {
@@ -98,6 +85,7 @@ func (s *Store) applied() {
 		s.enqueue(p)
 	}
 	q.running, q.job.Tasks = nil, nil
+	// The snapshots come last, because a running job would delay them again.
 	for i := range q.snapshots {
 		s.receiveSnapshot(&q.snapshots[i])
 	}
@@ -116,13 +104,9 @@ func (s *Store) dropDelayedSnapshot(regionID uint64) {
 	}
 }
 
-// delaySnapshot reports whether the received snapshot e must wait for a running job.
-//
-// If no job is running (s.applying.running is empty), change nothing, and return false.
-//
-// Otherwise add e to s.applying.snapshots, and return true, even if the job has no task for the
-// snapshot's region. The reason is that a snapshot also deletes other regions: the regions that
-// were merged into the snapshot's region.
+// delaySnapshot reports whether the received snapshot e must wait for a running job, and then keeps
+// it in s.applying. A snapshot can delete the data of any region, because that region may have been
+// merged into the snapshot's region.
 func (s *Store) delaySnapshot(e *SnapshotReceived) bool {
 	q := &s.applying
 	if len(q.running) == 0 {

@@ -124,62 +124,37 @@ func (s *Store) wakeFollowers(storeID uint64) {
 	}
 }
 
-// heardFrom checks whether the store that has sent msg has restarted, and then records that this
-// sender is alive. msg is the heartbeat of a store, or a leader's last append before hibernation.
-// So you may assume that msg.Incarnation is not 0.
+// heardFrom records that the sender of msg is alive. msg is a store's heartbeat or a leader's last
+// append, and so has an Incarnation.
 //
-// Do these steps, in this order:
-//  1. Call [Store.remote] with the sender's ID, msg.From.StoreID. The result, rec, is the record
-//     that s keeps about the sender.
-//  2. If msg.Incarnation differs from rec.incarnation, treat the sender as restarted: its peers are
-//     no longer leaders. In that case, wake ([Store.wake]) each hibernating peer of s whose field
-//     leaderStore is the sender's ID. Wake no other peer.
-//  3. In every case, set rec.silent to 0. That field counts the ticks without a heartbeat or a last
-//     append from the sender. Do this after step 2, because wake needs the old value, which says
-//     how long the old leaders have been silent.
+// If the sender has restarted, exactly the hibernating peers whose leaders were there wake up. The
+// silence before msg counts towards their election timeouts.
 //
-// You don't have to store the new incarnation. Given code does that whenever a follower hibernates.
+// See [Store.remote] and [Store.wake].
 func (s *Store) heardFrom(msg *replica.Message) {
 	remote := s.remote(msg.From.StoreID)
 	if remote.leaders > 0 && remote.incarnation != msg.Incarnation {
 		s.wakeFollowers(remote.storeID)
 	}
+	// This comes last, because waking a peer reads how long its leader has been silent.
 	remote.silent = 0
 }
 
-// tickRemotes sends heartbeats to other stores, and detects stores that have become silent.
-// Hibernating regions need both, because they have no heartbeats and no election timeouts of their
-// own.
+// tickRemotes replaces the heartbeats and election timeouts of hibernating regions. It runs in
+// every turn, and counts one tick if s.nextTick has moved since s.remotesAt, however far.
 //
-// s.remotes has a record for each remote store. Two fields of a record say what this store needs:
-//   - If followers > 0, this store has hibernating leaders with followers there. So this store must
-//     send heartbeats.
-//   - If leaders > 0, this store has hibernating followers with leaders there. So this store
-//     expects heartbeats.
+// Every StoreHeartbeatTicks ticks (s.heartbeatElapsed), each store with followers of hibernating
+// leaders gets a MsgHeartbeat in w.Immediate. The message has only the two store ids and
+// s.incarnation. When a store has been silent for ElectionTicks, the peers whose leaders are there
+// wake up.
 //
-// There are three steps.
-//
-// Step 1: check for a new tick, because tickRemotes runs in every turn. s.nextTick changes at each
-// tick, and s.remotesAt is the value that tickRemotes saw last. If the two are equal, return.
-// Otherwise set s.remotesAt = s.nextTick, and do the next two steps once. If this store was paused
-// and has missed many ticks, still count only one tick. If you counted all missed ticks, the other
-// stores would look silent, although their heartbeats are perhaps waiting in this store's queue.
-//
-// Step 2: send heartbeats. Add one to s.heartbeatElapsed, even if no region hibernates. If it is
-// still below StoreHeartbeatTicks, go on to step 3. Otherwise set it to 0, and go through
-// s.remotes. For each record with followers > 0, add one replica.Message without a region to
-// w.Immediate:
-//   - From has only the StoreID of this store, and To has only the StoreID of the remote store.
-//   - Incarnation is s.incarnation.
-//   - Raft has the type raft.MsgHeartbeat.
-//
-// Step 3: detect silent stores. For each record with leaders > 0, add one to its field "silent". If
-// the new value is >= ElectionTicks, the remote store is perhaps dead: wake each hibernating peer
-// whose leader is on that store.
+// See [remoteStore] and [Store.wake].
 func (s *Store) tickRemotes(w *replica.Work) {
 	if s.remotesAt == s.nextTick {
 		return
 	}
+	// A pause counts as one tick. Otherwise the other stores would look silent, although their
+	// heartbeats may be waiting in this store's queue.
 	s.remotesAt = s.nextTick
 	s.heartbeatElapsed++
 	due := s.heartbeatElapsed >= s.cfg.StoreHeartbeatTicks

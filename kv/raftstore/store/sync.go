@@ -3,13 +3,8 @@
 
 package store
 
-// dataSync is the state of data syncs. At most one runs at a time.
-//
-//  1. A peer that needs a sync joins the list waiting.
-//  2. The effect SyncData starts a sync. All waiting peers move to the list covered, each with its
-//     applied index. Peers that come later wait for the next sync.
-//  3. The event DataSynced ends the sync. The data of each covered peer is durable up to that
-//     index. A peer that needs another sync begins again with step 1.
+// dataSync is the state of data syncs. At most one runs at a time. The effect SyncData starts it,
+// and the event DataSynced ends it.
 type dataSync struct {
 	token   uint64 // identifies the last sync that has started; each sync has the next higher token
 	wanted  uint64 // syncs must start until token reaches this value: see wantSyncAfter
@@ -34,24 +29,11 @@ func (s *Store) requestDataSync(p *peer) {
 	}
 }
 
-// startDataSync begins a sync of the data store, if one is needed. The argument effects is the list
-// of the effects of this turn so far. s.syncing.waiting has the peers that wait for a sync.
+// startDataSync appends a SyncData to effects if a peer waits for a sync or [Store.changesNeedSync]
+// asks for one, and none is running. The sync follows the data writes of this turn, serves all
+// waiting peers, and counts in stats.DataSyncs.
 //
-// You may assume that the sync runs after the data writes of this turn.
-//
-// In two cases no sync begins, and startDataSync returns effects unchanged:
-//   - A sync is already running.
-//   - No peer waits, and changesNeedSync is false. That helper is for project 3, where the store
-//     also needs a sync after it has destroyed a peer.
-//
-// Otherwise one sync begins, for all waiting peers:
-//   - Increase s.syncing.token by one. The token is the number that identifies this sync.
-//   - Set s.syncing.running to true, and count the sync in stats.DataSyncs.
-//   - Move each peer from s.syncing.waiting to s.syncing.covered, together with its present applied
-//     index (NeedsDataSync returns that index). Entries that the peer applies later are not part of
-//     this sync.
-//   - Append a SyncData effect with the new token to the list of effects, and return the longer
-//     list.
+// See [dataSync] and [replica.Replica.NeedsDataSync].
 func (s *Store) startDataSync(effects []Effect) []Effect {
 	q := &s.syncing
 	needed := len(q.waiting) > 0 || s.changesNeedSync()
@@ -61,6 +43,7 @@ func (s *Store) startDataSync(effects []Effect) []Effect {
 	q.running = true
 	q.token++
 	for _, p := range q.waiting {
+		// The sync need not cover what the peer applies while it runs.
 		applied, _ := p.NeedsDataSync()
 		q.covered = append(q.covered, coveredPeer{p, applied})
 	}
@@ -76,15 +59,10 @@ func (s *Store) wantSyncAfter(token uint64) { s.syncing.wanted = max(s.syncing.w
 // range that delays a snapshot.
 func (s *Store) changesNeedSync() bool { return s.syncing.wanted > s.syncing.token }
 
-// dataSynced handles the end of the sync with this token. If token is not the token of the running
-// sync, nothing changes.
+// dataSynced ends the running sync, if it has this token. Each peer that the sync serves learns how
+// far its data is certainly durable, gets a turn, and can ask for another sync.
 //
-// Otherwise that sync has ended. For each peer in s.syncing.covered, do all of this:
-//   - Call Replica.DataSynced with the applied index that startDataSync has stored with the peer.
-//   - Queue the peer for a turn ([Store.enqueue]), so that the peer can truncate its log.
-//   - Set the peer's syncWanted to false, so that the peer can ask for another sync.
-//
-// Then empty s.syncing.covered, and set s.syncing.running to false.
+// See [replica.Replica.DataSynced], [Store.enqueue] and [Store.requestDataSync].
 func (s *Store) dataSynced(token uint64) {
 	q := &s.syncing
 	if token != q.token {

@@ -12,22 +12,14 @@ import (
 // or Turn.
 func (s *Store) NextTick() time.Duration { return s.nextTick }
 
-// tick gives the peers the ticks that have become due. The argument now is the present time. Ticks
-// are due at s.nextTick, s.nextTick+TickInterval, s.nextTick+2*TickInterval, and so on.
+// tick gives the peers in s.awake the ticks that are due at the time now, and queues them for a
+// turn. A tick is due at s.nextTick, and then every TickInterval. A late call must neither shift
+// that schedule nor lengthen a lease.
 //
-// Only the peers in s.awake get ticks. The other peers hibernate (stage 5e).
+// After a long pause the peers get only the newest [maxTicks] ticks. A store that has ended gives
+// none.
 //
-// If now < s.nextTick, or if the store has ended, nothing happens. Otherwise:
-//  1. Find the ticks with a due time <= now. The function maxTicks returns a limit n. If more than
-//     n ticks are due, keep only the newest n. That is safe, because after n ticks every lease and
-//     every timeout has expired.
-//  2. Give these ticks to each awake peer, the oldest tick first. Pass the due time of each tick to
-//     Replica.Tick, not the time now.
-//  3. s.nextTick becomes the first due time > now.
-//  4. Queue the awake peers for a turn (enqueueAll).
-//
-// Example: nextTick is 100, TickInterval is 10, and now is 125. Each awake peer gets ticks with the
-// times 100, 110 and 120, and nextTick becomes 130.
+// See [replica.Replica.Tick] and [Store.enqueueAll].
 func (s *Store) tick(now time.Duration) {
 	if now < s.nextTick || s.ended() {
 		return
@@ -36,6 +28,7 @@ func (s *Store) tick(now time.Duration) {
 	due := int64((now-s.nextTick)/interval) + 1
 	s.nextTick += time.Duration(due) * interval
 	for n := min(due, int64(maxTicks(&s.cfg.Raft))); n > 0; n-- {
+		// Leases count from the time of a tick, so it must be the due time, and not now.
 		at := s.nextTick - time.Duration(n)*interval
 		for _, p := range s.awake {
 			p.Tick(at)

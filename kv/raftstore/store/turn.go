@@ -74,21 +74,15 @@ func (s *Store) Done(now time.Duration) {
 	s.tick(now)
 }
 
-// finishTurn ends the current turn.
+// finishTurn ends a turn whose effects are all carried out. Each peer in s.turn.processed learns
+// that once, and any work that this enables happens in the next turn, without a tick. Nothing of
+// this turn is repeated, and the store forgets the regions whose logs it has removed.
 //
-// You may assume that the driver has carried out all effects of the turn.
-//
-// Afterwards:
-//   - Replica.Done has been called for every peer in s.turn.processed. These are the peers whose
-//     Ready was part of this turn.
-//   - Each of these peers that has more work after its Done (HasReady) is queued for the next turn
-//     ([Store.enqueue]).
-//   - s.turn.processed and s.turn.work are empty for the next turn.
-//   - forgetDestroyed has been called. It lets the store forget the regions whose logs this turn
-//     has removed.
+// See [replica.Replica.Done], [Store.enqueue] and [Store.forgetDestroyed].
 func (s *Store) finishTurn() {
 	for _, p := range s.turn.processed {
 		p.Done()
+		// A durable write can commit entries, and no message would queue the peer for them.
 		if p.HasReady() {
 			s.enqueue(p)
 		}
@@ -248,22 +242,13 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 	return list
 }
 
-// effects returns the list of effects for w, the work of all regions in this turn. An effect is one
-// action for the driver, such as a write or a send. The driver carries out the effects in their
-// order, and the store can crash between any two effects.
+// effects returns the effects for w, the work of all regions in this turn. The driver carries them
+// out in order, and can crash between any two; [replica.Work] says what depends on what.
 //
-// The effects have the order in which replica.Work declares its fields. An empty field gets no
-// effect.
-//  1. w.Revoked: one Publish.
-//  2. w.Immediate: pass the messages to [Store.send], which appends their effect to your list.
-//  3. w.Log: one WriteLog with w.Durability. Count the write with countLogWrite. An empty w.Log
-//     gets no WriteLog, even if w.Durability asks for a sync.
-//  4. w.Deferred: pass the messages to Store.send.
-//  5. w.Data: one WriteData for each batch. Count each write in stats.DataWrites.
-//  6. w.Answers: one Answer with all the answers.
-//  7. w.Views: one Publish.
+// An empty field gets no effect. All regions share one WriteLog. The background effects come last.
+// s.stats counts the log writes and the data writes.
 //
-// At the end, call [Store.background], which appends the effects that run in the background.
+// See [Store.send], [Store.countLogWrite] and [Store.background].
 func (s *Store) effects(w *replica.Work) []Effect {
 	var list []Effect
 	if len(w.Revoked) > 0 {

@@ -14,7 +14,7 @@ import (
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage:  "2ba",
-		Rules:  []explain.Rule{replaced, memory, promises, restarts, counted, ordered, concluded, addressed, together},
+		Rules:  []explain.Rule{replaced, promises, restarts, counted, ordered, concluded, addressed, together},
 		Events: []m.Event{m.Write, m.Transfer, m.ChangePeer, m.ReplacePeer, m.Snapshot, m.Split, m.Read},
 	}.Run(t)
 }

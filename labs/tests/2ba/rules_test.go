@@ -11,33 +11,22 @@ import "tinykv/labs/tests/explain"
 var (
 	replaced = explain.Rule{ID: "INV-2ba.1",
 		Says: "a log contains what was appended last. Replaced entries are gone, from memory and from disk"}
-	portions = explain.Rule{ID: "INV-2ba.2",
-		Says: "entries are read in portions: always the first, then as many as fit, without a gap"}
-	absent = explain.Rule{ID: "INV-2ba.3",
-		Says: "for a missing entry, the error says whether it is compacted or not there yet. " +
-			"The term before the first entry is known"}
-	immutable = explain.Rule{ID: "INV-2ba.4",
-		Says: "an entry that was handed out never changes"}
-	damage = explain.Rule{ID: "INV-2ba.5",
-		Says: "damage and disk errors are errors. They never become another entry or a shorter list"}
-	memory = explain.Rule{ID: "INV-2ba.6",
-		Says: "the newest entries are read from memory, which is bounded. What a read opens, it closes"}
-	promises = explain.Rule{ID: "INV-2ba.7",
+	promises = explain.Rule{ID: "INV-2ba.2",
 		Says: "a vote, an acknowledgement or a new term leaves only when it is durable"}
-	restarts = explain.Rule{ID: "INV-2ba.8",
+	restarts = explain.Rule{ID: "INV-2ba.3",
 		Says: "a restarted store has the term, the vote and the entries that it promised, " +
 			"and continues from its commit index"}
-	counted = explain.Rule{ID: "INV-2ba.9",
+	counted = explain.Rule{ID: "INV-2ba.4",
 		Says: "a turn writes the log at most once, for all regions, " +
 			"and syncs it if and only if the write contains a promise"}
-	ordered = explain.Rule{ID: "INV-2ba.10",
+	ordered = explain.Rule{ID: "INV-2ba.5",
 		Says: "a lease ends before messages leave. Answers and views follow the data that they describe"}
-	concluded = explain.Rule{ID: "INV-2ba.11",
+	concluded = explain.Rule{ID: "INV-2ba.6",
 		Says: "after a turn, Raft learns once that its work is done. " +
 			"Any work that this enables happens in the next turn"}
-	addressed = explain.Rule{ID: "INV-2ba.12",
+	addressed = explain.Rule{ID: "INV-2ba.7",
 		Says: "a message carries its region, the region's epoch, its sender, and the store of its receiver"}
-	together = explain.Rule{ID: "INV-2ba.13",
+	together = explain.Rule{ID: "INV-2ba.8",
 		Says: "a cluster of these stores loses no acknowledged write, whichever stores crash between any two effects"}
 )
 

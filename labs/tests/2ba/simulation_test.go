@@ -64,7 +64,7 @@ var rules = map[string]string{
 	"applied-once":         concluded.Headline(),
 	"liveness":             concluded.Headline(),
 	"converge":             concluded.Headline(),
-	"disk":                 damage.Headline(),
+	"disk":                 replaced.Headline(),
 	"linearizable":         together.Headline(),
 	"durable-quorum":       together.Headline(),
 	"election-safety":      together.Headline(),

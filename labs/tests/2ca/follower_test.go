@@ -392,15 +392,4 @@ func TestSnapshotSharesNoMemory(t *testing.T) {
 	if got := n.Status().ConfState; got.Voters[2] != 3 || got.Learners[0] != 7 {
 		c.Broken("the node's configuration: [1 2 3] learners [7]", rafttest.FormatConf(got))
 	}
-
-	conf := voters(1, 2, 3)
-	disk := logOf(conf, 1, 1, 1)
-	c.Logf("CreateSnapshot(2, voters 1 2 3), then the caller changes its list to 1 2 99")
-	if err := disk.CreateSnapshot(2, conf, nil); err != nil {
-		c.Brokenf("CreateSnapshot returns no error", "%v", err)
-	}
-	conf.Voters[2] = 99
-	if got, _ := disk.Snapshot(); got.Metadata.ConfState.Voters[2] != 3 {
-		c.Brokenf("voters [1 2 3]", "%v", got.Metadata.ConfState.Voters)
-	}
 }

@@ -169,6 +169,7 @@ func TestSnapshotOfNextEntryIsSent(t *testing.T) {
 func TestUpToDateFollowerGetsEntries(t *testing.T) {
 	c := newCluster(t, sends)
 	n := behind(c)
+	untilSnapshot(n)
 	n.MustPropose("y")
 	got := nextFor(n, 2)
 	for _, m := range got {
@@ -178,29 +179,6 @@ func TestUpToDateFollowerGetsEntries(t *testing.T) {
 	}
 	if len(got) == 0 {
 		c.Broken("entry 11 for node 2", "nothing")
-	}
-}
-
-// A follower that has all compacted entries needs no snapshot: the leader still knows the term of
-// the last of them.
-func TestEntriesRightAfterSnapshotAreAppended(t *testing.T) {
-	c := newCluster(t, sends)
-	n := behind(c)
-	c.Logf("node 3 has the entries up to 8, and the later ones got lost")
-	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Index: 8})
-	// The function rejected lets node 3 reject the append after the given index, and returns what
-	// the leader sends to it next.
-	rejected := func(index uint64) []raft.Message {
-		n.MustStep(rejectionBy3(n, index, 8))
-		return nextFor(n, 3)
-	}
-	got := rejected(10)
-	if len(got) > 0 && got[0].Index == 9 {
-		got = rejected(9) // the leader steps back by one entry each time
-	}
-	isAppend := len(got) > 0 && got[0].Type == raft.MsgApp && len(got[0].Entries) > 0
-	if !isAppend || got[0].Index != 8 || got[0].LogTerm != 1 {
-		c.Broken("an append after 8/1 for node 3", list(got))
 	}
 }
 

@@ -116,6 +116,11 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 		c.Check(discards == 1, "the store deletes the file once, and not the peer as well", "%d times", discards)
 		c.Check(s.Get("a") == "2", "store 3 applies the next entries: a=2", "a=%s", s.Get("a"))
 		checkNothingLeft(c)
+
+		c.Logf("store 3 receives the same snapshot without the mistake")
+		c.Isolate(s)
+		s.ReceiveSnapshot(newHeader(c, 50, 6), storetest.PutBatch("a", "right"))
+		awaitInstall(c, s)
 	}
 }
 
@@ -505,6 +510,7 @@ func TestSnapshotSenderGetsResponse(t *testing.T) {
 	c.Check(len(sent) == 1 && sent[0].To == h.From && sent[0].Raft.Term == 9,
 		"store 4 sends one MsgAppResp of term 9 to store 1",
 		"%d messages", len(sent))
+	checkNothingLeft(c)
 }
 
 // A snapshot for peer 13 arrives after that peer was removed. The snapshot has the current epoch,
@@ -521,4 +527,11 @@ func TestRemovedPeerRefusesSnapshot(t *testing.T) {
 	c.Check(refusals(s, replica.StalePeer) == 1,
 		"store 3 refuses the snapshot with StalePeer, because its peer was removed",
 		"%s", s)
+
+	c.Logf("store 2, which is still a member, receives the same snapshot")
+	member := c.Store(2)
+	c.Isolate(member)
+	h.To = storetest.Peer(1, 2)
+	member.ReceiveSnapshot(h, storetest.PutBatch("a", "right"))
+	awaitInstall(c, member)
 }

@@ -1,9 +1,7 @@
 // Package stage2cc_test grades exercise 2cc: snapshots in the store, from the sender's engine to
 // the receiver's.
 //
-// rules_test.go holds the rules of the handout and shared helpers. stream_test.go, receiver_test.go
-// and installer_test.go test package snapshot alone; send_test.go, receive_test.go, install_test.go
-// and crash_test.go test whole stores.
+// rules_test.go holds the rules of the handout and shared helpers.
 package stage2cc_test
 
 import (

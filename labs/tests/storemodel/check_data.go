@@ -219,7 +219,7 @@ func (n *node) checkPairs(snap engine.Snapshot, states []*regionmodel.State, und
 func (n *node) stateAt(id, index uint64) *regionmodel.State {
 	s := n.model.Region(id).At(index)
 	if s == nil {
-		n.fail("2ba.10 2bc.10 3bb.6 5d.1",
+		n.fail("2ba.5 2bc.10 3bb.6 5d.1",
 			"it doesn't show entry %d of region %d, which no store has written", index, id)
 	}
 	return s

@@ -19,7 +19,7 @@ func (n *node) checkIdle() {
 	// snapshot of the data, and may hold an iterator.
 	streams := running[store.Stream](n)
 	otherOpen := n.Data.OpenIterators + n.LogEngine.OpenIterators + n.LogEngine.OpenSnapshots
-	n.checkInvariant("snapshots-closed", n.Data.OpenSnapshots == streams && otherOpen <= streams, "2ba.6 2cc.2",
+	n.checkInvariant("snapshots-closed", n.Data.OpenSnapshots == streams && otherOpen <= streams, "2cc.2",
 		"only streams keep an engine snapshot or an iterator open")
 	if running[store.Apply](n) > 0 || running[store.SyncLog](n) > 0 {
 		return // answers, files and entries may still wait for these jobs
@@ -89,7 +89,7 @@ func (n *node) checkAllApplied(id uint64) {
 	if commit := n.logs[id].Hard.Commit; r.applied < commit {
 		const maxBytes = 1 // the log returns at least one entry anyway
 		next, err := n.Log.Entries(id, r.applied+1, r.applied+2, maxBytes)
-		n.check(err == nil && command.IsCommitMerge(next[0].Data), "2ba.11 2cc.11 5d.3",
+		n.check(err == nil && command.IsCommitMerge(next[0].Data), "2ba.6 2cc.11 5d.3",
 			"region %d applies the committed entries up to %d", id, commit)
 	}
 }

@@ -33,7 +33,7 @@ func (n *node) checkMessage(m *replica.Message) {
 	fromHere := m.From.StoreID == n.ID && m.From.ID == m.Raft.From
 	if h == nil || !fromHere || m.To != peerWithID(m.Raft.To) {
 		want := named("address", "a message has its region, its sender and its receiver")
-		n.failf("2ba.12", want, "%+v", *m)
+		n.failf("2ba.7", want, "%+v", *m)
 	}
 	made := regionmodel.PromiseOf(&m.Raft)
 	if made.Term == 0 {
@@ -46,7 +46,7 @@ func (n *node) checkMessage(m *replica.Message) {
 	if hasLog || !isDestroyed {
 		if v := h.RecordMessage(&m.Raft, log.Hard, log.Last.Index); v != nil {
 			v.Got = fmt.Sprintf("[%s] leaves, but %s", storetest.FormatMessage(m), v.Got)
-			n.require(v, "2ba.7 2cc.7 3bb.10")
+			n.require(v, "2ba.2 2cc.7 3bb.10")
 		}
 	}
 	n.recordPromise(m, made)
@@ -103,7 +103,7 @@ func (n *node) checkLeaseEnded(h *regionmodel.History, m *replica.Message) {
 	transfers := m.Raft.Type == raft.MsgTimeoutNow && len(h.Last().Conf.Voters) > 2
 	mustEnd := transfers || m.Raft.Term > v.Term || n.mayLoseKeys(&v)
 	if mustEnd && v.LeaseUntil > n.Clock() {
-		n.fail("2ba.10 2bc.9 3bb.8 3bc.3", "its lease ends before [%s] leaves", storetest.FormatMessage(m))
+		n.fail("2ba.5 2bc.9 3bb.8 3bc.3", "its lease ends before [%s] leaves", storetest.FormatMessage(m))
 	}
 }
 
@@ -143,7 +143,7 @@ func (n *node) readLogs() {
 		p := n.promised[h.ID]
 		log := n.logs[h.ID]
 		if h.HasMember(p.peer) && !p.KeptBy(log.Hard, log.Last.Index) {
-			n.failInvariant("durable", "2ba.8 2cc.12 3ba.10 3bb.10",
+			n.failInvariant("durable", "2ba.3 2cc.12 3ba.10 3bb.10",
 				"the log of region %d keeps its promises: term %d, vote %d, entries up to %d",
 				h.ID, p.Term, p.Vote, p.Acked)
 		}
@@ -177,7 +177,7 @@ func (n *node) checkLogWrite(synced bool) {
 
 	needless := synced && !mustSync && !maySync
 	missing := !synced && mustSync && !n.cfg.AsyncLogWrites
-	n.check(!needless && !missing, "2ba.9 2cb.10 2cc.7 3bb.10",
+	n.check(!needless && !missing, "2ba.4 2cb.10 2cc.7 3bb.10",
 		"a write to the log is synced if and only if it has a term, a vote, entries, a snapshot or a new region")
 	if synced {
 		n.durableLogs = n.logs

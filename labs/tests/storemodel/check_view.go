@@ -33,14 +33,14 @@ func (n *node) checkUnchanged(v *replica.View) {
 func (n *node) checkView(v *replica.View) {
 	id := v.Region.ID
 	h := n.model.Region(id)
-	n.checkInvariant("address", h != nil, "2ba.10 3bb.4", "no view of region %d before a store has its record", id)
+	n.checkInvariant("address", h != nil, "2ba.5 3bb.4", "no view of region %d before a store has its record", id)
 	if destroyed(v) {
 		n.checkLastView(h, v)
 		return
 	}
 	n.checkNotDestroyed(id, v.Peer)
 	if v.Leads() {
-		n.require(h.RecordLeader(v.Term, v.Peer), "2ba.7")
+		n.require(h.RecordLeader(v.Term, v.Peer), "2ba.2")
 	}
 	if v.LeaseUntil > 0 {
 		n.checkMayHaveLease(v)
@@ -78,7 +78,7 @@ func (n *node) checkViewShowsData(v *replica.View) {
 	id := v.Region.ID
 	s := n.stateAt(id, v.Applied.Index)
 	applied := n.hasApplied(id, v.Applied.Index) && s.Entry.Term == v.Applied.Term
-	n.checkInvariant("published-applied", applied, "2ba.10 2bc.10 5d.1",
+	n.checkInvariant("published-applied", applied, "2ba.5 2bc.10 5d.1",
 		"the view of region %d shows only entries that the data store has", id)
 
 	// The view of a member shows the region. The view of any other peer says that it was removed.

@@ -13,7 +13,7 @@
 //     by itself.
 //  2. Every injected message, snapshot or entry is one that Raft permits the sender, however
 //     unlikely it is.
-//  3. A check names the rules of the handouts that demand it: "2ba.7" stands for INV-2ba.7. All
+//  3. A check names the rules of the handouts that demand it: "2ba.2" stands for INV-2ba.2. All
 //     checks run in all stages, except for checks that the slow version of an optimization fails.
 //  4. If package kv/sim makes the same check, a failure also has the name of that invariant.
 //

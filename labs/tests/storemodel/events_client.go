@@ -93,7 +93,7 @@ func (w *write) checkAnswer(a *replica.Answer) {
 	}
 	s := w.outcome.Applied
 	applied := s != nil && a.Term == s.Entry.Term && n.hasApplied(w.regionID, s.Entry.Index)
-	n.checkInvariant("acknowledged-applied", applied, "2ba.10 2bb.5 5d.1",
+	n.checkInvariant("acknowledged-applied", applied, "2ba.5 2bb.5 5d.1",
 		"%s succeeds only when its entry is applied here, and with the entry's term", w.Name)
 	n.see(s)
 }

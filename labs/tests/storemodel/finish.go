@@ -202,7 +202,7 @@ func (w *world) probeRegion(h *regionmodel.History) {
 // steps that a failure prints.
 func (w *world) probe(r *request) *request {
 	w.run(untilIdle)
-	r.node.check(r.Answered(), "2ba.11 2bb.5 2bc.3 5c.1 5d.3 5e.5", "an answer to %s without a tick", r.Name)
+	r.node.check(r.Answered(), "2ba.6 2bb.5 2bc.3 5c.1 5d.3 5e.5", "an answer to %s without a tick", r.Name)
 	if r.OK() {
 		w.story = w.story[:len(w.story)-1]
 	}

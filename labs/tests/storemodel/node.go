@@ -165,7 +165,7 @@ func (n *node) before(e store.Effect) {
 	case store.WriteLog:
 		// n.Effects are the remaining effects of the turn, and e is the first of them.
 		writesAgain := slices.ContainsFunc(n.Effects[1:], simstore.Is[store.WriteLog])
-		n.check(!writesAgain, "2ba.9", "one write to the log in a turn")
+		n.check(!writesAgain, "2ba.4", "one write to the log in a turn")
 	case store.SyncLog:
 		n.syncingLogs = n.logs
 	case store.SyncData:

@@ -61,7 +61,7 @@ func (w *world) has(id string) bool {
 
 // failf ends the case. The argument want says what should hold, and format and args say what holds
 // instead. The argument rules has the ids of the rules that demand the check, from all stages, such
-// as "2ba.9 2cb.10".
+// as "2ba.4 2cb.10".
 func (n *node) failf(rules, want, format string, args ...any) {
 	name := fmt.Sprint("store ", n.ID)
 	n.report(name, rules, name+": "+want, fmt.Sprintf(format, args...))

@@ -83,7 +83,7 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 	w.region = w.model.Region(1)
 
 	w.sayf("ticks until all regions have leaders")
-	w.tickUntil("liveness", "2ba.11 2bc.10", w.lacksLeader)
+	w.tickUntil("liveness", "2ba.6 2bc.10", w.lacksLeader)
 	if w.size.keys > 0 {
 		w.fill()
 	}
@@ -211,7 +211,7 @@ func (w *world) run(turns int) {
 		}
 	}
 	// The stores are still busy. That is a failure only if they were to run until they are idle.
-	w.victim.checkInvariant("rest", turns < untilIdle, "2ba.11", "the stores become idle while no time passes")
+	w.victim.checkInvariant("rest", turns < untilIdle, "2ba.6", "the stores become idle while no time passes")
 }
 
 // takeTurns gives each store one turn, and each job one step. It reports whether any had work.
