@@ -3,6 +3,24 @@
 // Without a reserve, a write to the disk would fail, and the store would end. The disks of a
 // cluster usually fill at the same rate, so all stores would end at once.
 //
+// A file counts as soon as it exists, because the file system reports less free space. What the
+// store has yet to write for data that it has accepted counts through neededBytes. These are all
+// writers, and checkSpace is the check behind each refusal:
+//
+//	writer                                  is limited by               has yet to write
+//	puts, and the ingestion of imports      checkPut, on the leader     memtables
+//	the same on a follower                  checkMajorityHasRoom only   memtables
+//	compactions of tables and blob files    nothing                     a copy of their input
+//	received snapshots                      diskSpaceGuard              a copy in the engine
+//	temporary files of imports              checkSpace
+//	the raft log                            Limits.StoreCompactBytes    (uses the reserve)
+//	deletes, locks, commits                 nothing                     (use the reserve)
+//	IDENTITY, PROBE, RECOVERY               their small size            (use the reserve)
+//	the scheduler of a standalone store     etcd's compaction           (uses the reserve)
+//	SPARE                                   keepSpare
+//
+// The directory of a backup belongs to its user, and counts like the files of another program.
+//
 // Other programs can still use up the reserve, and then the store ends. A start needs free space,
 // too. So the store keeps a spare file, and deletes it to have room for the next start. CockroachDB
 // calls such a file a ballast.
@@ -35,28 +53,53 @@ const (
 	// If the free space changes by newsBytes, the store sends a heartbeat within a second
 	// (hasNews).
 	newsBytes = 4 << 20
+	// snapshotSlackBytes allows for the header of a snapshot, which even an empty one has.
+	snapshotSlackBytes = 128 << 10
 )
 
 // diskSpace is what a store knows of the space on its own disk, and on the disks of other stores.
 type diskSpace struct {
+	engines []*pebble.Engine // all engines with statistics; only Start changes the list
+
 	last       atomic.Pointer[client.StoreStats] // has only Capacity, Available and UsedSize
 	used       atomic.Uint64                     // by the data, in bytes
 	accepted   atomic.Int64                      // bytes admitted since the last measurement
 	fullStores atomic.Pointer[[]uint64]          // other stores that are out of space; may be nil
 }
 
-// measureSpace records the space of the disk, and returns it. The space that the engine needs for
+// measureSpace records the space of the disk, and returns it. The space that the store needs for
 // data that it has already accepted doesn't count as available.
 func (n *Node) measureSpace() *client.StoreStats {
 	n.space.accepted.Store(0)
 	disk := &client.StoreStats{UsedSize: n.space.used.Load()}
 	disk.Capacity, disk.Available = n.cfg.system.diskSpace(n.cfg.DataDir)
-	if e, ok := n.registration.data.(*pebble.Engine); ok && isNearlyFull(disk) {
-		stats, _ := e.Stats() // zeros while the store stops
-		disk.Available -= min(disk.Available, stats.NeededBytes)
+	if isNearlyFull(disk) {
+		disk.Available -= min(disk.Available, n.neededBytes())
 	}
 	n.space.last.Store(disk)
 	return disk
+}
+
+// neededBytes estimates what the store has yet to write for the data that it has accepted.
+func (n *Node) neededBytes() uint64 {
+	needed := n.snapshotBytes()
+	for _, e := range n.space.engines {
+		stats, _ := e.Stats() // zeros while the store stops
+		needed += stats.NeededBytes
+	}
+	return needed
+}
+
+// snapshotBytes returns the size of the snapshot files that the store is receiving or installing.
+func (n *Node) snapshotBytes() (bytes uint64) {
+	files := n.cfg.system.fs
+	names, _ := files.List(n.dir.Snapshots()) // a standalone store has no such directory
+	for _, name := range names {
+		if info, err := files.Stat(files.PathJoin(n.dir.Snapshots(), name)); err == nil {
+			bytes += uint64(info.Size())
+		}
+	}
+	return bytes
 }
 
 // isNearlyFull reports whether less than nearlyFullBytes are free beside the reserve. It returns
@@ -181,19 +224,48 @@ func (n *Node) keepSpare() {
 	}
 }
 
-// diskSpaceGuard receives snapshots only while there is disk space for them.
+// diskSpaceGuard receives snapshots only while there is disk space for them. A snapshot may use the
+// reserve if it is no larger than the data that it replaces, because a replica that is far behind
+// learns of deletions in no other way.
 type diskSpaceGuard struct {
 	transport.Handler
-	checkSpace func(bytes int) error
+	node *Node
 }
 
 // ReceiveSnapshot implements transport.Handler. The sender gets the error and tries again later.
 func (g diskSpaceGuard) ReceiveSnapshot(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error {
+	n := g.node
+	var received, replaced uint64
 	return g.Handler.ReceiveSnapshot(ctx, from, func() (snapshot.Chunk, error) {
 		chunk, err := next()
 		if err != nil {
 			return nil, err
 		}
-		return chunk, g.checkSpace(len(chunk))
+		if received == 0 && isNearlyFull(n.space.last.Load()) {
+			replaced = n.replacedBytes(chunk)
+		}
+		received += uint64(len(chunk))
+		err = n.checkSpace(len(chunk))
+		if err != nil && received <= replaced+snapshotSlackBytes && n.canInstall(chunk) {
+			return chunk, nil
+		}
+		return chunk, err
 	})
+}
+
+// replacedBytes estimates the size of the data that a snapshot replaces, from its first chunk.
+func (n *Node) replacedBytes(first snapshot.Chunk) uint64 {
+	header, ok := first.Header()
+	if !ok {
+		return 0 // the receiver refuses the chunk
+	}
+	size, _ := estimateSize(n.registration.data, header.Region.Range) // damaged files have their own check
+	return size.bytes
+}
+
+// canInstall reports whether the disk, with its reserve, has room for two copies of the snapshot
+// files and one more chunk. The installation writes one copy, and a compaction the other.
+func (n *Node) canInstall(chunk snapshot.Chunk) bool {
+	_, free := n.cfg.system.diskSpace(n.cfg.DataDir)
+	return free > 2*(n.snapshotBytes()+uint64(len(chunk)))
 }

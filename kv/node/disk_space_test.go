@@ -12,6 +12,7 @@ import (
 
 	"tinykv/kv/client"
 	"tinykv/kv/region"
+	"tinykv/kv/sys/atomicfile"
 	"tinykv/scheduler/balance"
 	"tinykv/scheduler/cluster"
 )
@@ -64,18 +65,56 @@ func TestPutsNeedAMajorityWithRoom(t *testing.T) {
 	})
 }
 
-// A follower with a full disk misses more puts than the leader's log keeps, so it needs a snapshot.
-// The follower stays behind until its disk has room again.
-func TestFullStoreRefusesSnapshots(t *testing.T) {
+// putMiB writes a value of 1 MiB to each key.
+func (s *scene) putMiB(keys ...string) {
+	for _, key := range keys {
+		require.NoError(s.t, s.kv.Raw().Put(s.ctx, []byte(key), make([]byte, 1<<20)))
+	}
+}
+
+// leaveFullFollowerBehind lets the follower, whose disk is full, miss more puts than the leader's
+// log keeps. It needs a snapshot then, and refuses it because of the new large key "x".
+func (s *scene) leaveFullFollowerBehind() {
+	s.awaitConvergence()
+	s.follower.setFree(outOfSpaceMiB)
+	s.follower.takeDown(10*time.Second, (*process).terminate)
+	time.Sleep(time.Second)
+	s.putMiB("x")
+	for range 200 {
+		require.NoError(s.t, s.put("k"))
+	}
+	time.Sleep(noticeLimit)
+	s.awaitProblem(cluster.PendingPeer, s.follower)
+}
+
+func TestFullStoreRefusesSnapshotsThatAddData(t *testing.T) {
 	inScene(t, 3, Config{LogEntries: 16}, balance.Options{}, func(s *scene) {
-		s.follower.setFree(outOfSpaceMiB)
-		s.follower.takeDown(5*time.Second, (*process).kill)
-		for range 200 {
-			require.NoError(s.t, s.put("k"))
-		}
-		time.Sleep(noticeLimit)
-		s.awaitProblem(cluster.PendingPeer, s.follower)
+		s.leaveFullFollowerBehind()
 		s.follower.setFree(enoughMiB)
 		s.awaitHealth()
+	})
+}
+
+func TestFullFollowerLearnsOfDeletionsFromASnapshot(t *testing.T) {
+	skipIfShort(t)
+	for name, deleted := range map[string]region.Range{"all": {}, "a part": {Start: []byte("b")}} {
+		t.Run(name, func(t *testing.T) {
+			inScene(t, 3, Config{LogEntries: 16}, balance.Options{}, func(s *scene) {
+				s.putMiB("a", "b")
+				s.leaveFullFollowerBehind()
+				require.NoError(s.t, s.kv.Raw().DeleteRange(s.ctx, deleted))
+				s.awaitConvergence()
+			})
+		})
+	}
+}
+
+func TestSpaceForInstallingASnapshotIsNotAvailable(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.follower.setFree(enoughMiB)
+		n := s.follower.node()
+		before := n.measureSpace().Available
+		require.NoError(s.t, atomicfile.Write(n.cfg.system.fs, n.dir.Snapshots()+"/received", make([]byte, 1000)))
+		assert.Equal(s.t, before-1000, n.measureSpace().Available)
 	})
 }

@@ -33,7 +33,7 @@
 // the safe point. Within ten seconds they begin to delete the versions that only such reads need.
 // gc.go has the steps.
 //
-// The space of deleted data returns within a minute: reclaim.go compacts where much is deleted.
+// Where much is deleted, reclaim.go compacts the engine, so that the space returns.
 //
 // # Health
 //

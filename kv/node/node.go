@@ -23,6 +23,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/open"
+	"tinykv/kv/engine/pebble"
 	"tinykv/kv/node/datadir"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
@@ -337,6 +338,9 @@ func (n *Node) openEngine(path string, options open.Options) (engine.Engine, err
 		return nil, err
 	}
 	n.onClose(func(context.Context) error { return db.Close() })
+	if e, ok := db.(*pebble.Engine); ok {
+		n.space.engines = append(n.space.engines, e)
+	}
 	return db, nil
 }
 

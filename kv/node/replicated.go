@@ -141,7 +141,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 				FrameBytes: tuning.frameBytes,
 				Removed:    n.registration.isRemoved,
 				Network:    transport.GRPC(n.cfg.transportOptions()...),
-			}, diskSpaceGuard{Handler: r, checkSpace: n.checkSpace})
+			}, diskSpaceGuard{Handler: r, node: n})
 			return s.transport
 		},
 	})

@@ -346,9 +346,16 @@ func (s *Server) importVersions(ctx context.Context, rc *kvrpcpb.Context, versio
 	}
 	keys := make([][]byte, len(versions))
 	var newest uint64
+	size := 0
 	for i, v := range versions {
 		keys[i] = v.Key
 		newest = max(newest, v.CommitTS)
+		size += len(v.Key) + len(v.Value)
+	}
+	if s.checkPut != nil {
+		if err := s.checkPut(rc.GetRegionId(), size); err != nil {
+			return err
+		}
 	}
 	if err := s.checkAllocated(ctx, newest); err != nil {
 		return err

@@ -254,6 +254,13 @@ func TestImportLeavesTheReserveOfTheDisk(t *testing.T) {
 	assert.ErrorContains(t, err, "nearly full")
 }
 
+func TestFullStoreIngestsNothing(t *testing.T) {
+	b := newBulkServerWith(t, Options{CheckPut: func(uint64, int) error { return &region.DiskFullError{} }})
+	staged := b.stage(10, map[string][]byte{"a": []byte("1")})
+	assert.NotNil(t, b.ingest(b.rc, staged...).GetDiskFull())
+	assert.Empty(t, b.pairsAt(10))
+}
+
 func TestStagedPairsAreImportedOnlyAtTheirEpoch(t *testing.T) {
 	b := newBulkServer(t)
 	pairs := map[string][]byte{"a": []byte("1")}

@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// baseLevelBytes is pebble's limit on the size of the base level. That is the level into which
-// pebble compacts L0, the level of the flushed memory tables.
-const baseLevelBytes = 64 << 20
+// compactedBytes estimates how much the running compactions rewrite below L0, the level of the
+// flushed memory tables. That is the next level, which pebble keeps near 64 MiB, and the range of
+// one call of Compact, which is usually a region.
+const compactedBytes = 256 << 20
 
 // Stats describe the files of an engine, and count its work since Open.
 type Stats struct {
@@ -17,7 +18,7 @@ type Stats struct {
 	Tables    []int64 // the number of tables in each level
 	Syncs     uint64  // the syncs of all files
 
-	// NeededBytes estimates the free disk space that the next flushes and one compaction need.
+	// NeededBytes estimates the free disk space that the next flushes and compactions need.
 	NeededBytes uint64
 
 	Flushes, Compactions                        int64
@@ -43,11 +44,12 @@ func (e *Engine) Stats() (Stats, error) {
 		Stalled:                e.stalls.total(),
 	}
 
-	// The next flushes write the memory tables. A compaction of L0 writes a new copy of L0, and of
-	// the tables that overlap with L0, which are at most the base level.
-	l0Bytes := m.Levels[0].TablesSize
-	overlapping := min(m.Total().TablesSize-l0Bytes, baseLevelBytes)
-	s.NeededBytes = m.MemTable.Size + uint64(l0Bytes+max(overlapping, 0))
+	// The next flushes write the memory tables. A compaction writes a new copy of L0 and of some
+	// other tables, before it deletes the old one. It may also copy their values in blob files,
+	// which AggregateSize includes.
+	total := m.Total()
+	l0Bytes := m.Levels[0].AggregateSize()
+	s.NeededBytes = m.MemTable.Size + uint64(min(total.AggregateSize(), l0Bytes+compactedBytes))
 
 	for _, level := range m.Levels {
 		s.Tables = append(s.Tables, level.TablesCount)

@@ -3,6 +3,7 @@
 package pebble
 
 import (
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -29,6 +30,19 @@ func TestStatsCountFlushesAndCompactions(t *testing.T) {
 	assert.NotZero(t, s.Compactions)
 	assert.NotZero(t, s.CompactionWrittenBytes)
 	assert.Equal(t, []int64{0, 0, 0, 0, 0, 0, 1}, s.Tables) // one table, in the last of seven levels
+}
+
+func TestNeededBytesCoverACopyOfTheBlobFiles(t *testing.T) {
+	e, err := Open(t.TempDir(), Options{SeparateValues: true})
+	require.NoError(t, err)
+	defer e.Close()
+	value := make([]byte, 1<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value)
+	require.NoError(t, e.db.Set([]byte("k"), value, pebble.NoSync))
+	require.NoError(t, e.db.Flush())
+	s, err := e.Stats()
+	require.NoError(t, err)
+	assert.GreaterOrEqual(t, s.NeededBytes, e.db.Metrics().MemTable.Size+uint64(len(value)))
 }
 
 func TestStallCountsBeforeItEnds(t *testing.T) {

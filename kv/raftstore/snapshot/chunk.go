@@ -133,6 +133,17 @@ func (c Chunk) open() (k kind, number uint32, body []byte, err error) {
 	return kind(c[1]), binary.LittleEndian.Uint32(c[numberAt:]), body, nil
 }
 
+// Header returns the header that the first chunk of a stream contains. It returns false for other
+// chunks, and for a corrupt one.
+func (c Chunk) Header() (Header, bool) {
+	k, _, body, err := c.open()
+	if err != nil || k != kindHeader {
+		return Header{}, false
+	}
+	h, err := DecodeHeader(body)
+	return h, err == nil
+}
+
 // length returns the length of the body according to the chunk's prefix.
 func (c Chunk) length() int { return int(binary.LittleEndian.Uint32(c[lengthAt:])) }
 
