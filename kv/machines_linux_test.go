@@ -5,6 +5,8 @@ package main
 
 import (
 	"bufio"
+	cryptorand "crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -19,8 +21,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/kv/client"
 	"tinykv/kv/region"
 	"tinykv/kv/tools/play"
+	"tinykv/kv/txn/mvcc/memcomparable"
 )
 
 // needRoot runs a script that prepares the test, or skips the test if the script fails.
@@ -102,8 +106,8 @@ func (l *lan) boot(n int) *machine {
 	m.powerOff = func() { _ = bash.Process.Kill() }
 	l.t.Cleanup(func() { m.close(bash) })
 	// Errors go to the output. A command that fails sets $failed, which m.run checks. The machine
-	// gets its own /etc/hosts.
-	m.run("exec 2>&1; trap 'failed=1' ERR; mount --bind hosts /etc/hosts")
+	// gets its own /etc/hosts. A variable that is not set ends the session.
+	m.run("set -u; exec 2>&1; trap 'failed=1' ERR; mount --bind hosts /etc/hosts")
 	l.machines[n] = m
 	return m
 }
@@ -167,7 +171,6 @@ type reader struct {
 	*lan
 	definitions string   // the first block, whose variables and functions every new machine needs
 	blocks      []string // the blocks that have not run yet
-	variables   string   // assignments of the variables that the page tells its reader to set
 }
 
 // next runs the given number of blocks, and returns their output. The first line of a block names
@@ -184,11 +187,20 @@ func (r *reader) next(blocks int) (out string) {
 			if r.machines[n] == nil {
 				r.boot(n).run(strings.Replace(r.definitions, "me=10.0.0.1", "me="+me, 1))
 			}
-			out += r.machines[n].run(r.variables + "\n" + block)
+			out += r.machines[n].run(block)
 		}
 	}
 	r.blocks = r.blocks[blocks:]
 	return out
+}
+
+// twice runs the next block twice, and returns its second output.
+func (r *reader) twice() string {
+	r.t.Helper()
+	blocks := r.blocks
+	r.next(1)
+	r.blocks = blocks
+	return r.next(1)
 }
 
 func TestMachinesFollowTheGuide(t *testing.T) {
@@ -204,18 +216,20 @@ func TestMachinesFollowTheGuide(t *testing.T) {
 
 	// The section "One machine is lost". The status tells the reader which store to drain.
 	r.lose(3)
-	r.variables = "lost=" + first.await("shell status", `kv shell drain (\d+)`)
+	first.run("lost=" + first.await("shell status", `kv shell drain (\d+)`))
 	first.run("shell put second write")
-	r.next(2) // drain the lost store, and start a new machine
+	r.twice() // drain the lost store
+	r.next(1) // start a new machine
+	r.twice() // remove the lost store
 
 	// The section "Two machines are lost".
 	r.lose(2)
 	r.lose(3)
-	r.variables = "cluster=" + first.await("shell status", `--recover-cluster (\d+)`)
+	first.run("cluster=" + first.await("shell status", `--recover-cluster (\d+)`))
 	r.next(1) // restart the surviving scheduler alone
-	r.variables = "lost=" + first.await("shell status", `kv remove-failed-stores (\S+)`)
-	assert.Contains(t, r.next(1), "\nhello\n") // remove the failed stores, and read the first put
-	r.next(2)                                  // start two new machines, and wait until the cluster is healthy
+	first.run("lost=" + first.await("shell status", `kv remove-failed-stores (\S+)`))
+	assert.Contains(t, r.twice(), "\nhello\n") // remove the failed stores, and read the first put
+	r.next(3)                                  // start two new machines, wait for them, and restart the scheduler
 	require.Empty(t, r.blocks, "blocks that the test doesn't run")
 
 	r.lose(1) // the new machines have everything
@@ -249,20 +263,24 @@ func TestMachinesRunTheComposeFile(t *testing.T) {
 	client.await(shell+" get a", `^(1)\n`)
 }
 
-// Each store has a disk of 256 MiB, and the test writes until the cluster refuses. Reads must still
-// work, also after a restart on disks without any free space. After a DeleteRange, writes must work
-// again.
-func TestMachinesWithFullDisksServeAndStartAgain(t *testing.T) {
+// newClusterOnDisks starts three stores, each on its own file system of the given size.
+func newClusterOnDisks(t *testing.T, sizesMiB ...int) (c *play.Cluster, disks []string) {
 	dir := t.TempDir()
-	var disks []string
-	for i := range 3 {
+	for i, mib := range sizesMiB {
 		disk := filepath.Join(dir, fmt.Sprint("store", i+1))
-		needRoot(t, fmt.Sprintf("mkdir %s; mount -t tmpfs -o size=256m tmpfs %[1]s", disk))
+		needRoot(t, fmt.Sprintf("mkdir %s; mount -t tmpfs -o size=%dm tmpfs %[1]s", disk, mib))
 		t.Cleanup(func() { assert.NoError(t, exec.Command("umount", disk).Run()) })
 		disks = append(disks, disk)
 	}
 	t.Parallel()
-	c := newClusterIn(t, dir, slowTicks)
+	return newClusterIn(t, dir, slowTicks), disks
+}
+
+// Each store has a disk of 256 MiB, and the test writes until the cluster refuses. Reads must still
+// work, also after a restart on disks without any free space. After a DeleteRange, writes must work
+// again.
+func TestMachinesWithFullDisksServeAndStartAgain(t *testing.T) {
+	c, disks := newClusterOnDisks(t, 256, 256, 256)
 	kv := connect(t, c.SchedulerAddr())
 	random := rand.NewChaCha8([32]byte{})
 	value := make([]byte, 64<<10)
@@ -276,9 +294,7 @@ func TestMachinesWithFullDisksServeAndStartAgain(t *testing.T) {
 		_, found, err := kv.Get(step(t), []byte("key0"))
 		require.NoError(t, err)
 		assert.True(t, found)
-		for _, s := range c.List(step(t)) {
-			assert.NotZero(t, s.PID, s.State)
-		}
+		requireAllRun(t, c)
 	}
 	assertServes()
 
@@ -301,4 +317,165 @@ func fillAndRestart(t *testing.T, c *play.Cluster, disks []string) {
 	for _, id := range c.Stores() {
 		require.NoError(t, c.Restart(step(t), id))
 	}
+}
+
+func requireAllRun(t *testing.T, c *play.Cluster) {
+	t.Helper()
+	for _, s := range c.List(step(t)) {
+		require.NotZero(t, s.PID, s.State)
+	}
+}
+
+// sizeMiB returns the size of the files in a directory of a store.
+func sizeMiB(disk, dir string) int {
+	var bytes int64
+	files, _ := os.ReadDir(filepath.Join(disk, dir))
+	for _, file := range files {
+		if info, err := file.Info(); err == nil { // otherwise the store has just deleted it
+			bytes += info.Size()
+		}
+	}
+	return int(bytes >> 20)
+}
+
+// spreadKey returns the key number i. The keys take turns at 97 prefixes, so all tables overlap.
+func spreadKey(i int) []byte { return fmt.Appendf(nil, "%02d/%06d", i%97, i) }
+
+// spreadPairs is the number of pairs in one call of putSpread.
+const spreadPairs = 20
+
+// putSpread writes random values of 10 kB to the keys from the number first on.
+func putSpread(t *testing.T, kv client.Raw, first int) error {
+	var pairs []client.Pair
+	for i := range spreadPairs {
+		value := make([]byte, 10_000)
+		_, _ = cryptorand.Read(value)
+		pairs = append(pairs, client.Pair{Key: spreadKey(first + i), Value: value})
+	}
+	return kv.BatchPut(t.Context(), pairs)
+}
+
+// The values are in blob files, which the compaction after a deletion copies before it frees any
+// space. The test fills the disks, deletes a part of the data, restarts, and does it all again.
+func TestMachinesWithFullDisksSurviveTheDeletionOfData(t *testing.T) {
+	c, disks := newClusterOnDisks(t, 400, 400, 400)
+	kv := connect(t, c.SchedulerAddr())
+	oldest, next := 0, 0
+	for range 2 {
+		var err error
+		for ; err == nil; next += spreadPairs {
+			err = putSpread(t, kv, next)
+		}
+		require.ErrorContains(t, err, "the disk is full")
+		t.Logf("full with %d pairs: %d MiB of data, %d MiB of log",
+			next-oldest, sizeMiB(disks[0], "engine"), sizeMiB(disks[0], "raft"))
+
+		var keys [][]byte
+		for range (next - oldest) * 2 / 5 {
+			keys = append(keys, spreadKey(oldest))
+			oldest++
+		}
+		require.NoError(t, kv.BatchDelete(step(t), keys))
+		deadline := time.Now().Add(stepLimit)
+		for putSpread(t, kv, next) != nil {
+			requireAllRun(t, c)
+			require.True(t, time.Now().Before(deadline), "the space has not returned")
+		}
+		requireAllRun(t, c)
+		t.Logf("then %d MiB of data", sizeMiB(disks[0], "engine"))
+
+		for _, id := range c.Stores() {
+			require.NoError(t, c.Kill(id))
+		}
+		require.NoError(t, c.Restart(step(t), c.Stores()...))
+		_, found, err := kv.Get(step(t), spreadKey(oldest))
+		require.NoError(t, err)
+		assert.True(t, found)
+	}
+}
+
+// While a store is down, the test overwrites 20 MB in 64 regions, with more bytes than a disk holds.
+func TestMachinesLimitTheirLogsWhileAStoreIsDown(t *testing.T) {
+	c, disks := newClusterOnDisks(t, 700, 700, 700)
+	cluster, err := client.New(client.Options{Scheduler: []string{c.SchedulerAddr()}})
+	require.NoError(t, err)
+	defer cluster.Close()
+	var bounds [][]byte
+	for i := 1; i < 64; i++ {
+		bounds = append(bounds, memcomparable.Encode(spreadKey(i*97/64)))
+	}
+	created, _, err := cluster.Scheduler().SplitRegions(step(t), bounds)
+	require.NoError(t, err)
+	require.Len(t, created, len(bounds))
+
+	stores := c.Stores()
+	require.NoError(t, c.Kill(stores[2]))
+	kv := cluster.Raw()
+	const keys, puts = 2000, 80_000
+	largest := 0
+	for i := 0; i < puts; i += spreadPairs {
+		err := putSpread(t, kv, i%keys)
+		if !errors.Is(err, client.ErrUndetermined) { // leaders change
+			require.NoError(t, err, "after %d puts, with up to %d MiB of log", i, largest)
+		}
+		largest = max(largest, sizeMiB(disks[0], "raft"), sizeMiB(disks[1], "raft"))
+	}
+	t.Logf("the largest log had %d MiB", largest)
+	assert.Less(t, largest, 350, "MiB of log")
+
+	// The store returns. When another one fails, each region needs it for a majority.
+	require.NoError(t, c.Restart(step(t), stores[2]))
+	require.NoError(t, c.Kill(stores[0]))
+	for i := range 97 {
+		require.Eventually(t, func() bool { return kv.Delete(t.Context(), spreadKey(i)) == nil },
+			stepLimit, time.Millisecond)
+	}
+}
+
+// resize changes the size of a file system.
+func resize(t *testing.T, disk string, mib int) {
+	require.NoError(t, exec.Command("mount", "-o", fmt.Sprintf("remount,size=%dm", mib), disk).Run())
+}
+
+// deleteMostAndRestart deletes all but a hundredth of the data, and starts the last store. The
+// deletion must free the space on its disk.
+func deleteMostAndRestart(t *testing.T, c *play.Cluster, kv client.Raw, disk string) {
+	before := sizeMiB(disk, "engine")
+	require.NoError(t, kv.DeleteRange(step(t), region.Range{Start: []byte("01")}))
+	require.NoError(t, c.Restart(step(t), c.Stores()[2]))
+	deadline := time.Now().Add(stepLimit)
+	for sizeMiB(disk, "engine") > before/4 {
+		require.True(t, time.Now().Before(deadline), "the space has not returned")
+		time.Sleep(time.Second)
+		requireAllRun(t, c)
+	}
+}
+
+// A store misses so many writes that it needs a snapshot, and returns inside its reserve.
+func TestMachinesDeletionReachesAFullFollowerThatHasStopped(t *testing.T) {
+	c, disks := newClusterOnDisks(t, 2000, 2000, 400)
+	kv := connect(t, c.SchedulerAddr())
+	const keys = 6000
+	for i := 0; i < 3*keys; i += spreadPairs {
+		if i == keys {
+			require.NoError(t, c.Stop(step(t), c.Stores()[2]))
+		}
+		_ = putSpread(t, kv, i%keys) // it may be undetermined when the store stops
+	}
+	// There is room for one compaction, and for less than the reserve besides.
+	resize(t, disks[2], 2*sizeMiB(disks[2], "engine")+sizeMiB(disks[2], "raft")+10)
+	deleteMostAndRestart(t, c, kv, disks[2])
+}
+
+// A store with a small disk gets the writes of the others until it stops. Its next compaction may
+// need more than the spare file frees, so the guide says to make room for a copy of its files.
+func TestMachinesFollowerWithNoByteLeftStartsWithMoreRoom(t *testing.T) {
+	c, disks := newClusterOnDisks(t, 2000, 2000, 256)
+	kv := connect(t, c.SchedulerAddr())
+	for i := 0; c.List(step(t))[2].PID != 0; i += spreadPairs {
+		require.Less(t, i, 50_000, "pairs, and the store has not stopped")
+		_ = putSpread(t, kv, i) // it may be undetermined when the store stops
+	}
+	resize(t, disks[2], 2*256)
+	deleteMostAndRestart(t, c, kv, disks[2])
 }

@@ -5,7 +5,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -89,7 +88,7 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 		case err == nil:
 			health = n.noteFullStores(health)
 		case errors.Is(err, client.ErrTombstone):
-			return fmt.Errorf("%w: to start a new store, use an empty --data-dir", err)
+			return adviseNewStore(err)
 		case ctx.Err() == nil:
 			health = m.heartbeatFailed(err, previous.err)
 		}

@@ -233,6 +233,9 @@ func (m *registration) register(ctx context.Context) (created bool, err error) {
 	if errors.Is(err, client.ErrInvalid) {
 		m.registered = false // the scheduler has refused the store
 	}
+	if errors.Is(err, client.ErrTombstone) {
+		return false, adviseNewStore(err)
+	}
 	if err != nil || created {
 		return created, err
 	}
@@ -240,6 +243,11 @@ func (m *registration) register(ctx context.Context) (created bool, err error) {
 	// This store may have created the cluster in an earlier run. Then the first region has its id.
 	info, found, err := m.scheduler.RegionByID(ctx, m.firstRegion().ID)
 	return found && info.Region.Epoch == firstEpoch, err
+}
+
+// adviseNewStore adds the remedy to the error of a store that was removed from the cluster.
+func adviseNewStore(err error) error {
+	return fmt.Errorf("%w: to start a new store, use an empty --data-dir", err)
 }
 
 // timestamp gets a timestamp from the scheduler, and records it in m.last. It gives up after

@@ -1,5 +1,6 @@
 // The test of all remedies. For each kind of problem it causes a fault, on the leader and on a
 // follower, does what the printed remedy says, and requires that the cluster becomes healthy.
+// Then it goes one step further: commands run twice, lost machines boot, and all processes restart.
 
 package node
 
@@ -81,8 +82,13 @@ func (p *patient) fromRemedy(pattern string) string {
 	return found[1]
 }
 
+// shell runs a command twice, as an administrator does who has missed the first answer.
 func (p *patient) shell(command string) error {
-	return shell.New(shell.Options{Cluster: p.kv.Scheduler(), Out: io.Discard}).RunLine(p.ctx, command)
+	sh := shell.New(shell.Options{Cluster: p.kv.Scheduler(), Out: io.Discard})
+	if err := sh.RunLine(p.ctx, command); err != nil {
+		return err
+	}
+	return sh.RunLine(p.ctx, command)
 }
 
 // discard turns a machine off for good.
@@ -428,6 +434,7 @@ var regionFaults = []fault{
 					Confirm:   func() error { return nil },
 				}
 				require.NoError(p.t, r.RemoveFailedStores(p.ctx, failed))
+				require.NoError(p.t, r.RemoveFailedStores(p.ctx, failed), "a second run")
 				p.addMachine(4, p.faulty.cfg) // as the last line of that command says
 				p.addMachine(5, p.faulty.cfg)
 			}
@@ -699,6 +706,27 @@ func (p *patient) cure(f fault) {
 	}
 
 	follow()
+	p.requireCured()
+	if testing.Short() {
+		return
+	}
+
+	for _, m := range append(p.others, p.faulty) {
+		if !slices.Contains(p.machines, m) {
+			_, err := startOnce(m)
+			require.Error(p.t, err, "the start of a store that was replaced")
+			require.Regexp(p.t, "new store|--data-dir|--addr", err.Error(), "the remedy")
+		}
+	}
+	for _, m := range p.machines {
+		m.takeDown(time.Second, (*process).losePower)
+	}
+	p.restartScheduler(p.schedulerOptions.Now)
+	p.requireCured()
+}
+
+// requireCured requires a cluster without problems that has kept its data, and accepts writes.
+func (p *patient) requireCured() {
 	p.awaitHealth()
 	p.await(noticeLimit, func() error {
 		if health := p.health(); len(health) > 0 { // also the warnings that awaitHealth allows
