@@ -394,7 +394,7 @@ func TestMachinesWithFullDisksSurviveTheDeletionOfData(t *testing.T) {
 	}
 }
 
-// While a store is down, the test overwrites 20 MB in 64 regions, with more bytes than a disk holds.
+// While a store is down, the test overwrites 20 MB in 64 regions, with 800 MB in all.
 func TestMachinesLimitTheirLogsWhileAStoreIsDown(t *testing.T) {
 	c, disks := newClusterOnDisks(t, 700, 700, 700)
 	cluster, err := client.New(client.Options{Scheduler: []string{c.SchedulerAddr()}})

@@ -40,7 +40,7 @@ type Plan struct {
 // fail, too. So the other stores keep their copies until the region has its replicas again. A spare
 // serves nothing, and only a later recovery uses it.
 //
-// A region that stays may be the new region of an earlier plan, so its older copies are spares, too.
+// A region that stays may come from an earlier plan, so its older copies are spares, too.
 type Spare struct {
 	NewRegion
 	// Version and Last are taken from the old replica. So a later recovery can still tell how new

@@ -16,7 +16,7 @@ type Transaction struct {
 	Outcome    Outcome
 	Ops        []Op // in the order in which the client issued them
 	// Locking says that the transaction locks each key and reads its newest value, as SELECT FOR
-	// UPDATE does. Locks can expire, so these reads are one snapshot only if the transaction commits.
+	// UPDATE does. Locks can expire, so these reads are one snapshot only after a commit.
 	Locking bool
 }
 
