@@ -22,10 +22,11 @@ func storageWithSnapshot(t *testing.T) *MemoryStorage {
 
 func TestCreateSnapshotCopiesTheConfiguration(t *testing.T) {
 	s := storageWithSnapshot(t)
-	conf := ConfState{Voters: []uint64{1, 2}, Learners: []uint64{3}}
+	conf := ConfState{Voters: []uint64{1, 2}, VotersOutgoing: []uint64{1}, Learners: []uint64{3}}
 	want := Snapshot{Data: []byte("state"), Metadata: SnapshotMetadata{Index: 4, Term: 4, ConfState: conf.clone()}}
 	require.NoError(t, s.CreateSnapshot(4, conf, want.Data))
 	clear(conf.Voters)
+	clear(conf.VotersOutgoing)
 	clear(conf.Learners)
 	assert.Equal(t, want, s.snap)
 }

@@ -98,10 +98,9 @@ func TestReturnedEntriesNeverChange(t *testing.T) {
 		l, _, all := halfCached(t)
 		held, err := l.Entries(1, 5, 9, math.MaxUint64)
 		require.NoError(t, err)
-		write(t, l, engine.Synced, func(b *raftlog.Batch) {
-			b.Append(1, entries(first, 5))
-			b.Compact(1, raftlog.Position{Index: first, Term: 5})
-		})
+		write(t, l, engine.Synced, func(b *raftlog.Batch) { b.Append(1, entries(first, 5)) })
+		require.Equal(t, slices.Concat(all[:first-1], entries(first, 5)), readAll(t, l, 1))
+		write(t, l, engine.Synced, func(b *raftlog.Batch) { b.Compact(1, raftlog.Position{Index: first, Term: 5}) })
 		assert.Equal(t, all[4:], held, "after an append at %d", first)
 	}
 }
@@ -132,7 +131,11 @@ func TestLostEntryIsCorrupt(t *testing.T) {
 	for index := uint64(1); index <= 4; index++ {
 		l, e, _ := halfCached(t)
 		var b engine.Batch
-		b.Delete(engine.Default, []byte{0: 'e', 8: 1, 16: byte(index)}) // see record.go
+		key := []byte{0: 'e', 8: 1, 16: byte(index)} // see record.go
+		b.Delete(engine.Default, key)
+		if index == 2 {
+			b.Put(engine.Default, key, []byte("garbage"))
+		}
 		require.NoError(t, e.Write(&b, engine.Synced))
 		for _, limit := range []uint64{0, math.MaxUint64} {
 			_, err := l.Entries(1, index, 9, limit)

@@ -434,6 +434,9 @@ func (m *member) advance() {
 		m.persisted(m.number)
 		if m.snapshot == nil {
 			m.appliedTo(m.applying)
+		} else if m.now.Applied == m.applied {
+			// A newer snapshot is pending. The node may count the Ready's entries, or wait for it.
+			m.appliedTo(m.applied)
 		}
 	})
 }
