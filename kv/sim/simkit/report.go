@@ -106,6 +106,13 @@ func lastLines(lines []string, n int) []string {
 	return append([]string{note}, lines[omitted:]...)
 }
 
+// Found logs the report of a failure before it is shrunk. Shrinking tries new runs, and the code
+// may hang or crash in one of them. The course's grader then shows this report.
+func Found(t testing.TB, report string) {
+	t.Helper()
+	t.Log("before shrinking: " + report)
+}
+
 // Reported calls run, which repeats the one run that a randomized test reports, between two marks
 // in the output. So the debug prints of that run can be told from the prints of all other runs. The
 // course's grader shows only what is between the marks.

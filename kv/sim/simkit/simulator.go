@@ -203,6 +203,7 @@ func (s *seededTest[O]) replayFile(file string) {
 		files := s.saveRun(out, false /* canShrink */)
 		s.t.Fatal(strings.TrimSpace(report + files))
 	}
+	Found(s.t, s.failureText(out, when))
 	deadline := time.Now().Add(shrinkTime)
 	shrunk := s.simulator.Shrink(trace, s.scenario.Options, func() bool { return time.Now().After(deadline) })
 	Reported(func() { _, _ = s.simulator.Replay(shrunk.Trace(), s.scenario.Options) }) // only for its prints

@@ -59,6 +59,10 @@ func evaluate(e execution, p place) evaluation {
 		message := "not implemented: " + strings.Join(stubs, ", ")
 		return evaluation{outcome: NotImplemented, message: message, stubs: stubs}
 	}
+	if report, ok := unshrunkFailure(e); ok {
+		return evaluation{outcome: Failed, message: report + "\n" +
+			"This failure is not shrunk: in a shorter run, the code hangs or crashes." + whereItEnded(e, p)}
+	}
 	switch {
 	case e.memory > 0:
 		return evaluation{outcome: Crashed, message: fmt.Sprintf(
@@ -77,6 +81,23 @@ func evaluate(e execution, p place) evaluation {
 		return evaluation{outcome: Crashed, message: message}
 	}
 	return evaluation{outcome: Failed, message: failureMessage(e, p)}
+}
+
+// beforeShrinking begins the message with which a test saves a failure: see simkit.Found.
+const beforeShrinking = "before shrinking: "
+
+// unshrunkFailure returns the failure that a test was shrinking when its process ended, if any.
+func unshrunkFailure(e execution) (report string, ok bool) {
+	if len(e.blocks) == 0 {
+		return "", false
+	}
+	return strings.CutPrefix(e.blocks[len(e.blocks)-1].text, beforeShrinking)
+}
+
+// whereItEnded returns a suffix with the position at which a process has crashed or was stopped.
+func whereItEnded(e execution, p place) string {
+	_, stacks, _ := strings.Cut(e.output, "\ngoroutine ")
+	return p.wasAt(stacks)
 }
 
 // passed reports whether the test has earned its points. See invariant 1 of the package.
@@ -308,7 +329,7 @@ func pickReason(e execution, p place) (reason *block, others int) {
 // only a replay command.
 func (p place) mayBeReason(b block) bool {
 	onlyReplay := replayLine.MatchString(b.text) && !strings.Contains(b.text, "\n")
-	return !p.logs[b.at] && !onlyReplay
+	return !p.logs[b.at] && !onlyReplay && !strings.HasPrefix(b.text, beforeShrinking)
 }
 
 // fileOf returns the file in which t.Error or the helper was called.

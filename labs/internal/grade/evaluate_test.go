@@ -60,6 +60,16 @@ func TestEvaluate(t *testing.T) {
 		outcome Outcome
 		message string
 	}{
+		"a hang while a failure is shrunk": {
+			execution{
+				transcript: transcript{began: true, blocks: []block{{text: beforeShrinking + "two leaders"}}},
+				timedOut:   true,
+				output:     "SIGQUIT: quit\n\ngoroutine 7 [running]:\n\ttinykv/kv/engine/badger/open.go:30\n",
+			},
+			Failed,
+			"two leaders\nThis failure is not shrunk: in a shorter run, the code hangs or crashes.\n" +
+				"it was at kv/engine/badger/open.go:30",
+		},
 		"a race in a test that passed otherwise": {
 			execution{transcript: transcript{test: "TestX", proved: true, passes: 1}, exit: 66, output: raceText},
 			Crashed,

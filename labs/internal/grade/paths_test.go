@@ -23,5 +23,6 @@ func TestFileWithDetailsIsKept(t *testing.T) {
 func TestFailureNamesNoTraceThatIsGone(t *testing.T) {
 	// The grader removes the temporary directory of a test, so a path below $TMPDIR leads nowhere.
 	failure := "got: 3\ntrace: $TMPDIR/" + traceDir + "/a.trace\nreplay: make"
-	assert.Equal(t, "got: 3\nreplay: make", dropLostTraces(failure))
+	assert.Equal(t, "got: 3\nreplay: make", replaceLostTraces(failure, Options{}))
+	assert.Contains(t, replaceLostTraces(failure, Options{TraceDir: "kept"}), "not kept: a test keeps at most")
 }

@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -97,7 +98,7 @@ func execute(ctx context.Context, b *binary, t course.Test, startLimit time.Dura
 		for _, kept := range e.traces {
 			text = strings.ReplaceAll(text, filepath.Join(temp, traceDir, path.Base(kept)), kept)
 		}
-		return dropLostTraces(strings.ReplaceAll(text, temp, "$TMPDIR"))
+		return replaceLostTraces(strings.ReplaceAll(text, temp, "$TMPDIR"), opts)
 	})
 	return e
 }
@@ -143,11 +144,20 @@ const (
 // traceEndings are the extensions of the files to keep: a trace, its visualization, and details.
 var traceEndings = []string{".trace", ".html", ".txt"}
 
-// dropLostTraces removes the lines that name a trace which was not kept. That file is gone.
-func dropLostTraces(text string) string {
-	namesLostTrace := func(line string) bool { return strings.Contains(line, "$TMPDIR/"+traceDir+"/") }
-	lines := slices.DeleteFunc(strings.Split(text, "\n"), namesLostTrace)
-	return strings.Join(lines, "\n")
+// lostTrace matches a line that names a trace which was not kept. Its group is the line's label.
+var lostTrace = regexp.MustCompile(`(?m)^( *[\w ]+: +)?.*\$TMPDIR/` + traceDir + `/.*\n?`)
+
+// replaceLostTraces removes the lines that name a trace which is gone. If the run was to keep its
+// traces, they say why this one is missing instead.
+func replaceLostTraces(text string, opts Options) string {
+	if !strings.Contains(text, "$TMPDIR") {
+		return text
+	}
+	reason := ""
+	if opts.TraceDir != "" {
+		reason = fmt.Sprintf("${1}not kept: a test keeps at most %d files of %d MiB\n", maxTraces, maxTraceBytes>>20)
+	}
+	return strings.TrimSuffix(lostTrace.ReplaceAllString(text, reason), "\n")
 }
 
 // keepTraces copies the traces of a test to opts.TraceDir and returns their names relative to the

@@ -90,6 +90,7 @@ func TestGeneratedClustersComeToRest(t *testing.T) {
 		m := newModel(c)
 		// step lets five seconds pass, with one patrol.
 		step := func() {
+			c.Spend(1 + len(m.Regions()))
 			m.Now += 5_000
 			m.ReportStores()
 			m.patrol(checkOnlyOperators)

@@ -81,6 +81,7 @@ func (c *cluster) require(rule explain.Rule, ok bool, want, format string, args 
 
 // execute runs a request on the store of its key.
 func (c *cluster) execute(r request) ([]byte, error) {
+	c.t.Spend(1)
 	store := c.stores[r.key[0]%2]
 	snap, err := store.Snapshot()
 	c.Must("a snapshot", err)

@@ -42,6 +42,10 @@ func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 		// A case that has reached a stub needs no shrinking: the panic names the missing function.
 		reachedStub := strings.Contains(fmt.Sprint(c.panicked), "is not implemented")
 		if !reachedStub {
+			simkit.Found(t, report(c.description(), t, stage, seed))
+			if c.Reported != nil {
+				c.Reported()
+			}
 			maxRuns := 300 + 3*n // a few times the cost of a test that passes
 			c = c.shrink(test, maxRuns)
 		}
@@ -52,13 +56,20 @@ func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 		if c.failure == "" {
 			// The code has panicked. Print the report, and run the smallest case again without
 			// recovering, so that the panic has its stack trace.
-			text := message("The code panics.", strings.Join(c.logged, "\n"), "no panic", fmt.Sprint(c.panicked))
-			t.Log(report(text, t, stage, seed))
+			t.Log(report(c.description(), t, stage, seed))
 			c.replay(c.made).run(test)
 			panic(c.panicked)
 		}
 		t.Fatal(report(c.failure, t, stage, seed))
 	}
+}
+
+// description returns the text of the case's failure or panic.
+func (c *Case) description() string {
+	if c.failure != "" {
+		return c.failure
+	}
+	return message("The code panics.", strings.Join(c.logged, "\n"), "no panic", fmt.Sprint(c.panicked))
 }
 
 // cases yields the small case of each seed, and then the large cases. The caller must run each case
@@ -131,8 +142,8 @@ func report(failure string, t testing.TB, stage string, seed uint64) string {
 // Case is one run of a generated test. It is a testing.TB on which any failure ends the case.
 type Case struct {
 	testing.TB
-	// Reported, if the test sets it, is called for the one case whose failure is reported. It can
-	// write a file with details.
+	// Reported, if the test sets it, is called for the first case that fails, and for the result of
+	// shrinking it. It can write a file with details.
 	Reported func()
 
 	// A case draws its choices from rng. A replay has no rng, and reads its choices from given.
@@ -142,6 +153,9 @@ type Case struct {
 
 	large int  // the number of a large case, or 0: see large.go
 	asked bool // the test has asked whether the case is large
+
+	events    int // how much work the case has done: see Spend
+	maxEvents int // while a failure is shrunk, a case is abandoned above this; 0: no limit
 
 	logged   []string // for the report of a panic
 	cleanups []func()
@@ -155,6 +169,18 @@ type choices struct {
 	step   bool // the group belongs to a step, so shrinking may remove it
 	values []int
 }
+
+// Spend counts events, such as delivered messages. A harness must call it in each loop whose length
+// depends on the code under test, from the goroutine of the test. Shrinking has a budget of events,
+// because with a livelock one step can cost as much as thousands of cases.
+func (c *Case) Spend(events int) {
+	c.events += events
+	if c.isTooLong() {
+		c.Fatal("The case is far longer than the failure that is being shrunk.")
+	}
+}
+
+func (c *Case) isTooLong() bool { return c.maxEvents > 0 && c.events > c.maxEvents }
 
 // IntN draws a number from 0 to n-1. It shrinks towards 0.
 func (c *Case) IntN(n int) int {

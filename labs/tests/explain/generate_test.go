@@ -80,6 +80,30 @@ func TestShrinkingStopsAtItsBudgetAndCleansUp(t *testing.T) {
 	require.Equal(t, 1+budget, cleaned) // the first run, and the runs of the shrinker
 }
 
+func TestShrinkingAbandonsACaseWithALivelock(t *testing.T) {
+	c := smallest(t, 500, func(c *Case) {
+		steps := 0
+		for range c.Steps(20) {
+			steps++
+		}
+		for steps < 3 {
+			c.Spend(1)
+		}
+		c.Fatalf("%d steps", steps)
+	})
+	require.Equal(t, "3 steps\n", c.failure)
+}
+
+func TestShrinkingStopsAtItsBudgetOfEvents(t *testing.T) {
+	runs := 0
+	smallest(t, 500, func(c *Case) {
+		runs++
+		c.Spend(shrinkEvents / 2)
+		putThenDelete(c)
+	})
+	require.Equal(t, 1+2, runs)
+}
+
 func TestLongReportKeepsItsEnds(t *testing.T) {
 	const seed = 7
 	failure := "rule\n" + strings.Repeat("step\n", 500) + "got"

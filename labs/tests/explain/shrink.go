@@ -8,20 +8,29 @@ import (
 	"tinykv/kv/sim/simkit"
 )
 
+const (
+	// shrinkEvents is the budget of events for all runs of a shrinker: some seconds of work.
+	shrinkEvents = 200_000
+	// A run is abandoned when it has twice the events of the smallest failure, plus spareEvents. It
+	// has met another bug then, and would make a worse report.
+	spareEvents = 2_000
+)
+
 // shrinker searches for a smaller case that fails.
 type shrinker struct {
 	test     func(*Case)
 	smallest *Case
 	budget   int // how often the test may still run
+	events   int // how many events those runs may still have
 }
 
 // shrink returns a smaller case that fails. The argument budget limits the number of runs of the
-// test. A time limit instead would make the report depend on the machine.
+// test, and shrinkEvents their events. A time limit would make the report depend on the machine.
 func (c *Case) shrink(test func(*Case), budget int) *Case {
 	if c.large > 0 {
 		budget /= largeCost
 	}
-	s := &shrinker{test: test, smallest: c, budget: budget}
+	s := &shrinker{test: test, smallest: c, budget: budget, events: shrinkEvents}
 	for {
 		before := s.smallest
 		s.removeSteps()
@@ -32,7 +41,7 @@ func (c *Case) shrink(test func(*Case), budget int) *Case {
 	}
 }
 
-func (s *shrinker) exhausted() bool { return s.budget <= 0 }
+func (s *shrinker) exhausted() bool { return s.budget <= 0 || s.events <= 0 }
 
 // try runs a case with the given choices. If that case fails and is smaller, it becomes the
 // smallest one, and try reports true.
@@ -42,7 +51,10 @@ func (s *shrinker) try(given []choices) bool {
 	}
 	s.budget--
 	next := s.smallest.replay(given)
-	if !next.fails(s.test) {
+	next.maxEvents = 2*s.smallest.events + spareEvents
+	failed := next.fails(s.test)
+	s.events -= next.events
+	if !failed || next.isTooLong() {
 		return false
 	}
 	smaller := slices.Compare(next.size(), s.smallest.size()) < 0

@@ -303,6 +303,7 @@ func (w *world) run(rounds int) {
 
 // deliver delivers or loses a message. The sender of a snapshot learns whether it has arrived.
 func (w *world) deliver(msg raft.Message) {
+	w.Spend(1)
 	status := raft.SnapshotFinish
 	if w.isolated.has(msg.From) || w.isolated.has(msg.To) || msg.Type == w.muted {
 		w.lost = append(w.lost, msg)

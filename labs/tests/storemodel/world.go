@@ -204,6 +204,7 @@ func (w *world) run(turns int) {
 		limit += 3 * (len(w.keys) + len(w.requests))
 	}
 	for range limit {
+		w.c.Spend(len(w.nodes))
 		busy := w.takeTurns()
 		if !busy {
 			w.checkAllIdle()
