@@ -6,17 +6,21 @@ package main
 import (
 	"flag"
 	"fmt"
+	"io"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/mutant"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/report"
@@ -168,7 +172,7 @@ func TestLearnerWalksProjectsOneToFour(t *testing.T) {
 func TestLearnerIsToldWhichStageIsAtFault(t *testing.T) {
 	for _, c := range []struct{ from, guilty, mistake, tested string }{
 		{"2aa", "2aa", "log_is_not_compared", "2ac"},
-		{"2aa", "2ab", "appends_wait_for_the_disk", "5b"},
+		{"2aa", "2ab", "appends_are_deferred", "5b"},
 		{"2ba", "2bb", "epoch_is_not_compared", "3bb"},
 		{"3bc", "3ca", "loads_only_grow", "3cb"},
 		{"3cb", "4a", "rollback_hides_the_value", "4c"},
@@ -225,4 +229,87 @@ func TestLearnerFindsPrintsAndPanicsOfPlay(t *testing.T) {
 	output, _ := l.run(`(echo put a 1; sleep 2) | make play`) // the put may or may not succeed
 	assert.Regexp(t, `panic: runtime error: index out of range .*, at raft/replication.go:\d+`, output)
 	assert.Contains(t, l.succeeds("cat .labs/play/store*.log"), "ready for a heartbeat")
+}
+
+// Each program has three mutants. The first of a stage is chosen so that one mutant causes a
+// livelock, and the others are drawn at random.
+func TestLearnerWithThreeMistakesGetsACounterexample(t *testing.T) {
+	for _, chosen := range [][]string{
+		{"2ab", "rejection_does_not_step_back", "earlier_terms_are_counted", "commit_without_the_min"},
+		{"3bb", "new_region_has_the_old_voters", "lease_outlives_split", "vote_is_forgotten"},
+		{"6a", "refusal_is_ignored", "late_append_truncates", "snapshot_of_known_entries_is_not_acknowledged"},
+		{"6b", "locks_never_expire", "commit_takes_any_lock", "read_compares_start_timestamps"},
+	} {
+		id := chosen[0]
+		t.Run(id, func(t *testing.T) {
+			l := newLearner(t, id)
+			programs := append([]mutant.Entry{l.withMistakes(id, chosen[1:])}, l.drawPrograms(id, 3)...)
+			changes, err := mutant.Combine(l.reference, programs)
+			require.NoError(t, err)
+			l.write(id)
+			require.NoError(t, changes.WriteTo(l.dir))
+			for i, program := range programs {
+				l.assertCounterexample(id, program.Name, mutant.Selection(i))
+			}
+		})
+	}
+}
+
+// withMistakes returns one program with several mutants of a stage.
+func (l *learner) withMistakes(id string, names []string) mutant.Entry {
+	program := mutant.Entry{Name: strings.Join(names, " + ")}
+	for _, name := range names {
+		program.Edits = append(program.Edits, l.mistake(id, name)...)
+	}
+	return program
+}
+
+// drawPrograms returns n programs, each with three random mutants that fit together.
+func (l *learner) drawPrograms(id string, n int) (programs []mutant.Entry) {
+	all, err := mutant.Huntable(l.reference, l.stage(id))
+	require.NoError(l.t, err)
+	random := rand.New(rand.NewPCG(1, 0))
+	for len(programs) < n {
+		var names []string
+		for _, i := range random.Perm(len(all))[:3] {
+			names = append(names, all[i].Name)
+		}
+		more := append(slices.Clone(programs), l.withMistakes(id, names))
+		if changes, err := mutant.Combine(l.reference, more); err == nil && l.module.Check(changes, nil) == nil {
+			programs = more
+		}
+	}
+	return programs
+}
+
+// assertCounterexample grades a program. No test may run to its time limit, and each seeded test
+// that fails must show its seed and its steps.
+func (l *learner) assertCounterexample(id, name, selection string) {
+	here, err := workspace.Find(l.dir)
+	require.NoError(l.t, err)
+	s := l.stage(id)
+	r, err := runStages(l.t.Context(), io.Discard, here, runFlags{},
+		grade.Options{Stages: []course.Stage{s}, Env: []string{selection}})
+	require.NoError(l.t, err)
+	seeded := 0
+	var took time.Duration
+	for i, result := range r.Stages[0].Tests {
+		took += result.Duration - result.Delayed
+		assert.NotEqual(l.t, grade.TimedOut, result.Outcome, "%s: %s", name, result.Test)
+		assert.NotContains(l.t, result.Message, "is not shrunk", "%s: %s", name, result.Test)
+		if s.Tests[i].Seeded && result.Outcome != grade.Passed {
+			seeded++
+			assert.Regexp(l.t, `(?s)(done|story|at last): .*SEED=\d+`, result.Message, "%s: %s", name, result.Test)
+		}
+	}
+	assert.Positive(l.t, seeded, name)
+	l.t.Logf("%s: %d seeded tests fail; all tests take %v", name, seeded, took.Round(time.Second/10))
+}
+
+func TestLearnerSeesTheMessagesOfALivelock(t *testing.T) {
+	l := newLearner(t, "6a")
+	l.write("6a", l.mistake("6a", "calls_old_snapshot_is_not_acknowledged")...)
+	const test = "TestSnapshotAfterALostAcknowledgement"
+	assert.Regexp(t, `(?s)repeats: .*\d+× node \d to node \d: \S*InstallSnapshot`, l.fails("make project6a RUN="+test))
+	assert.Contains(t, l.succeeds("cat .labs/traces/6a-"+test+".txt"), " more events)")
 }

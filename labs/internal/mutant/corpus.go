@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path"
 	"regexp"
+	"slices"
 
 	"github.com/BurntSushi/toml"
 
@@ -34,6 +35,7 @@ type Entry struct {
 	Consequence string         `toml:"consequence"` // in a mutant: what it does to the system
 	Survives    string         `toml:"survives"`    // in a mutant that no test can kill: the reason
 	Why         string         `toml:"why"`         // in a variant: why it is correct
+	Variant     string         `toml:"variant"`     // in a mutant: the variant that it changes; "": the reference
 	Edits       []overlay.Edit `toml:"edit"`
 
 	mechanical bool // see Mechanical
@@ -45,7 +47,7 @@ var entryName = regexp.MustCompile(`^[a-z][a-z0-9]*(_[a-z0-9]+)*$`)
 // Load reads and checks the entries of a stage; there are none if it has no file. It doesn't check
 // that the edits fit the reference.
 func Load(root string, kind Kind, stage course.Stage) ([]Entry, error) {
-	files, err := overlay.ReadFiles(root, []string{kind.File(stage)})
+	files, err := overlay.ReadFiles(root, []string{kind.File(stage), Variants.File(stage)})
 	if err != nil {
 		return nil, fmt.Errorf("read the corpus: %w", err)
 	}
@@ -85,12 +87,40 @@ func parseCorpus(tree overlay.Files, kind Kind, stage course.Stage) ([]Entry, er
 		}
 		seen[e.Name] = true
 	}
+	if err := addVariants(tree, stage, entries); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
 	return entries, nil
 }
 
+// addVariants puts the edits of a variant before the edits of each mutant that is planted in it.
+func addVariants(tree overlay.Files, stage course.Stage, entries []Entry) error {
+	if !slices.ContainsFunc(entries, Entry.InVariant) {
+		return nil
+	}
+	variants, err := parseCorpus(tree, Variants, stage)
+	if err != nil {
+		return err
+	}
+	for i, e := range entries {
+		if !e.InVariant() {
+			continue
+		}
+		at := slices.IndexFunc(variants, func(v Entry) bool { return v.Name == e.Variant })
+		if at < 0 {
+			return fmt.Errorf("%s: the stage has no variant %q", e.Name, e.Variant)
+		}
+		entries[i].Edits = slices.Concat(variants[at].Edits, e.Edits)
+	}
+	return nil
+}
+
+// InVariant reports whether e is a mistake in another design than the reference's.
+func (e Entry) InVariant() bool { return e.Variant != "" }
+
 // check returns what is wrong with the entry, or "".
 func (e *Entry) check() string {
-	hasFieldOfMutant := e.Bug != "" || e.Consequence != "" || e.Survives != ""
+	hasFieldOfMutant := e.Bug != "" || e.Consequence != "" || e.Survives != "" || e.InVariant()
 	switch {
 	case !entryName.MatchString(e.Name):
 		return "the name is not in snake_case"
@@ -101,7 +131,7 @@ func (e *Entry) check() string {
 	case e.Kind == Variants && e.Why == "":
 		return "it needs a why"
 	case e.Kind == Variants && hasFieldOfMutant:
-		return "only mutants have bug, consequence and survives"
+		return "only mutants have bug, consequence, survives and variant"
 	case len(e.Edits) == 0:
 		return "it has no edits"
 	}

@@ -14,10 +14,14 @@
 //	bug = "each operation is committed in its own transaction"
 //	consequence = "a reader or a crash sees half a batch"
 //	survives = "why no test can kill it"     # optional
+//	variant = "sorted_batch"                 # optional: the edits change this variant
 //	  [[mutant.edit]]
 //	  file = "kv/engine/badger/commit.go"
 //	  old = '''text that occurs exactly once in the file'''
 //	  new = '''its replacement'''            # with whole = true in place of old: the whole file
+//
+// A test can kill a mistake in the reference's design and miss it in another. So where learners
+// choose the whole design, the same mistakes are planted in variants too.
 //
 // Run builds one program that contains the changed functions of all entries, and selects one by an
 // environment variable (mutant schemata). Entries that change more than functions are built on

@@ -55,7 +55,7 @@ func checkFailures(ctx context.Context, p *prover, s course.Stage) (problems []s
 	if err != nil {
 		return []string{err.Error()}, nil
 	}
-	entries = sample(p.Reference, entries)
+	entries = sample(p.Reference, slices.DeleteFunc(entries, mutant.Entry.InVariant))
 	if len(entries) < wrongPrograms {
 		return []string{fmt.Sprintf("%s needs %d mutants that change only functions",
 			mutant.Mutants.File(s), wrongPrograms)}, nil

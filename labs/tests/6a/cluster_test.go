@@ -25,6 +25,9 @@ type message struct {
 	data     string
 }
 
+// cost returns the work of delivering the message, in units of a short message.
+func (m message) cost() int { return 1 + len(m.data)/512 }
+
 // cluster is a group of nodes with its network, and what the tests have seen it do.
 type cluster struct {
 	t      *explain.Case
@@ -95,6 +98,7 @@ func (g group) leader() (leader *host) {
 }
 
 func (c *cluster) deliver(m message) {
+	c.t.Spend(m.cost())
 	h := c.hosts[m.to-1]
 	c.trace = append(c.trace, event{node: m.to, from: m.from, text: m.data})
 	h.call(func() { h.node.Step(m.from, []byte(m.data)) })
@@ -122,6 +126,7 @@ func (c *cluster) withinAGroup(m message, groups []group) bool {
 // other messages are lost, and nodes outside the groups get no ticks.
 func (c *cluster) pass(ticks int, groups ...group) {
 	for range ticks {
+		c.t.Spend(1)
 		for _, m := range c.take(groups...) {
 			c.deliver(m)
 		}
@@ -295,7 +300,9 @@ func (c *cluster) await(g group, enough int) *host {
 	limit := 20*raft.MaxElectionTicks + 50*len(c.accepted)
 	var command string
 	var term uint64
-	for range limit {
+	var watch livelock
+	ticks := 0
+	for ; ticks < limit && !watch.stuck(c.flying); ticks++ {
 		leader := g.leader()
 		if leader != nil && (command == "" || leader.term != term) {
 			command, term = leader.propose(""), leader.term
@@ -312,7 +319,7 @@ func (c *cluster) await(g group, enough int) *host {
 		got = append(got, fmt.Sprintf("node %d: term %d, leader: %t, commands applied: %d",
 			h.id, h.term, h.leader, h.applied))
 	}
-	c.fail(progress, fmt.Sprintf("within %d ticks there is a leader, and its command is applied", limit), "%s",
+	c.fail(progress, fmt.Sprintf("within %d ticks there is a leader, and its command is applied", ticks), "%s",
 		strings.Join(got, "\n"))
 	return nil
 }

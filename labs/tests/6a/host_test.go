@@ -17,12 +17,13 @@ import (
 // host implements raft.Host. Its state machine is just the number of applied commands. That is
 // enough, because all nodes apply the same commands in the same order.
 type host struct {
-	c       *cluster
-	id      int
-	node    raft.Node // nil: it is down
-	starts  uint64    // counts the starts
-	disk    string    // the state of the last Save
-	applied int       // the number of applied commands
+	c        *cluster
+	id       int
+	node     raft.Node // nil: it is down
+	starts   uint64    // counts the starts
+	restores int       // counts the calls of Restore
+	disk     string    // the state of the last Save
+	applied  int       // the number of applied commands
 
 	term   uint64 // term and leader are the results of the last Status
 	leader bool
@@ -168,6 +169,7 @@ func (h *host) Restore(snapshot string) {
 			"it restores %s", snapshot)
 	}
 	h.applied = n
+	h.restores++
 }
 
 func (h *host) tick() { h.call(h.node.Tick) }

@@ -244,10 +244,11 @@ func TestLeaderOfAnEarlierTermLeadsAgain(t *testing.T) {
 		c.propose(c.hosts[2], 1)
 		c.replicate(c.nodes(3, 1, 4, 5), 12)
 
-		// Node 1 leads again. Its new command reaches only node 4, which is no majority.
+		// Node 1 leads again. Its new commands reach only node 4, which is no majority. Six of them
+		// make its log so long that the old acknowledgements look possible.
 		old := slices.Clone(c.sent[1])
 		c.elect(c.nodes(1, 4, 5))
-		c.propose(first, 1)
+		c.propose(first, explain.Pick(t, 1, 6))
 		if t.OneIn(2) {
 			c.repeat(old)
 		}
@@ -393,6 +394,70 @@ func TestLateSnapshotDoesNoHarm(t *testing.T) {
 		c.replicate(group{leader, behind}, 1+t.IntN(4))
 
 		c.repeat(late)
+		c.probeAll()
+		c.agree(c.hosts)
+	})
+}
+
+// A follower stores an entry, but its replies are lost, and the leader compacts that entry. So the
+// follower gets a snapshot of entries that it has already, and may even have applied.
+func TestSnapshotAfterALostAcknowledgement(t *testing.T) {
+	run(t, 20, func(t *explain.Case) {
+		c := newCluster(t, 3)
+		leader := c.agree(c.hosts)
+		c.pass(6, c.hosts)
+		mute := c.hosts.without(leader)[0]
+		rest := c.hosts.without(mute)
+		c.flying = nil
+		c.proposeAndSend(leader)
+
+		hears := 1 + t.IntN(4)
+		c.say("the replies of node %d are lost, and after %d rounds so are the messages to it", mute.id, hears)
+		for range hears {
+			c.exchange(append(group{leader}, c.hosts.without(leader)...))
+			c.flying = slices.DeleteFunc(c.flying, func(m message) bool { return m.from == mute.id })
+		}
+		c.replicate(append(group{leader}, rest.without(leader)...), 4)
+		c.compact(leader)
+		c.agree(c.hosts)
+	})
+}
+
+// A snapshot is delayed. Meanwhile its receiver acknowledges a later entry, and the leader counts
+// that copy for a commit. The receiver doesn't know of the commit when the snapshot arrives.
+func TestSnapshotAfterALaterAcknowledgement(t *testing.T) {
+	run(t, 10, func(t *explain.Case) {
+		c := newCluster(t, 3)
+		leader := c.agree(c.hosts)
+		c.pass(6, c.hosts)
+		followers := c.hosts.without(leader)
+		slow, fast := group{leader, followers[0]}, group{leader, followers[1]}
+		// roundTrip delivers messages and their replies, and loses all that follows.
+		roundTrip := func(g group, messages []message) {
+			c.flying = messages
+			c.round(g)
+			c.round(g)
+			c.flying = nil
+		}
+
+		c.flying = nil
+		sentBefore := len(c.sent[slow[1].id])
+		c.proposeAndSend(leader)
+		firstCommand := c.take(fast)
+		c.proposeAndSend(leader)
+		bothCommands := slices.Clone(c.sent[slow[1].id][sentBefore:])
+
+		c.say("node %d gets the first of these commands, and replies", fast[1].id)
+		roundTrip(fast, firstCommand)
+		c.compact(leader)
+		c.say("time passes for node %d, and what it sends to node %d is delayed", leader.id, slow[1].id)
+		c.timeout(leader)
+		late := c.take(slow)
+
+		c.say("node %d gets both commands, and replies", slow[1].id)
+		roundTrip(slow, bothCommands)
+		c.repeat(late)
+		slow[1].tick()
 		c.probeAll()
 		c.agree(c.hosts)
 	})

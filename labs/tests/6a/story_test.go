@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"tinykv/labs/tests/explain"
@@ -40,15 +41,29 @@ func (c *cluster) note(e event) {
 	c.trace = append(c.trace, e)
 }
 
-// writeFile writes all events to the file. It ignores errors, because the story is useful without
-// the file.
+// writeFile writes the events to the file. Of a very long step it keeps the beginning and the end.
+// It ignores errors, because the story is useful without the file.
 func (c *cluster) writeFile() {
+	const kept = 200 // events at each end of a step
 	var all strings.Builder
-	for _, e := range c.trace {
-		if e.node != 0 {
-			all.WriteString("    ")
+	write := func(events []event) {
+		for _, e := range events {
+			fmt.Fprintf(&all, "    %.1000s\n", e)
 		}
-		fmt.Fprintln(&all, e)
+	}
+	for rest := c.trace; len(rest) > 0; {
+		fmt.Fprintln(&all, rest[0]) // the sentence that begins the step
+		step := rest[1:]
+		if end := slices.IndexFunc(step, func(e event) bool { return e.node == 0 }); end >= 0 {
+			step = step[:end]
+		}
+		rest = rest[1+len(step):]
+		if omitted := len(step) - 2*kept; omitted > 0 {
+			write(step[:kept])
+			fmt.Fprintf(&all, "    (%d more events)\n", omitted)
+			step = step[kept+omitted:]
+		}
+		write(step)
 	}
 	_ = os.MkdirAll(filepath.Dir(c.file()), 0o755)
 	_ = os.WriteFile(c.file(), []byte(all.String()), 0o644)
@@ -105,8 +120,12 @@ func (c *cluster) file() string {
 // fail ends the test, because a rule is broken. The argument want says what should hold, and the
 // arguments format and args say what holds instead.
 func (c *cluster) fail(rule explain.Rule, want, format string, args ...any) {
-	rule.Broken(c.t, c.report(), want, fmt.Sprintf(format, args...),
-		"details: every message and every Save is in "+c.file())
+	repeats := ""
+	if rule == progress || rule == stable {
+		repeats = c.repeating()
+	}
+	rule.Broken(c.t, c.report(), want, fmt.Sprintf(format, args...), repeats,
+		"details: the messages and Saves are in "+c.file())
 }
 
 // group is a set of nodes.

@@ -1,0 +1,82 @@
+// Runs that make no progress: when to give up, and which messages show the cause.
+
+package stage6a_test
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"tinykv/labs/tests/explain"
+	"tinykv/labs/textbook/raft"
+)
+
+// livelock notices that a group only repeats itself. A correct group may be slow, but then its
+// messages differ: they name other terms or other entries.
+type livelock struct {
+	seen        map[message]bool
+	ticks, cost int // since the last new message
+}
+
+// stuck takes the messages of the next tick, and reports whether there has been no new message for
+// a long time, or in a flood of messages.
+func (l *livelock) stuck(messages []message) bool {
+	if l.seen == nil {
+		l.seen = map[message]bool{}
+	}
+	l.ticks++
+	for _, m := range messages {
+		l.cost += m.cost()
+		if !l.seen[m] {
+			l.seen[m] = true
+			l.ticks, l.cost = 0, 0
+		}
+	}
+	const maxCost = 10 * maxFlying
+	return l.ticks > 20*raft.MaxElectionTicks || l.ticks > raft.MaxElectionTicks && l.cost > maxCost
+}
+
+// number matches a number in a message, as text or as an escaped byte.
+var number = regexp.MustCompile(`\d+|\\x..|\\.`)
+
+// repeating returns a note with the messages that keep arriving at the end of the run, or "".
+// Messages that differ only in their numbers count as one, and the note has the last of them.
+func (c *cluster) repeating() string {
+	const recent, shown = 200, 8 // messages
+	last := c.lastMessages(recent)
+	kindOf := func(e event) event {
+		e.text = number.ReplaceAllString(fmt.Sprintf("%.200s", explain.Text(e.text)), "0")
+		return e
+	}
+	counts := map[event]int{}
+	for _, e := range last {
+		counts[kindOf(e)]++
+	}
+	var lines []string
+	for _, e := range last {
+		if n := counts[kindOf(e)]; n > 2 && len(lines) < shown {
+			lines = append(lines, fmt.Sprintf("%d× node %d to node %d: %.160s", n, e.from, e.node, explain.Text(e.text)))
+		}
+		delete(counts, kindOf(e))
+	}
+	if len(lines) == 0 {
+		return ""
+	}
+	slices.Reverse(lines)
+	return fmt.Sprintf("repeats: in the last %d messages, apart from their numbers:\n%s",
+		len(last), strings.Join(lines, "\n"))
+}
+
+// lastMessages returns up to n messages that have arrived in the last step, the newest first.
+func (c *cluster) lastMessages(n int) (last []event) {
+	for _, e := range slices.Backward(c.trace) {
+		if e.node == 0 || len(last) == n {
+			break
+		}
+		if e.from != 0 {
+			last = append(last, e)
+		}
+	}
+	return last
+}
