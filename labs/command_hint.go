@@ -66,7 +66,7 @@ func showHint(w io.Writer, root, word string, tier int) error {
 	if tier < 0 || tier > len(hint.Tiers) {
 		return fmt.Errorf("TIER=%d: use 1 for the nudge, 2 for the idea, 3 for the way", tier)
 	}
-	hints, err := readHints(root, stage)
+	all, err := readHints(root, stage)
 	if err != nil {
 		return err
 	}
@@ -74,19 +74,18 @@ func showHint(w io.Writer, root, word string, tier int) error {
 	if err != nil {
 		return err
 	}
-	walkthroughs, err := hint.ReadWalkthroughs(os.DirFS(root), stage)
-	if err != nil {
-		return err
-	}
 	if !hasName {
-		return listHints(w, stage, hints, walkthroughs, seen)
+		return listHints(w, stage, all, seen)
 	}
-	for _, h := range hints {
+	if name == hint.BugsName && all.commonBugs != "" {
+		return printMarkdown(w, all.commonBugs+"\n")
+	}
+	for _, h := range all.hints {
 		if h.ID() == word {
 			return showTiers(w, root, h, seen, tier)
 		}
 	}
-	if found, ok := findWalkthrough(walkthroughs, name); ok {
+	if found, ok := findWalkthrough(all.walkthroughs, name); ok {
 		return printMarkdown(w, fmt.Sprintf("## The walkthrough of `%s`\n\n%s\n", found.Function.Name, found.Text))
 	}
 	return fmt.Errorf("stage %s has no hint %s: make hint STAGE=%s lists all", stage.ID, word, stage.ID)
@@ -110,24 +109,31 @@ func findWalkthrough(all []hint.Walkthrough, name string) (hint.Walkthrough, boo
 	return methods[0], true
 }
 
-func readHints(root string, stage course.Stage) ([]hint.Hint, error) {
-	text, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(stage.Handout)))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("the handout %s is missing", stage.Handout)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the handout: %w", err)
-	}
-	hints, err := hint.Parse(stage.ID, string(text))
-	if err != nil {
-		return nil, fmt.Errorf("read the hints in %s: %w", stage.Handout, err)
-	}
-	return hints, nil
+// stageHints is all the help for one stage, from what gives away least to what gives away most.
+type stageHints struct {
+	hints        []hint.Hint
+	commonBugs   string // "" if the handout shows them anyway
+	walkthroughs []hint.Walkthrough
 }
 
-func listHints(
-	w io.Writer, stage course.Stage, hints []hint.Hint, walkthroughs []hint.Walkthrough, seen hint.Seen,
-) error {
+func readHints(root string, stage course.Stage) (all stageHints, err error) {
+	text, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(stage.Handout)))
+	if errors.Is(err, fs.ErrNotExist) {
+		return all, fmt.Errorf("the handout %s is missing", stage.Handout)
+	}
+	if err != nil {
+		return all, fmt.Errorf("read the handout: %w", err)
+	}
+	if all.hints, err = hint.Parse(stage.ID, string(text)); err != nil {
+		return all, fmt.Errorf("read the hints in %s: %w", stage.Handout, err)
+	}
+	all.commonBugs = hint.CommonBugs(string(text))
+	all.walkthroughs, err = hint.ReadWalkthroughs(os.DirFS(root), stage)
+	return all, err
+}
+
+func listHints(w io.Writer, stage course.Stage, all stageHints, seen hint.Seen) error {
+	hints, walkthroughs := all.hints, all.walkthroughs
 	if len(hints) == 0 {
 		_, err := fmt.Fprintf(w, "There are no hints for stage %s. See %s.\n", stage.ID, stage.Handout)
 		return err
@@ -142,6 +148,9 @@ func listHints(
 			strings.Join(question, "\n"+strings.Repeat(" ", margin)))
 	}
 	fmt.Fprintf(&b, "\nTo see one: make hint STAGE=%s\n", hints[0].ID())
+	if all.commonBugs != "" {
+		fmt.Fprintf(&b, "Symptoms and their likely causes: make hint STAGE=%s.%s\n", stage.ID, hint.BugsName)
+	}
 	fmt.Fprintf(&b, "The reference's helpers as stubs: make outline STAGE=%s\n", stage.ID)
 	if len(walkthroughs) > 0 {
 		b.WriteString("\nThe last hints are the walkthroughs. Each gives away the steps of a function:\n")

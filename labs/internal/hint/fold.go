@@ -12,7 +12,22 @@ var (
 	folded = regexp.MustCompile(`(?s)<details>\s*<summary>\s*([^<]*?)\s*</summary>.*?</details>\n*`)
 	// hints matches from "## Hints" through the "## " of the next heading, or to the end.
 	hints = regexp.MustCompile(`(?ms)^## Hints\n.*?(^## |\z)`)
+	// commonBugs matches the table of common bugs, if it is folded. Its groups are the summary and
+	// the table.
+	commonBugs = regexp.MustCompile(`(?s)## Common bugs\s+<details><summary>(.*?)</summary>\s*(.*?)\s*</details>`)
 )
+
+// BugsName is the name by which a learner asks for the common bugs, after the stage and a dot.
+const BugsName = "bugs"
+
+// CommonBugs returns a handout's table of symptoms and causes if it is folded, and otherwise "". A
+// handout folds the table if the causes answer the questions that the learner is to decide.
+func CommonBugs(handout string) string {
+	if match := commonBugs.FindStringSubmatch(handout); match != nil {
+		return match[2]
+	}
+	return ""
+}
 
 // Fold returns a handout without its answers. In place of the hints it lists their questions, with
 // the command that shows one. Errors come from Parse.
@@ -35,6 +50,8 @@ func Fold(stage, handout string) (string, error) {
 		}
 		return list.String()
 	})
+
+	handout = commonBugs.ReplaceAllString(handout, "## Common bugs\n\n$1: `make hint STAGE="+stage+"."+BugsName+"`")
 
 	// Each remaining folded part becomes its summary, and the command that shows the answers.
 	return folded.ReplaceAllString(handout, "*$1: `make read STAGE="+stage+" ANSWERS=1`*\n\n"), nil

@@ -40,3 +40,11 @@ third
 			"Where does it end?\n\n"+
 			"## Questions\n\n1. Why?\n", folded)
 }
+
+func TestFoldedCommonBugsAreAHint(t *testing.T) {
+	const handout = "## Common bugs\n\n<details><summary>If it fails</summary>\n\n| a | b |\n\n</details>\n"
+	folded, err := Fold("2ab", handout)
+	require.NoError(t, err)
+	assert.Equal(t, "## Common bugs\n\nIf it fails: `make hint STAGE=2ab.bugs`\n", folded)
+	assert.Equal(t, "| a | b |", CommonBugs(handout))
+}

@@ -99,6 +99,11 @@ var breakages = map[string]breakage{
 		table: func(s []course.Stage) { s[0].Tests[0].Name = "TestGone" },
 		want:  []string{"TestExtra in", "TestAdd in", "TestGone is worth", "contract of Add has only 8 words"},
 	},
+	"a contract that gives orders": {
+		check: "table", stage: "1a",
+		edits: []overlay.Edit{{File: code, Old: "as usual in Go.", New: "as usual in Go. You need one operator."}},
+		want:  []string{`the contract of Add has "You"`},
+	},
 	"a helper in the table": {
 		check: "table", stage: "2a",
 		edits: []overlay.Edit{

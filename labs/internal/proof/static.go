@@ -11,6 +11,7 @@ import (
 	"go/scanner"
 	"go/token"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -22,6 +23,26 @@ import (
 
 // minContractWords is the minimum length of a doc comment that can specify a function.
 const minContractWords = 12
+
+// maxContractWords is a length above which a contract has begun to dictate its solution.
+const maxContractWords = 300
+
+// dictation matches what belongs in a walkthrough or a handout, and not in a doc comment.
+var dictation = regexp.MustCompile(`\b[Yy]our?\b|\b[Ss]tage\s+\d\w+|(?m:^ *1\. )`)
+
+// checkContract returns what is wrong with the doc comment of an entry point, or "".
+func checkContract(s course.Stage, d starter.Declaration) string {
+	switch words := len(strings.Fields(d.Doc)); {
+	case words < minContractWords:
+		return fmt.Sprintf("the contract of %s has only %d words", d.Name, words)
+	case words > maxContractWords:
+		return fmt.Sprintf("the contract of %s has %d words: move its steps to the walkthrough", d.Name, words)
+	case s.InDatabase() && dictation.MatchString(d.Doc): // project 6 has no readers but its learners
+		return fmt.Sprintf("the contract of %s has %q: say what holds, and move steps to the walkthrough",
+			d.Name, dictation.FindString(d.Doc))
+	}
+	return ""
+}
 
 // checkTable compares the course's table of stages with the tests and the functions of the
 // reference.
@@ -55,8 +76,8 @@ func checkTable(_ context.Context, p *prover, s course.Stage) (problems []string
 		return append(problems, err.Error()), nil
 	}
 	for _, d := range solution {
-		if words := len(strings.Fields(d.Doc)); d.Role != starter.Helper && words < minContractWords {
-			problems = append(problems, fmt.Sprintf("the contract of %s has only %d words", d.Name, words))
+		if problem := checkContract(s, d); d.Role != starter.Helper && problem != "" {
+			problems = append(problems, problem)
 		}
 		mayListHelpers := s.Project <= 1 || s.IsOptimization()
 		if d.Role == starter.Uncalled && !mayListHelpers {
