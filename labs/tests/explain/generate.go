@@ -40,15 +40,15 @@ func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 			continue
 		}
 		// A case that has reached a stub needs no shrinking: the panic names the missing function.
-		reachedStub := strings.Contains(fmt.Sprint(c.panicked), "is not implemented")
-		if !reachedStub {
-			simkit.Found(t, report(c.description(), t, stage, seed))
-			if c.Reported != nil {
-				c.Reported()
-			}
-			maxRuns := 300 + 3*n // a few times the cost of a test that passes
-			c = c.shrink(test, maxRuns)
+		if strings.Contains(fmt.Sprint(c.panicked), "is not implemented") {
+			panic(c.panicked)
 		}
+		simkit.Found(t, report(c.description(), t, stage, seed))
+		if c.Reported != nil {
+			c.Reported()
+		}
+		maxRuns := 300 + 3*n // a few times the cost of a test that passes
+		c = c.shrink(test, maxRuns)
 		simkit.Reported(func() { c.replay(c.made).fails(test) }) // only for its prints
 		if c.Reported != nil {
 			c.Reported()
