@@ -123,7 +123,8 @@ func (p *progress) sent(entries []Entry) {
 // below the commit index, it is enough to acknowledge that index.
 //
 // A rejection repeats m.Index and m.Context. Its Hint and LogTerm name the follower's last entry at
-// which the two logs can still be equal, given that terms never fall along a log (end of §5.3).
+// which the two logs can still be equal, given that terms never fall along a log (end of §5.3). A
+// compacted entry counts as equal, and has LogTerm 0 if its term is unknown.
 //
 // A Storage error is returned, and no response leaves.
 //

@@ -68,8 +68,8 @@ func (m *Message) checkSnapshot() error {
 //
 // A Storage error is returned, and no response leaves.
 //
-// See [raftLog.matches], [ConfState.clone], [newMembership], [raft.switchToConfig] and
-// [raft.sendDeferred].
+// See [raftLog.matches], [raftLog.restore], [ConfState.clone], [newMembership],
+// [raft.switchToConfig] and [raft.sendDeferred].
 func (r *raft) handleSnapshot(m *Message) error {
 	meta := m.Snapshot.Metadata
 	if meta.Index > r.log.committed {

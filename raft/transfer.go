@@ -13,7 +13,7 @@ import "fmt"
 // The leader returns ErrBadTransfer if target is no voter, and changes nothing. Otherwise the last
 // request counts, and the leader as target means no transfer. Each transfer has its own timeout,
 // which a repeated request can't extend. The transfer proceeds without waiting for a tick, even if
-// earlier appends to target were lost.
+// earlier appends to target were lost. Only a lost probe may delay it until the next heartbeat.
 //
 // See [raft.abortTransfer], [raft.maybeSendTimeoutNow] and [progress].
 func (r *raft) transferLeader(target uint64) error {

@@ -101,7 +101,7 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 // byLease can't be sure of its result, or the engine fails, it returns false and leaves nothing
 // open.
 //
-// See [replica.View], s.views, [contextOf] and [RaftStore.now].
+// See [replica.View], s.views, s.opts.Data, [contextOf] and [RaftStore.now].
 func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
 	view := s.views.of(rc.GetRegionId())
 	if view == nil || !view.Serves(contextOf(rc), s.opts.ClusterID, rc.GetTerm(), s.now()) {

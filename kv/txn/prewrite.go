@@ -80,7 +80,7 @@ type Prewritten struct {
 // transaction are prewritten, only a rollback can prevent its commit.
 //
 // The request may arrive twice, or after the transaction has ended. A key that has the
-// transaction's own lock has no conflict. If the transaction is committed on any key, Prewrite
+// transaction's own lock is not refused. If the transaction is committed on any key, Prewrite
 // succeeds and writes nothing, whatever the other keys show. It may do so even if the read of
 // another key fails.
 //

@@ -45,7 +45,8 @@ type StatusRequest struct {
 
 // Status is the status of a transaction. If it has neither a lock nor a commit timestamp, it is
 // rolled back. The exceptions are TTLExpirePessimisticRollback and LockNotExistDoNothing: after
-// those, the caller may remove only the pessimistic lock that it has met.
+// those, the caller may remove only the pessimistic lock that it has met. MinCommitTSPushed always
+// means that the transaction is undecided, even if a response has left out the lock.
 type Status struct {
 	Action   Action
 	Lock     *mvcc.Lock // the transaction is undecided, and this is the lock of its primary
@@ -90,9 +91,9 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 // that had ended before gets NoAction.
 //
 // A reader gets MinCommitTSPushed whenever the live lock's MinCommitTS is above the read
-// afterwards, even if it was before. A writer never does. MinCommitTS changes only if necessary,
-// never from 0, and rises above req.CurrentTS only as far as necessary. Status.Lock includes the
-// change.
+// afterwards, even if it was before. A writer never does. MinCommitTS changes only if the reader
+// needs that, and never from 0. It may rise as far as req.CurrentTS, and further only if the reader
+// needs that too. Status.Lock includes the change.
 //
 // Errors: [TxnNotFoundError]; errors from reader. See [expired] and [rollbackKey].
 func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {

@@ -162,8 +162,8 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // Otherwise it returns the cause, and also wraps [ErrUndetermined] exactly if the outcome is
 // unknown.
 //
-// The commit timestamp is above all transactions that finished before run began, and not below any
-// minimum that a store has named. An async commit takes the lowest timestamp that all its locks
+// The commit timestamp is above every timestamp that was allocated before run began, and not below
+// any minimum that a store has named. An async commit takes the lowest timestamp that all its locks
 // allow. A [txn.CommitTSExpiredError] does not fail the transaction. Neither does a blocked [Part],
 // if [commit.checkWait] lets the commit [resolve] its locks; only blocked parts are sent again. Any
 // other error ends run.

@@ -159,7 +159,7 @@ func (r *Replica) logTooLong() bool {
 // which the leader knows nothing is taken to have the log up to r.compact.floor.
 //
 // The result is 0 if the compaction isn't worth an entry: it would free less than one eighth of the
-// entries after r.compact.target.
+// entries between r.compact.target and the end of the log.
 //
 // See [Replica.leaderStatus] and [Replica.lagsTooFar].
 func (r *Replica) compactionIndex() uint64 {

@@ -25,10 +25,10 @@ var (
 // Timestamp implements txncluster.Network.
 func (c *client) Timestamp(context.Context) (uint64, error) {
 	// Like TiKV's client, a fast commit may do without a new timestamp from the scheduler (see
-	// swarm.causal).
+	// swarm.causal). It gets a timestamp that was allocated, because a client may add 1 to it.
 	if t := c.transaction; t != nil && t.skipsTimestamp {
 		t.skipsTimestamp = false
-		return t.startTS + 1, nil
+		return t.startTS, nil
 	}
 	ts, err := c.timestamp()
 	if c.chance(30) { // the timestamp reaches the client late

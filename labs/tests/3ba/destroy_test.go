@@ -117,6 +117,7 @@ func TestPeerWithoutDataDeletesNothing(t *testing.T) {
 	m.Range = &region.Range{Start: []byte("b")}
 	mustBe(c, accepted, deliver(s, m), "the first message of region 50")
 	m.To.ID, m.Raft.To = 52, 52
+	m.Epoch.ConfVer += 2 // a removal and an addition
 	mustBe(c, replica.StalePeer, deliver(s, m), "a message for the next peer of region 50, while peer 51 is destroyed,")
 	c.Tick(2)
 	mustBe(c, accepted, deliver(s, m), "the same message, a little later,")

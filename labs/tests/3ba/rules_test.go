@@ -130,7 +130,7 @@ const accepted = replica.NumReasons
 func deliver(s *storetest.Store, m replica.Message) replica.Reason {
 	s.Cluster.T.Helper()
 	before := s.Core.Stats().Refused
-	s.Cluster.Logf("%s, for peer %v", storetest.FormatMessage(&m), m.To)
+	s.Cluster.Logf("%s, for peer %v with the epoch %v", storetest.FormatMessage(&m), m.To, m.Epoch)
 	s.Deliver(store.Receive{Message: &m})
 	s.Cluster.Run()
 	for reason, count := range s.Core.Stats().Refused {

@@ -74,8 +74,8 @@ func TestOnlyProofReplacesPeer(t *testing.T) {
 }
 
 // A message for a newer peer destroys the old peer at once in two cases. On store 3, the old peer
-// already knows that it was removed. On store 4, the old peer has no data and so the zero epoch,
-// and any ConfVer is later.
+// already knows that it was removed. On store 4, the old peer has no data, and the message has a
+// later ConfVer than any that the peer has heard of.
 func TestRemovedOrEmptyPeerIsReplacedAtOnce(t *testing.T) {
 	c := newCluster(t, replaced, storetest.Options{Spares: 1})
 	leader, s := c.Elect(1), c.Store(3)
@@ -87,6 +87,9 @@ func TestRemovedOrEmptyPeerIsReplacedAtOnce(t *testing.T) {
 	mustBe(c, accepted, deliver(empty, heartbeat(storetest.Peer(1, 4), nextEpoch)), "the first message for peer 14")
 	for _, s := range []*storetest.Store{s, empty} {
 		m := heartbeat(region.Peer{ID: 99, StoreID: s.ID}, nextEpoch)
+		if s == empty {
+			m.Epoch.ConfVer += 2 // a removal and an addition
+		}
 		mustBe(c, replica.StalePeer, deliver(s, m), "a message for peer 99, while the old peer is destroyed,")
 		c.Tick(2)
 		mustBe(c, accepted, deliver(s, m), "the same message, a little later,")

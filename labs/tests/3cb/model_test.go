@@ -409,7 +409,8 @@ func (p *placement) checkMove(got move) {
 	for _, other := range p.usefulMoves() {
 		p.forbid(complete, other.from.lost && !got.from.lost,
 			"the replica on the lost store %d moves first", other.from)
-		if other.from.lost == got.from.lost {
+		// Any of the replicas on lost stores may move first. Then only its target is judged.
+		if other.from == got.from || !other.from.lost && !got.from.lost {
 			p.forbid(apart, other.apart > got.apart,
 				"a move from store %d to store %d: it separates the replicas better", other.from, other.to)
 			// Each move has a difference between its source's and its target's load. The variable

@@ -147,6 +147,11 @@ func (a *adversary) fail(oneIn int, errs ...error) error {
 // checkError checks the error that the client has returned.
 func (a *adversary) checkError(err error) {
 	a.Rule = reported
+	if a.mustFence && !a.async && a.prewritten {
+		// The client has noticed that one phase is no longer possible, so no late copy can commit.
+		a.failure = &txn.WriteConflictError{}
+		a.mustFence = false
+	}
 	conflict, isConflict := errors.AsType[*txn.WriteConflictError](a.failure)
 	switch {
 	case a.failure == nil:

@@ -45,7 +45,7 @@ func TestAsyncCommitEndsWithThePrewrite(t *testing.T) {
 		timestamp 2
 		prewrite a b, primary a
 		Commit returns
-		commit a b at 2`)
+		commit a b at 3`)
 }
 
 func TestOnePhaseCommitLeavesNothingToDo(t *testing.T) {
@@ -375,5 +375,5 @@ func TestAsyncCommitGoesOnAfterALock(t *testing.T) {
 		end transaction 7 on b at 8
 		prewrite b, primary a
 		Commit returns
-		commit a b at 11`)
+		commit a b at 13`)
 }

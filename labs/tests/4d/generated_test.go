@@ -118,7 +118,7 @@ func TestGeneratedCommits(t *testing.T) {
 		a.mayFail = true
 		a.fresh = 0
 		commitTS, err := core.Commit(c.Context(), mode)
-		a.Logf("Commit returns %d, %.80s", commitTS, explain.Error(err))
+		a.Logf("Commit returns %d, %.160s", commitTS, explain.Error(err))
 		a.checkError(err)
 		a.checkOutcome(commitTS, err)
 

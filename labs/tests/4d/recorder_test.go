@@ -134,7 +134,9 @@ func (r *recorder) prewriteAll(req txn.PrewriteRequest) (result percolator.Prewr
 		case percolator.PrewritePart(req, part.Mutations).OnePC:
 			part.OnePCCommitTS = req.MinCommitTS
 		case req.AsyncCommit:
-			part.MinCommitTS = req.MinCommitTS
+			// The store has served a read at the newest timestamp. So a client gets the same answer
+			// if it asks for that timestamp, or for the next one as TiKV's client does.
+			part.MinCommitTS = max(req.MinCommitTS, r.now+1)
 		}
 		result.Parts = append(result.Parts, part)
 		left = rest

@@ -693,6 +693,9 @@ func (m *member) transferRequested(to uint64, err error) {
 		m.transferee = to
 		m.transferTicks = 0
 	}
+	if m.transferee == to {
+		m.probing &^= setOf(to) // the leader may take its probe for lost, and send another
+	}
 	m.check(errors.Is(err, want), "3aa.6", "the transfer returns %v, not %v", want, err)
 }
 

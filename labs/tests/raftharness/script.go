@@ -62,7 +62,7 @@ func (s Script) Run(t *testing.T) {
 			event := explain.Pick(c, events...)
 			event(w)
 			if rounds != untilIdle {
-				w.story[len(w.story)-1] += fmt.Sprintf("; only %d rounds of messages follow", rounds)
+				w.story[len(w.story)-1] += fmt.Sprintf("; rounds of messages that follow: %d", rounds)
 			}
 			w.run(rounds)
 			w.checkReadies(w.readies[max(0, len(w.readies)-20):]) // the newest 20; all are checked at the end

@@ -188,6 +188,11 @@ func formatChanges(before, after map[uint64]raftlog.State) string {
 			parts = append(parts, fmt.Sprintf("region %d: %s", id, formatState(after[id])))
 		}
 	}
+	for _, id := range slices.Sorted(maps.Keys(before)) {
+		if _, stays := after[id]; !stays {
+			parts = append(parts, fmt.Sprintf("region %d: the log is removed", id))
+		}
+	}
 	if len(parts) == 0 {
 		return "no region's log changes its ends"
 	}
