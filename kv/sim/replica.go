@@ -124,6 +124,11 @@ func (r *replicaState) read(s engine.Snapshot) {
 	if err := errors.Join(appliedErr, recordErr); err != nil && !r.p.corrupted {
 		r.fail("disk", "records: %v", err)
 	}
+	if recordErr != nil {
+		// A bit of the record has flipped, and the store goes on with its copy in memory. The
+		// range of a zero record would be all keys.
+		rec, known = r.record, r.member
+	}
 	if rec.Tombstone {
 		r.tombstone = rec.Peer.ID
 	} else if known {
