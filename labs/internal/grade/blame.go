@@ -13,12 +13,15 @@ package grade
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"path/filepath"
 	"slices"
 	"sort"
+	"time"
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
@@ -27,8 +30,8 @@ import (
 // Blame names an earlier stage whose code makes a test fail.
 type Blame struct {
 	Stage string // "" if no earlier stage is known to be involved
-	// Shared is set if the test fails only with the learner's code of both stages, and Stage passes
-	// its own tests. Then the mistake can be in either.
+	// Shared is set if the test fails only with the learner's code of both stages. Then the
+	// mistake can be in either.
 	Shared bool
 	// OrEarlier is set if Stage fails the test only on top of the learner's stages before it. A
 	// correct stage can do that, if its design brings out a mistake in one of those.
@@ -44,6 +47,7 @@ type investigation struct {
 
 	mixes  map[string]*stageRun // the binaries that have been built
 	passed map[*stageRun]map[string]bool
+	fault  error // why the machine could not build or run a mix; then no finding counts
 }
 
 // isSuspicious reports whether the code of another stage may have caused a result. A test that
@@ -56,6 +60,21 @@ func (s *stageRun) isSuspicious(t TestResult) bool {
 		return len(s.stubs) == 0
 	}
 	return true
+}
+
+// blameAll calls blame for the hidden stages, or for the others. It takes at most half of the time
+// that is left, because the hidden tests may be still to run.
+func (r *runner) blameAll(ctx context.Context, hidden bool) {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
+	for _, s := range r.stages {
+		if r.opts.Hidden(s.ID) == hidden {
+			r.blame(ctx, s)
+		}
+	}
 }
 
 // blame looks for the earlier stage behind each failure of s. A test earns its points if such a
@@ -76,7 +95,13 @@ func (r *runner) blame(ctx context.Context, s *stageRun) {
 		}
 		blame, earnsPoints := in.explain(ctx, test)
 		if ctx.Err() != nil {
+			s.unexplained = true
 			return // a test that was interrupted proves nothing
+		}
+		if in.fault != nil {
+			r.fault = in.fault
+			r.stop()
+			return
 		}
 		result.Blame = blame
 		if earnsPoints {
@@ -117,7 +142,7 @@ func (r *runner) importedBy(s *stageRun) func(file string) bool {
 
 // explain returns the stage that makes a test fail, and whether the test earns its points.
 func (in *investigation) explain(ctx context.Context, test course.Test) (blame Blame, earnsPoints bool) {
-	alone := in.mix(ctx, in.stage.Stage, in.suspects)
+	alone := in.mix(ctx, in.suspects)
 	if in.fails(ctx, alone, test) {
 		return Blame{}, false
 	}
@@ -125,11 +150,11 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 	// alone, and has neither failed nor passed so far.
 	passesAlone := in.passes(ctx, alone, test)
 
-	if in.fails(ctx, in.mix(ctx, in.stage.Stage, in.tested), test) {
+	if in.fails(ctx, in.mix(ctx, in.tested), test) {
 		i := in.bisect(ctx, test, in.tested)
-		earnsPoints = passesAlone || in.passes(ctx, in.mix(ctx, in.stage.Stage, in.suspects[i:i+1]), test)
+		earnsPoints = passesAlone || in.passes(ctx, in.mix(ctx, in.suspects[i:i+1]), test)
 		others := slices.Concat(in.suspects[:i], in.suspects[i+1:], in.tested)
-		needsOthers := in.passes(ctx, in.mix(ctx, in.stage.Stage, others), test)
+		needsOthers := i > 0 && !in.fails(ctx, in.mix(ctx, others), test)
 		return Blame{Stage: in.suspects[i].ID, OrEarlier: needsOthers}, earnsPoints
 	}
 
@@ -138,29 +163,21 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 		return Blame{}, false
 	}
 	i := in.bisect(ctx, test, nil)
-	isWrong := in.failsOwnTests(ctx, i)
-	return Blame{Stage: in.suspects[i].ID, Shared: !isWrong}, isWrong
+	return Blame{Stage: in.suspects[i].ID, Shared: true}, false
 }
 
 // bisect returns the index of the first suspect with which a test fails, if all later suspects and
 // the given stages come from the reference. The test must fail with all suspects.
 func (in *investigation) bisect(ctx context.Context, test course.Test, replaced []course.Stage) int {
 	return sort.Search(len(in.suspects)-1, func(i int) bool {
-		return in.fails(ctx, in.mix(ctx, in.stage.Stage, slices.Concat(in.suspects[i+1:], replaced)), test)
+		return in.fails(ctx, in.mix(ctx, slices.Concat(in.suspects[i+1:], replaced)), test)
 	})
 }
 
-// failsOwnTests reports whether suspect i fails one of its own tests.
-func (in *investigation) failsOwnTests(ctx context.Context, i int) bool {
-	suspect := in.suspects[i]
-	mix := in.mix(ctx, suspect, slices.Concat(in.suspects[i+1:], in.tested))
-	return slices.ContainsFunc(suspect.Tests, func(t course.Test) bool { return in.fails(ctx, mix, t) })
-}
-
-// mix builds the tests of a stage with the reference's code for the replaced stages. The result has
+// mix builds the stage's tests with the reference's code for the replaced stages. The result has
 // no binary if they don't compile.
-func (in *investigation) mix(ctx context.Context, tests course.Stage, replaced []course.Stage) *stageRun {
-	name := tests.ID
+func (in *investigation) mix(ctx context.Context, replaced []course.Stage) *stageRun {
+	name := ""
 	changes := in.stage.changes.Over(nil) // a copy
 	for _, s := range replaced {
 		name += " " + s.ID
@@ -169,10 +186,11 @@ func (in *investigation) mix(ctx context.Context, tests course.Stage, replaced [
 		}
 	}
 	if in.mixes[name] == nil {
-		mix := &stageRun{Stage: tests, changes: changes}
+		mix := &stageRun{Stage: in.stage.Stage, changes: changes}
 		out := filepath.Join(in.runner.scratch, fmt.Sprintf("mix%d.test", len(in.mixes)))
-		// If the machine can't build a mix, the failure stays as it was reported.
-		mix.binary, mix.buildErr, _ = compile(ctx, in.runner.opts, mix, out)
+		var err error
+		mix.binary, mix.buildErr, err = compile(ctx, in.runner.opts, mix, out)
+		in.fault = cmp.Or(in.fault, err)
 		in.mixes[name] = mix
 	}
 	return in.mixes[name]
@@ -185,7 +203,11 @@ func (in *investigation) passes(ctx context.Context, mix *stageRun, test course.
 	}
 	passed, known := in.passed[mix][test.Name]
 	if !known {
-		passed = in.runner.runTest(ctx, mix, test).Outcome == Passed
+		result := in.runner.runTest(ctx, mix, test)
+		if result.Outcome == NotRun {
+			in.fault = cmp.Or(in.fault, errors.New(result.Message))
+		}
+		passed = result.Outcome == Passed && mix.binary.unchanged()
 		in.passed[mix][test.Name] = passed
 	}
 	return passed

@@ -151,6 +151,8 @@ type stageRun struct {
 	note     string        // a notice about how it was built
 	stubs    []string      // the functions that are not implemented
 	results  []TestResult  // parallel to tests; without an outcome until the test has run
+	// unexplained is set if the search for the stage at fault has not come to its end.
+	unexplained bool
 
 	// guarded by runner.mu
 	began bool   // a test has begun
@@ -278,10 +280,8 @@ func (r *runner) runTests(ctx context.Context) error {
 				r.runJob(ctx, jobs[i].s, jobs[i].index)
 			}
 		})
-		for _, s := range r.stages {
-			if ctx.Err() == nil && r.opts.Hidden(s.ID) == hidden {
-				r.blame(ctx, s)
-			}
+		if ctx.Err() == nil {
+			r.blameAll(ctx, hidden)
 		}
 	}
 	return r.fault
@@ -470,6 +470,10 @@ func (r *runner) report() *Report {
 		}
 		if s.note != "" {
 			report.Notices = append(report.Notices, s.note)
+		}
+		if s.unexplained {
+			report.Notices = append(report.Notices,
+				fmt.Sprintf("there was no time to check whether an earlier stage causes the failures of %s", s.ID))
 		}
 		report.Stages = append(report.Stages, sr)
 	}

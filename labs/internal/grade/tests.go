@@ -66,7 +66,7 @@ func (t *Tests) Blame(ctx context.Context, test course.Test, args ...string) Bla
 		return Blame{}
 	}
 	blame, _ := in.explain(ctx, test)
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || in.fault != nil {
 		return Blame{}
 	}
 	return blame
