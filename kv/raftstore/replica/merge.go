@@ -225,7 +225,7 @@ func (r *Replica) readyToMerge(index uint64) bool {
 		return false
 	}
 	// All peers had the entries before the PrepareMerge when it was proposed. The entry at index
-	// itself may be missing here.
+	// itself may be missing here, or be the uncommitted entry of a later leader (Raft, figure 8).
 	r.node.CommitTo(index - 1)
 	return r.applied.Index >= index-1
 }

@@ -118,11 +118,18 @@ func TestRemovedPeerTakesOverNothing(t *testing.T) {
 // The source has the entries 6 and 7 on this store, but knows only that the log is committed up to
 // 5 or 6, and its leader is gone. The CommitMerge names a PrepareMerge at index 8, which this store
 // never gets. A leader proposes PrepareMerge only if all peers have its whole log. So this store's
-// entries 6 and 7 are the committed ones, and the store must apply them.
+// entries 6 and 7 are the committed ones, and the store must apply them. Its entry 8 is from the
+// leader of a later term, who reached no other store, and it must not be applied (Raft, figure 8).
 func TestSourceCatchesUpWithoutLeader(t *testing.T) {
 	for _, knownCommit := range []uint64{5, 6} {
 		_, s := newFollower(t, complete, 2)
 		replicate(s, 1, knownCommit, put(first, "a", "6"), put(first, "aa", "7"))
+		stray := storetest.Message(1, s.ID, raft.Message{
+			Type: raft.MsgApp, Term: 8, Index: 7, LogTerm: 7, Entries: []raft.Entry{{Index: 8, Term: 8}},
+		})
+		s.Cluster.Logf("%s", storetest.FormatMessage(&stray))
+		s.Cluster.Deliver(stray)
+		s.Cluster.Run()
 		commit(s, 2, takeOver(8))
 		mustHave(s, `2 ["", end)`)
 		mustHold(s, "a=6 aa=7")
