@@ -15,11 +15,13 @@
 //	temporary files of imports              checkSpace
 //	the raft log                            Limits.StoreCompactBytes    (uses the reserve)
 //	deletes, locks, commits                 nothing                     (use the reserve)
+//	puts that the client allows when full   nothing                     (use the reserve)
 //	IDENTITY, PROBE, RECOVERY               their small size            (use the reserve)
 //	the scheduler of a standalone store     etcd's compaction           (uses the reserve)
 //	SPARE                                   keepSpare
 //
-// The directory of a backup belongs to its user, and counts like the files of another program.
+// The directory of a backup belongs to its user, and counts like the files of another program. Only
+// pebble reports its memtables and compactions. With badger they use the reserve.
 //
 // Other programs can still use up the reserve, and then the store ends. A start needs free space,
 // too. So the store keeps a spare file, and deletes it to have room for the next start. CockroachDB
@@ -246,7 +248,7 @@ func (g diskSpaceGuard) ReceiveSnapshot(ctx context.Context, from uint64, next f
 		}
 		received += uint64(len(chunk))
 		err = n.checkSpace(len(chunk))
-		if err != nil && received <= replaced+snapshotSlackBytes && n.canInstall(chunk) {
+		if err != nil && received <= replaced+snapshotSlackBytes && n.canInstall(chunk, received) {
 			return chunk, nil
 		}
 		return chunk, err
@@ -265,7 +267,14 @@ func (n *Node) replacedBytes(first snapshot.Chunk) uint64 {
 
 // canInstall reports whether the disk, with its reserve, has room for two copies of the snapshot
 // files and one more chunk. The installation writes one copy, and a compaction the other.
-func (n *Node) canInstall(chunk snapshot.Chunk) bool {
+//
+// The snapshot, of which the given bytes are received, must also leave the room that the engines
+// need. A nearly empty one is exempt: it takes next to nothing, and frees the most.
+func (n *Node) canInstall(chunk snapshot.Chunk, received uint64) bool {
 	_, free := n.cfg.system.diskSpace(n.cfg.DataDir)
-	return free > 2*(n.snapshotBytes()+uint64(len(chunk)))
+	needed := 2 * (n.snapshotBytes() + uint64(len(chunk)))
+	if received > snapshotSlackBytes {
+		needed = max(needed, n.neededBytes()+2*uint64(len(chunk)))
+	}
+	return free > needed
 }

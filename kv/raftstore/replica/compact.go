@@ -74,6 +74,14 @@ func (r *Replica) CompactionPending() bool { return r.compact.target < r.compact
 func (r *Replica) ForceCompaction() {
 	r.RequestCompaction()
 	r.compact.abandoned = (r.compact.target + r.applied.Index + 1) / 2
+
+	// A snapshot in flight would be useless on arrival, and under load so would the next one. A
+	// store sends only a few at a time, and MaxLagBytes still bounds their logs.
+	for _, p := range r.leaderStatus().Progress {
+		if p.Snapshot > 0 {
+			r.compact.abandoned = min(r.compact.abandoned, p.Snapshot)
+		}
+	}
 }
 
 // CompactableBytes returns the estimated size of the log after target, or 0 if this peer doesn't

@@ -13,6 +13,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -133,4 +134,24 @@ func TestStoreLimitHoldsWhileAFollowerGetsNoEntries(t *testing.T) {
 			assert.Equal(t, leader.Pairs(), c.Store(3).Pairs())
 		})
 	}
+}
+
+func TestStoreLimitKeepsTheEntriesAfterASnapshotInFlight(t *testing.T) {
+	c, leader := limitedCluster(t)
+	exceedLimit := func() {
+		for range 20 {
+			writeKiB(leader, 1, storeLogKiB/8)
+			c.Tick(1)
+		}
+	}
+	c.Isolate(c.Store(3))
+	exceedLimit()
+
+	leader.HoldJobs = simstore.Is[store.Stream]
+	c.Heal()
+	c.Tick(10)
+	require.Len(t, leader.Jobs, 1, "the snapshot is in flight")
+	first := leader.LogState(1).Last.Index
+	exceedLimit()
+	assert.LessOrEqual(t, leader.LogState(1).Truncated.Index, first)
 }
