@@ -115,15 +115,17 @@ func (r *raft) heardFromLeader() bool { return r.role == StateLeader || r.now < 
 func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.heardFromLeader() }
 
 // handleVote grants or rejects a MsgVote of r.term, or a MsgPreVote of r.term or later. The request
-// can be a duplicate. The response leaves after the disk write.
+// can be a duplicate. The response leaves after the disk write. A node answers in the same way if
+// it or the sender is no voter, because its configuration can be out of date.
 //
 // A vote is granted unless that could give the term two leaders (§5.2), or a leader that lacks a
 // committed entry (§5.4.1). A node that knows the term's leader may also refuse its first vote.
 // Only a granted vote restarts the election timer.
 //
-// A pre-vote changes no state. It is granted if m.Term is still to come, the sender's log would get
-// the vote, and no leader is alive. A grant carries m.Term. A rejection carries the later of the
-// two nodes' present terms.
+// A pre-vote changes no state. It is granted if m.Term is still to come, the sender's log is good
+// enough for a vote, and this node knows of no leader that is alive, even with
+// Config.DisableCheckQuorum. A grant carries m.Term. A rejection carries the later of the two
+// nodes' present terms.
 //
 // See [raft.heardFromLeader] and [raft.sendDeferred].
 func (r *raft) handleVote(m *Message) {

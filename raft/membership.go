@@ -115,7 +115,8 @@ func (c *membership) members() []uint64 {
 
 // apply returns the configuration that results from cc, with the invariants of [membership]. c
 // doesn't change. The elements of cc.Changes take effect in order, and only their net effect
-// counts. [ConfChange] and [ConfChangeTransition] say when a joint configuration begins and ends.
+// counts. It is no error to give a node the role that it has, or to remove a node that is no
+// member. [ConfChange] and [ConfChangeTransition] say when a joint configuration begins and ends.
 //
 // The error is ErrBadConfChange in these cases:
 //   - c has no voters, or the result would be invalid.
@@ -252,9 +253,10 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 	return nil
 }
 
-// switchToConfig puts newConfig into effect, in any role. Whatever the responses so far decide
-// under the new quorum happens now, because no further message may arrive. Nothing goes on that
-// relies on the old quorum, or on a node that has lost its vote.
+// switchToConfig puts newConfig into effect, in any role. The responses that have already arrived
+// can be enough for the new quorum. The node acts on them now, because perhaps no further message
+// arrives. It gives up everything that relies on the old quorum, or on a node that has lost its
+// vote. The quorum counts as new even if the voters are the same.
 //
 // A leader has a progress for exactly the members, and seeks a successor if it is no voter. A
 // candidate that may no longer campaign becomes a follower without a leader.
@@ -316,7 +318,8 @@ func (r *raft) leaderAfterSwitch() {
 
 // maybeLeaveJoint runs on every node whenever entries have been applied. A leader appends the
 // change that ends an automatic joint configuration, as soon as a change is allowed, and only once.
-// The limits for proposals don't apply, because a busy cluster must not stay joint.
+// That change is the zero ConfChange. Neither the limits for proposals nor a leadership transfer
+// delay it, because a busy cluster must not stay joint.
 //
 // See [ConfChange] and [raft.appendEntry].
 func (r *raft) maybeLeaveJoint() {

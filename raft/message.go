@@ -32,7 +32,8 @@ type MessageType uint8
 //	MsgReadIndexResp   Index Context            answer with that index (dissertation §6.4)
 //
 // The four messages of an election also say what their sender knows to be committed: Commit is the
-// index of that entry, and Hint is its term.
+// index of that entry, and Hint is its term. These two fields are filled in when the message enters
+// the outbox.
 const (
 	MsgProp MessageType = iota + 1
 	MsgApp

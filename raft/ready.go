@@ -25,12 +25,13 @@ type Ready struct {
 	// must be atomic: after a crash the old state exists, or the new one.
 	Snapshot *Snapshot
 
-	// MustSync means that the write must be synced. It is false if only HardState.Commit has
-	// changed.
+	// MustSync means that the write must be synced. It is false if there is nothing to write, or if
+	// only HardState.Commit has changed.
 	MustSync bool
 
 	// CommittedEntries must be applied in order, after Snapshot and Entries are written. For an
 	// entry of type EntryConfChange call ApplyConfChange. Config.MaxApplyBytes limits their size.
+	// There are none while a received snapshot is not yet durable.
 	CommittedEntries []Entry
 
 	// ReadStates are the responses to ReadIndex.
@@ -94,10 +95,12 @@ func (r *raft) outputDue() bool {
 }
 
 // Ready returns the work that is new since the last Ready; the type [Ready] says what to do with
-// it. No work is returned twice, and the node never changes what it has returned.
+// it. No work is returned twice, and the node never changes what it has returned. If there is no
+// work, the result has only its Number, and needs an Advance like any other.
 //
-// If Storage fails, Ready returns the wrapped error, and the next call returns all the work. Ready
-// panics with ErrReadyTwice if the caller has not called Advance for the previous Ready.
+// If Storage fails, Ready returns the zero Ready and the wrapped error. That call uses up no Number
+// and needs no Advance, and the next call returns all the work. Ready panics with ErrReadyTwice if
+// the caller has not called Advance for the previous Ready.
 func (rn *RawNode) Ready() (Ready, error) {
 	if rn.outstanding {
 		panic(ErrReadyTwice)

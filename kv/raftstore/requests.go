@@ -97,9 +97,9 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 // [regionSnapshot] with the view's region and term. It has every write that was acknowledged before
 // the call, and all data of the region.
 //
-// The loop runs concurrently, and can split the region or install a snapshot at any moment. If
-// byLease can't be sure of its result, or the engine fails, it returns false and leaves nothing
-// open.
+// The loop runs concurrently, and can split the region or install a snapshot at any moment. byLease
+// returns false and leaves nothing open if it can't be sure of its result, if the engine fails, or
+// if rc doesn't fit this store's cluster, peer, epoch or term. The caller then asks the loop.
 //
 // See [replica.View], s.views, s.opts.Data, [contextOf] and [RaftStore.now].
 func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {

@@ -11,7 +11,8 @@ import (
 )
 
 // tolerance is the relative difference between two stores, in load or in leaders, that is left
-// alone. Without it, replicas would follow each small change of their sizes.
+// alone. Without it, replicas would follow each small change of their sizes. The difference that
+// counts is the one after the move or transfer, relative to the receiving store.
 const tolerance = 0.02
 
 // check returns the operator that the region r needs most, or nil. Operators never undo each other:

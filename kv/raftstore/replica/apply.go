@@ -113,8 +113,9 @@ func (a *applier) applyAdmin(c command.Command, e *raft.Entry) (result, err erro
 // applyWrite adds all operations of the committed write c to one batch, or none of them. It returns
 // the answer for the client.
 //
-// The region can have changed since c was proposed. If its range has changed, the answer is an
-// EpochNotMatchError with a.region. Otherwise the write succeeds unless [checkBatch] refuses it.
+// The region can have changed since c was proposed. Unless c.Epoch proves that c was proposed for
+// the present range, the answer is an EpochNotMatchError with a.region. That holds for a later
+// epoch as for an earlier one. Otherwise the write succeeds unless [checkBatch] refuses it.
 //
 // See [writeApplier.batchFor].
 func (a *writeApplier) applyWrite(c *command.Write) error {

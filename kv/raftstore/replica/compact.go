@@ -96,8 +96,8 @@ func (r *Replica) CompactableBytes() uint64 {
 // applyCompactLog applies cmd, which is in the entry at entryIndex. It deletes nothing, and only
 // raises r.compact.target. r.compact.bytes shrinks as if all entries had the same size.
 //
-// A command changes nothing if it is out of date, or doesn't name an earlier entry of this log.
-// Only a failed read of the log (RawNode.TermOf) is an error.
+// A command changes nothing if it is out of date, or if its Index and Term don't name an entry that
+// this log has before entryIndex. Only a failed read of the log (RawNode.TermOf) is an error.
 func (r *Replica) applyCompactLog(cmd *command.CompactLog, entryIndex uint64) error {
 	c := &r.compact
 	if cmd.Index <= c.target || cmd.Index >= entryIndex {
@@ -121,9 +121,11 @@ func (r *Replica) applyCompactLog(cmd *command.CompactLog, entryIndex uint64) er
 // tickCompaction runs at each tick. A leader whose log is too long proposes a command.CompactLog
 // for the entry that [Replica.compactionIndex] chooses, if there is one.
 //
-// A leader has at most one such proposal that is not applied yet. If a proposal fails, or is lost
-// with its term, a later tick tries again. See [compaction] for the state that each tick of a
-// leader keeps up to date, and [compaction.enterTerm] and [Replica.logTooLong].
+// A leader has at most one such proposal that is not applied yet. A later tick tries again if the
+// log can't be read, if raft refuses the proposal, or if a change of leader loses it. Each tick of
+// a leader keeps the fields of [compaction] up to date, even while the log is short.
+//
+// See [compaction.enterTerm] and [Replica.logTooLong].
 func (r *Replica) tickCompaction() {
 	c := &r.compact
 	if !r.node.IsLeader() {

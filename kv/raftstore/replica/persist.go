@@ -9,7 +9,8 @@ import (
 )
 
 // persist adds the log writes and the messages of rd to w, which can already hold the work of other
-// peers. No promise leaves before it is durable, and rd causes no sync that it doesn't need.
+// peers. Each change of the hard state is written, even a commit index alone. No vote or
+// acknowledgement leaves before it is durable, and rd causes no sync that it doesn't need.
 //
 // A large w.Log is written in parts, so each prefix must be a state from which raft can restart.
 // The region may have no log yet. [Replica.acceptSnapshot] must also learn that rd has no snapshot;

@@ -13,8 +13,8 @@ import (
 func (s *Store) NextTick() time.Duration { return s.nextTick }
 
 // tick gives the peers in s.awake the ticks that are due at the time now, and queues them for a
-// turn. A tick is due at s.nextTick, and then every TickInterval. A late call must neither shift
-// that schedule nor lengthen a lease.
+// turn. A tick is due at s.nextTick, and then every TickInterval. Afterwards s.nextTick is later
+// than now. A late call must neither shift that schedule nor lengthen a lease.
 //
 // After a long pause the peers get only the newest [maxTicks] ticks. A store that has ended gives
 // none.
