@@ -38,8 +38,9 @@ func (r *raft) forwardProposal(t EntryType, data []byte) error {
 // ackAppend answers the append m with a MsgAppResp: the logs are equal up to matchIndex. The
 // response repeats m.Context, and leaves after the disk write ([raft.sendDeferred]).
 //
-// Consecutive acknowledgements in the outbox share one message wherever that tells the leader of
-// their term no less, and nothing false. Appends can arrive out of order.
+// Consecutive acknowledgements in the outbox share one message, unless the leader of their term
+// would then learn less than from separate messages, or learn something false. Appends can arrive
+// out of order.
 func (r *raft) ackAppend(m *Message, matchIndex uint64) {
 	if out := r.outbox.deferred; len(out) > 0 {
 		last := &out[len(out)-1]

@@ -53,11 +53,12 @@ func (r *raft) promotable() bool {
 func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.log.committed }
 
 // campaign begins a new election, in which the responses to earlier ones don't count. The node must
-// be allowed to campaign. force means that the leader has asked it to take over.
+// be allowed to campaign. force means that the leader has asked this node to take over.
 //
 // The election begins with a pre-vote (dissertation §9.6), unless force or Config.DisablePreVote is
-// set. Afterwards the node knows no leader, has a new election timeout, and has asked each other
-// voter; [MessageType] lists the fields. A node that needs no other vote is the leader already.
+// set. Afterwards the node knows no leader, has a new election timeout, and has sent a request to
+// every other voter; [MessageType] lists the request's fields. A node that needs no other vote is
+// the leader already.
 //
 // See [raft.enterTerm], [raft.sendDeferred], [membership.members] and [membership.isVoter].
 func (r *raft) campaign(force bool) {
@@ -119,13 +120,13 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 // it or the sender is no voter, because its configuration can be out of date.
 //
 // A vote is granted unless that could give the term two leaders (§5.2), or a leader that lacks a
-// committed entry (§5.4.1). A node that knows the term's leader may also refuse its first vote.
-// Only a granted vote restarts the election timer.
+// committed entry (§5.4.1). A node that has not voted yet may also reject the request if it knows
+// the term's leader. Only a granted vote restarts the election timer.
 //
-// A pre-vote changes no state. It is granted if m.Term is still to come, the sender's log is good
-// enough for a vote, and this node knows of no leader that is alive, even with
-// Config.DisableCheckQuorum. A grant carries m.Term. A rejection carries the later of the two
-// nodes' present terms.
+// A pre-vote changes no state. It is granted if this node has not reached m.Term yet, the sender's
+// log is good enough for a vote, and this node knows of no leader that is alive, even with
+// Config.DisableCheckQuorum. A grant carries m.Term. A rejection carries this node's term, or the
+// term that the sender is in now if that is later.
 //
 // See [raft.heardFromLeader] and [raft.sendDeferred].
 func (r *raft) handleVote(m *Message) {
@@ -232,8 +233,9 @@ func (r *raft) loseElection() {
 // processed.
 //
 // If m proves that its term has begun, the node becomes a follower in that term (§5.1), and knows
-// the leader if m reveals it. The exception is leader stickiness (§6): a MsgVote that it forbids
-// changes nothing, and is the only message that is not processed.
+// the leader if m shows which node leads. The exception is a MsgVote that the node must ignore
+// because of leader stickiness (§6). Such a message changes nothing. Every other message is
+// processed.
 //
 // See [raft.becomeFollower], [raft.sticksToLeader], [MessageType.fromLeader] and Message.Force.
 func (r *raft) enterLaterTerm(m *Message) bool {

@@ -121,7 +121,7 @@ func (c *membership) members() []uint64 {
 // The error is ErrBadConfChange in these cases:
 //   - c has no voters, or the result would be invalid.
 //   - c is joint and cc doesn't leave it, or cc leaves a configuration that is not joint.
-//   - A change has no node, or an unknown type.
+//   - An element of cc.Changes has the NodeID None, or an unknown Type.
 //
 // See [insertSorted], [remove] and [membership.check].
 func (c *membership) apply(cc ConfChange) (membership, error) {
@@ -258,8 +258,9 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 // arrives. It gives up everything that relies on the old quorum, or on a node that has lost its
 // vote. The quorum counts as new even if the voters are the same.
 //
-// A leader has a progress for exactly the members, and seeks a successor if it is no voter. A
-// candidate that may no longer campaign becomes a follower without a leader.
+// A leader has a progress for exactly the members, and looks for a successor if the leader itself
+// is no longer a voter. A candidate that may no longer campaign becomes a follower without a
+// leader.
 //
 // See [raft.noteRemoval], [raft.progressOf], [raft.promotable], [raft.confirmReads],
 // [raft.abortTransfer], [raft.maybeTransferAfterRemoval] and [readRounds.dropLease].
@@ -289,8 +290,8 @@ func (r *raft) noteRemoval(next *membership) {
 	}
 }
 
-// progressOf returns the leader's progress list for these members, in their order. The leader keeps
-// all that it knows about a member in r.leader.progress. Other members begin with
+// progressOf returns the leader's progress list for these members, in their order. A member that is
+// in r.leader.progress already keeps its progress unchanged. Other members begin with
 // [raft.newProgress].
 func (r *raft) progressOf(members []uint64) []progress {
 	list := make([]progress, 0, len(members))

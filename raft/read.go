@@ -144,11 +144,12 @@ func (r *raft) confirmReads() {
 	q.waiting = append(q.waiting[:0], q.waiting[n:]...)
 }
 
-// answerRead answers a request that this leader has confirmed: its own with a ReadState, and a
-// forwarded one with a MsgReadIndexResp that has req.id as Context.
+// answerRead answers a request that this leader has confirmed. A request of this node gets a
+// ReadState. A request that a follower has forwarded gets a MsgReadIndexResp that has req.id as
+// Context.
 //
-// The follower must not have to wait for a heartbeat to apply req.index, and no other node gets a
-// message for that. The follower can have left the configuration.
+// The follower must not have to wait for a heartbeat to apply req.index. No other node gets a
+// message because of this request. The follower can have left the configuration.
 //
 // See [progress].
 func (r *raft) answerRead(req readRequest) {

@@ -237,9 +237,10 @@ func (u *unstable) takeSnapshot() *Snapshot {
 	return u.snapshot
 }
 
-// Advance tells the node that the last Ready is written and applied, and allows the next one. Input
-// that has arrived since that Ready is not covered. With Config.AsyncStorage, Advance only allows
-// the next Ready: the caller reports its progress with Persisted and Applied.
+// Advance tells the node that the last Ready is written and applied, and allows the next one.
+// Entries and snapshots that have arrived since that Ready don't count as written or applied. With
+// Config.AsyncStorage, Advance only allows the next Ready: the caller reports its progress with
+// Persisted and Applied.
 //
 // Advance panics with ErrAdvanceWithoutReady if there was no Ready since the last Advance.
 func (rn *RawNode) Advance() {
@@ -282,14 +283,15 @@ func (rn *RawNode) Applied(index uint64) {
 
 // persistedTo records that the writes of all Readies up to number are durable. The report can be
 // old or repeated. Afterwards the term, the entries and the snapshot of these writes count as
-// durable, and nothing that the node has got since. A durable snapshot is no longer pending, and
-// counts as applied. A leader counts its own durable entries for the quorum.
+// durable. What the node has received after these Readies doesn't count. A durable snapshot is no
+// longer pending, and counts as applied. A leader counts its own durable entries for the quorum.
 //
-// r.log.writes keeps the other writes. A truncation or a newer snapshot has corrected that list
-// already.
+// Only the later writes stay in r.log.writes. That list is already correct if the log was truncated
+// or a newer snapshot has arrived.
 //
-// See [unstable.stableTo], [raft.appliedTo] and [raft.persisted]. For the other half of the cycle,
-// see [raft.outputDue], [raft.buildOutput], [raftLog.applyLimit] and [raft.releaseUncommitted].
+// See [unstable.stableTo], [raft.appliedTo] and [raft.persisted]. The writes come from Ready, whose
+// helpers are [raft.outputDue], [raft.buildOutput], [raftLog.applyLimit] and
+// [raft.releaseUncommitted].
 func (r *raft) persistedTo(number uint64) {
 	writes := r.log.writes
 	n := 0

@@ -120,7 +120,7 @@ func (p *progress) sent(entries []Entry) {
 //
 // If the follower accepts m, its log equals the leader's log up to the end of m. It never loses an
 // entry that agrees with the leader. It acknowledges and commits as much as m proves. If m begins
-// below the commit index, it is enough to acknowledge that index.
+// below the commit index, it is enough to acknowledge the commit index.
 //
 // A rejection repeats m.Index and m.Context. Its Hint and LogTerm name the follower's last entry at
 // which the two logs can still be equal, given that terms never fall along a log (end of §5.3). A
@@ -239,9 +239,9 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 // An acknowledgement proves that the logs are equal up to m.Index. That can commit entries, make
 // room in the window, and end a probe or a pending snapshot ([ProgressState]).
 //
-// A rejection that is out of date changes nothing. If the append was still in flight, a new probe
-// is due, after the leader's last entry at which the two logs can still be equal. A compacted entry
-// can be equal.
+// A rejection that is out of date changes nothing. If the rejected append was still in flight, a
+// new probe is due. The probe begins after the leader's last entry at which the two logs can still
+// be equal. They can be equal at a compacted entry, too.
 //
 // A Storage error is returned.
 //
@@ -301,8 +301,8 @@ func (p *progress) rejected(prev, hint uint64) {
 	p.next = max(p.match+1, min(prev, hint+1))
 }
 
-// broadcastHeartbeat sends a MsgHeartbeat to each other member ([raft.send]). The node must be the
-// leader. Context is r.leader.reads.round. Commit is the highest index that this member can commit
+// broadcastHeartbeat sends a MsgHeartbeat to every other member ([raft.send]). The node must be the
+// leader. Context is r.leader.reads.round. Commit is the highest index that the receiver can commit
 // without checking its log.
 func (r *raft) broadcastHeartbeat() {
 	for i := range r.leader.progress {

@@ -8,11 +8,11 @@ import "fmt"
 // hard is the stored hard state. The application has the entries up to applied, and all compacted
 // entries; it gets none of them again.
 //
-// hard.Commit can be out of date, because it isn't always synced. The result counts every entry as
-// committed that is known to be. Any entry can be a configuration change.
+// hard.Commit can be out of date, because it isn't always synced. The result's commit index covers
+// every entry that is known to be committed. Any stored entry can be a configuration change.
 //
-// For indexes that no crash can explain, the error is ErrBadConfig. A Storage error is wrapped, and
-// says which read failed.
+// The error is ErrBadConfig if hard.Commit, applied and the log contradict each other in a way that
+// no crash can explain. A Storage error is wrapped, and says which read failed.
 func newRaftLog(storage Storage, hard HardState, applied uint64) (raftLog, error) {
 	first, err := storage.FirstIndex()
 	if err != nil {

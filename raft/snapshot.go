@@ -10,9 +10,9 @@ import (
 // sendSnapshot sends the snapshot of Storage to the follower p, whose next entry is compacted. The
 // node must be the leader. Afterwards p waits for that snapshot ([ProgressState]).
 //
-// A snapshot is expensive, so Storage isn't even asked for one if p is not active. Then, and after
-// ErrSnapshotTemporarilyUnavailable, p is in probe, and nothing is due until it answers a
-// heartbeat.
+// A snapshot is expensive, so Storage isn't even asked for one if p is not active. In that case,
+// and after ErrSnapshotTemporarilyUnavailable, the result is nil and p is in ProgressProbe. No
+// append is due until the follower answers a heartbeat.
 //
 // Any other Storage error is returned, and changes nothing. A snapshot that doesn't cover the
 // follower's next entry is an error too.
@@ -61,9 +61,10 @@ func (m *Message) checkSnapshot() error {
 // state, and never loses an entry that it may have acknowledged to this leader. It acknowledges its
 // commit index with a MsgAppResp, after its disk write.
 //
-// The snapshot replaces the log only if the log can't lead to the same state. It is then pending
-// for the next Ready, with the invariants of [raftLog] and [unstable], and shares only Data with m.
-// Nothing of the old log is returned or counts as durable any more. The node has the snapshot's
+// The snapshot replaces the log only if the follower can't reach the snapshot's state by applying
+// its own entries. The snapshot is then pending for the next Ready, and shares no memory with m
+// except Data. The invariants of [raftLog] and [unstable] hold. No later Ready has entries of the
+// old log, and unfinished writes of that log make nothing durable. The node has the snapshot's
 // configuration, even if it is no member.
 //
 // A Storage error is returned, and no response leaves.
@@ -102,7 +103,8 @@ func (l *raftLog) restore(s *Snapshot) {
 }
 
 // reportSnapshot handles the transport's report about a snapshot for the node id. The report can be
-// late: it counts only if this node leads and still waits for a snapshot to that member.
+// late: it counts only if this node leads and still waits for the outcome of a snapshot that it has
+// sent to that member.
 //
 // The leader then probes, once the member has answered a heartbeat. A snapshot that has arrived is
 // not repeated, although it may not be installed yet. A snapshot that has failed is repeated.

@@ -7,13 +7,14 @@ import "fmt"
 // timeout, the leader aborts the transfer.
 
 // transferLeader handles a request to move the leadership to target. A node that doesn't lead
-// forwards it in a MsgTransferLeader. It returns ErrNoLeader if it knows no leader, or
-// Config.DisableForwarding is set.
+// forwards the request in a MsgTransferLeader. Such a node returns ErrNoLeader if it knows no
+// leader, or Config.DisableForwarding is set.
 //
-// The leader returns ErrBadTransfer if target is no voter, and changes nothing. Otherwise the last
-// request counts, and the leader as target means no transfer. Each transfer has its own timeout,
-// which a repeated request can't extend. The transfer proceeds without waiting for a tick, even if
-// earlier appends to target were lost. Only a lost probe may delay it until the next heartbeat.
+// The leader returns ErrBadTransfer if target is no voter, and changes nothing. Otherwise the
+// newest request decides the target. If target is the leader itself, no transfer is in progress
+// afterwards. Each transfer has its own timeout, which a repeated request can't extend. The
+// transfer proceeds without waiting for a tick, even if earlier appends to target were lost. Only a
+// lost probe may delay it until the next heartbeat.
 //
 // See [raft.abortTransfer], [raft.maybeSendTimeoutNow] and [progress].
 func (r *raft) transferLeader(target uint64) error {
@@ -52,8 +53,9 @@ func (r *raft) transferring() bool {
 	return r.leader.transferee != None || !r.members.isVoter(r.id)
 }
 
-// maybeSendTimeoutNow sends p a MsgTimeoutNow if p is the transferee, and no voter can refuse it
-// because of its log. The node must be the leader. It runs whenever p.match has risen.
+// maybeSendTimeoutNow sends p a MsgTimeoutNow if p is the transferee, and p's log is good enough
+// for the vote of every voter. The node must be the leader. The function runs whenever p.match has
+// risen.
 //
 // The message can arrive at any later time, and lease reads must stay safe all the same.
 //
@@ -113,8 +115,8 @@ func (r *raft) handleTimeoutNow(m *Message) {
 
 // maybeCampaignForTransfer begins a campaign if the leader of the present term has asked for one
 // (r.timeoutNowTerm), and this node is a follower with a vote that may campaign now. Leader
-// stickiness must not stop that campaign. It also runs on every node whenever entries have been
-// applied.
+// stickiness must not stop that campaign. The function also runs on every node whenever entries
+// have been applied.
 //
 // See [raft.promotable] and [raft.campaign].
 func (r *raft) maybeCampaignForTransfer() {

@@ -37,9 +37,9 @@ func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*eng
 	return batch, nil
 }
 
-// commitKey adds to batch what [Commit] does to userKey, whose arguments are valid. The request may
-// arrive twice, or after a rollback. The new record is the result of [committed], as [extendCommit]
-// completes it.
+// commitKey adds to batch what [Commit] does to userKey. Commit has checked the arguments. The
+// request may arrive twice, or after a rollback. The new record is the result of [committed], as
+// [extendCommit] completes it.
 //
 // Errors: [TxnLockNotFoundError], [CommitTSExpiredError]; errors from extendCommit and from reader.
 func commitKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS, commitTS uint64) error {

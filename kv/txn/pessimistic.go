@@ -92,12 +92,14 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 
 // lockKey does what [LockKeys] does to userKey, without the options Force, OnlyIfExists and
 // NotExists. After a success the transaction has a pessimistic lock on the key, with the fields of
-// req. An own lock is renewed only by a greater ForUpdateTS, and keeps what heartbeats and readers
-// have raised.
+// req. If the transaction has such a lock already, only a request with a greater ForUpdateTS
+// replaces it. The new lock keeps the values that heartbeats and readers have raised in the old
+// one.
 //
-// If the key has a lock, that lock alone decides about the error. Otherwise the transaction's own
-// rollback takes precedence. Its own commit is a [LockRequest.conflict], and so is a record of any
-// kind that the read would miss. Errors from reader are returned.
+// If the key has a lock, that lock alone decides about the error. Otherwise the error for the
+// transaction's own rollback comes before any other. The error is a [LockRequest.conflict] if the
+// transaction is committed on the key, or if the key has a record of any kind that is too new for
+// the request's read. Errors from reader are returned.
 func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, userKey []byte) (LockedKey, error) {
 	key := mvcc.NewKey(userKey)
 	held, err := reader.Lock(key)

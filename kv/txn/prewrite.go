@@ -80,9 +80,9 @@ type Prewritten struct {
 // transaction are prewritten, only a rollback can prevent its commit.
 //
 // The request may arrive twice, or after the transaction has ended. A key that has the
-// transaction's own lock is not refused. If the transaction is committed on any key, Prewrite
-// succeeds and writes nothing, whatever the other keys show. It may do so even if the read of
-// another key fails.
+// transaction's own lock is refused for none of the reasons below. If the transaction is committed
+// on any key, Prewrite succeeds and writes nothing, whatever the other keys show. In that case it
+// may succeed even if the read of another key fails.
 //
 // A key is refused for these reasons, in their order of precedence:
 //   - [WriteConflictError] with SelfRolledBack.
@@ -91,8 +91,9 @@ type Prewritten struct {
 //     record of any kind above req.StartTS conflicts.
 //   - [AlreadyExistError]: see [Op].
 //
-// Locked keys are no error: Prewritten.Locked lists them. Any other refusal fails the request, with
-// the error of the first such key. For a pessimistic transaction, see [Check].
+// Keys that other transactions have locked cause no error: Prewritten.Locked lists them. Any other
+// refusal fails the request, with the error of the first such key. For a pessimistic transaction,
+// see [Check].
 //
 // Invalid requests and errors from the snapshot fail it, too. An error leaves no result and no
 // batch.

@@ -90,10 +90,12 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 // contradict the result. [Status], [Action] and [StatusRequest] define the results; a transaction
 // that had ended before gets NoAction.
 //
-// A reader gets MinCommitTSPushed whenever the live lock's MinCommitTS is above the read
-// afterwards, even if it was before. A writer never does. MinCommitTS changes only if the reader
-// needs that, and never from 0. It may rise as far as req.CurrentTS, and further only if the reader
-// needs that too. Status.Lock includes the change.
+// If the lock is alive, a reader gets MinCommitTSPushed whenever the lock's MinCommitTS ends up
+// above the read's timestamp, even if it didn't have to change. A writer never gets that action.
+//
+// MinCommitTS rises only if the lock would otherwise block the reader, and a MinCommitTS of 0 never
+// rises. Any new value up to req.CurrentTS that unblocks the reader is right. If there is no such
+// value, the lowest one that unblocks the reader is right. Status.Lock has the new value.
 //
 // Errors: [TxnNotFoundError]; errors from reader. See [expired] and [rollbackKey].
 func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {

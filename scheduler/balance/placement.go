@@ -16,19 +16,21 @@ import (
 const tolerance = 0.02
 
 // check returns the operator that the region r needs most, or nil. Operators never undo each other:
-// a cluster that doesn't change comes to rest. There is none unless r's leader has reported (r.Term
-// is not 0) and its store responds.
+// a cluster that doesn't change comes to rest. The result is nil unless r's leader has reported
+// (r.Term is not 0) and its store responds.
 //
-// The needs, from the most urgent one; a need that can't be met now holds back the later ones:
+// A region has the following needs, the most urgent one first. If a need can't be met now, the
+// later needs get no operator either.
 //   - No learner remains. It becomes a voter, unless its store is lost.
 //   - r has neither more than all.replicas replicas, nor too few ([stores.lacksReplica]).
 //   - No possible move of one replica improves the placement.
 //   - No transfer of the leadership evens out the stores' numbers of leaders, beyond [tolerance].
 //
 // A placement is judged by its replicas on lost stores, then by their closeness ([shared]), and
-// last by the stores' loads ([staysFuller]). Each addition, removal and move is the best one in
-// this order; for a move, the difference of the two loads counts. Load alone moves nothing off a
-// store that doesn't respond. New replicas go only to all.accepting, within all.addLimit.
+// last by the stores' loads ([staysFuller]). Each addition, removal and move is the best one by
+// these criteria, in this order. For a move, the last criterion is the difference between the loads
+// of its two stores. Load alone is no reason to move a replica off a store that doesn't respond.
+// New replicas go only to all.accepting, within all.addLimit.
 //
 // settled is false after an administrator has changed r. Then check only deals with a learner, adds
 // a missing replica, or moves one off a lost store.
@@ -96,8 +98,8 @@ func (all *stores) lacksReplica(peers []*store) bool {
 //
 // No step gives a vote to a replica without data, or reduces the voters earlier than necessary. The
 // leadership moves only if it must, and then to the store with the fewest leaders that can take
-// over; target counts, too. A follower can take over if its store responds and is not lost, and r
-// reports it neither as Pending nor as Down. If no store can, the result is nil.
+// over. target is among the stores that can. A follower can take over if its store responds and is
+// not lost, and r reports it neither as Pending nor as Down. If no store can, the result is nil.
 func (all *stores) operator(r *cluster.RegionInfo, reason string, source, target *store) *Operator {
 	o := &Operator{RegionID: r.Region.ID, Reason: reason}
 	if target != nil {

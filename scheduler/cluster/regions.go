@@ -23,8 +23,8 @@ func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads
 
 // update applies a heartbeat to all three indexes, and returns what has changed. Heartbeats arrive
 // in any order, but the view never goes back to an older state of a region or a key. An accepted
-// heartbeat replaces the region's record and all regions that it overlaps. A region that is new to
-// the view counts as a change of Meta and Leader. Removed is in key order.
+// heartbeat replaces the region's record and all regions that it overlaps. For a region that is new
+// to the view, the result has both Meta and Leader set. The result's Removed is in key order.
 //
 // An error changes nothing. In their order of precedence, the errors are:
 //   - ErrStale if info is older than the record of its region.

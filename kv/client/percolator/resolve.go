@@ -17,12 +17,13 @@ import (
 // read belongs to the blocked read, and is empty for a write. attempt counts the caller's attempts
 // from 0. Without locks, resolve makes no call.
 //
-// Each group of [byTransaction] is checked once, in order ([endDead]), and one new timestamp is the
-// present for all groups. Afterwards no ended transaction has one of these locks, and read.Resolved
-// includes each transaction that the read may pass.
+// Each group of [byTransaction] is checked once, in order ([endDead]), and all these checks use the
+// same new timestamp as the present time. Afterwards no ended transaction has one of these locks,
+// and read.Resolved includes each transaction that is alive and whose locks the read may ignore.
 //
-// If a lock still blocks the request, resolve ends with one Cluster.Wait. If that fails, the error
-// also wraps such a lock. Errors of the cluster are returned.
+// If a lock still blocks the request, resolve ends with one Cluster.Wait. If the wait fails, the
+// error wraps both the wait's error and an element of locks that still blocks the request. Errors
+// of the cluster are returned.
 func resolve(ctx context.Context, cluster Cluster, attempt int, read *txn.Read, locks []*txn.KeyIsLockedError) error {
 	if len(locks) == 0 {
 		return nil
@@ -115,8 +116,8 @@ func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError
 // commit, it is alive, and keeps its locks.
 //
 // callerTS is the timestamp of the blocked read, or 0 for a write. now is a recent timestamp.
-// Errors of the cluster are returned, but a [txn.TxnNotFoundError] is an answer: the status is then
-// empty.
+// Errors of the cluster are returned, except for a [txn.TxnNotFoundError]. That error says
+// something about the transaction, and endDead then returns an empty status and no error.
 //
 // See [statusOf], [endOther] and [txn.Status].
 func endDead(

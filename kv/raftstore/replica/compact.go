@@ -165,8 +165,9 @@ func (r *Replica) logTooLong() bool {
 }
 
 // compactionIndex returns the highest applied index up to which this leader can compact without
-// deleting an entry that a member will need. Members that lag too far don't count. A member of
-// which the leader knows nothing is taken to have the log up to r.compact.floor.
+// deleting an entry that a member will need. Members that lag too far don't count. If the leader
+// knows nothing about a member's log, it assumes that the member has the entries up to
+// r.compact.floor.
 //
 // The result is 0 if the compaction isn't worth an entry: it would free less than one eighth of the
 // entries between r.compact.target and the end of the log.
@@ -221,9 +222,10 @@ func (r *Replica) DataSynced(applied uint64) {
 	r.compact.durable = max(r.compact.durable, applied)
 }
 
-// truncateLog runs in each turn. It compacts the log in w.Log as far as the leader has allowed and
-// no crash can need the entries (R6 in doc.go), and updates r.compact. It causes no sync, and no
-// write if there is nothing new to delete.
+// truncateLog runs in each turn. It adds a compaction to w.Log, and updates r.compact. The
+// compaction deletes every entry that the leader has allowed to go, unless a restart after a crash
+// could need that entry (R6 in doc.go). truncateLog causes no sync, and no write if there is
+// nothing new to delete.
 //
 // An error of the log (RawNode.TermOf) is returned.
 func (r *Replica) truncateLog(w *Work) error {

@@ -52,7 +52,8 @@ func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 }
 
 // servesFollowerReads reports whether this peer, which doesn't lead, may still answer its pending
-// reads: it has a leader, and that leader learns of them. Otherwise the next turn fails them.
+// reads. It may if it knows a leader, and that leader is sure to learn of these reads. Otherwise
+// the next turn fails the reads.
 //
 // See [followerReads].
 func (r *Replica) servesFollowerReads() bool {
@@ -71,8 +72,8 @@ func (r *Replica) failFollowerReads(w *Work) {
 }
 
 // followersMayShow reports whether a follower read of this term could see an entry after
-// appliedIndex, which is what readers on this leader see. While it could, they get no lease: a
-// client could read a new value on a follower, and then an older one here.
+// appliedIndex, the last index that readers on this leader see. While the result is true, these
+// readers get no lease: a client could read a new value on a follower, and then an older one here.
 //
 // See [followerReads].
 func (r *Replica) followersMayShow(appliedIndex uint64) bool {

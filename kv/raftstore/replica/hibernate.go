@@ -130,18 +130,20 @@ func (r *Replica) addIncarnation(messages []Message) {
 	}
 }
 
-// CanFollow reports whether this follower can hibernate after m. m must be the last append of its
-// present leader and term, which Message.Incarnation marks. The follower must need nothing more
-// from that leader, and have no work left ([Replica.isSettled]).
+// CanFollow reports whether this follower can hibernate after m. That requires that m comes from
+// the follower's leader in the present term, and is that leader's last append before hibernation.
+// Message.Incarnation marks such an append. The follower must need nothing more from that leader,
+// and have no work left ([Replica.isSettled]).
 func (r *Replica) CanFollow(m *Message) bool {
 	isLastAppend := m.Incarnation != 0 && m.Raft.Type == raft.MsgApp
 	fromLeader := m.Raft.Term == r.node.Term() && r.node.Lead() == m.From.ID
 	return isLastAppend && fromLeader && m.Raft.Index == r.node.LastIndex() && r.isSettled()
 }
 
-// IsWokenBy reports whether m ends the hibernation of this peer. Every message does, unless the
-// peer refuses it ([Replica.checkMessage]), or it is a response that a leader expects to its last
-// appends and heartbeats when all is well.
+// IsWokenBy reports whether m ends the hibernation of this peer. Every message does, with two
+// exceptions. One is a message that the peer refuses ([Replica.checkMessage]). The other is a
+// normal response to this leader's last appends and heartbeats, which gives the leader nothing to
+// do.
 func (r *Replica) IsWokenBy(m *Message) bool {
 	response := m.Raft.Type == raft.MsgHeartbeatResp || m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject
 	// If these responses woke the leader, no region could hibernate for long.

@@ -9,10 +9,6 @@
 //	            nothing
 //	   │
 //	installed   the data and the applied position are durable; the install record is cleared and the file deleted
-//
-// The last batch of an installation holds the applied position, so the position in the data store
-// tells whether a snapshot is installed. Therefore the install record is cleared without a sync: a
-// restart finds the position and clears it again.
 
 package replica
 
@@ -134,13 +130,14 @@ func checkHeader(header *snapshot.Header) error {
 	return nil
 }
 
-// acceptSnapshot disposes of all snapshots in r.install.received. accepted is the one that raft has
-// taken, with the name of its file as Data, or nil. The other files are discarded.
+// acceptSnapshot deals with all snapshots in r.install.received, and empties that list. accepted is
+// the snapshot that raft has taken, or nil if there is none. Its Data is the name of its file. The
+// files of the other snapshots are discarded.
 //
-// The installation starts in this turn. Once w.Log is written, the old log is gone, and a restart
-// can finish the installation. The region may have no log yet; the caller asks for the sync. The
-// peer has the snapshot's region, and applies nothing until it has the data. No proposal keeps
-// waiting for an entry that the snapshot has replaced.
+// The installation of the accepted snapshot starts in this turn. Once w.Log is written, the old log
+// is gone, and a restart can finish the installation. The caller asks for the sync of w.Log. The
+// region may have no log yet. The peer has the snapshot's region, and applies nothing until it has
+// the data. No proposal keeps waiting for an entry that the snapshot has replaced.
 //
 // An error of [snapshot.EncodeHeader] is returned.
 //
@@ -234,8 +231,8 @@ func (r *Replica) clearInstalled(w *Work) {
 // resumeInstall handles the log's install record after a restart; record is nil if there is none.
 // r.applied comes from the data store, and the raft node doesn't exist yet.
 //
-// The crash can have come at any time until the record's removal was durable. The next turn starts
-// an unfinished installation again, or cleans up after a finished one. No applied entry is undone.
+// The store can have crashed before, during or after the installation. The next turn starts an
+// unfinished installation again, or cleans up after a finished one. No applied entry is undone.
 //
 // An error of [snapshot.DecodeHeader] is returned.
 //

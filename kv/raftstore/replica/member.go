@@ -116,11 +116,11 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //
 // ConfVer grows by one, unless Changes is empty: such an entry has no epoch, and only ends a joint
 // configuration. Region.Peers lists voters and learners in any order, and only Changes[0] affects
-// it.
+// that list.
 //
-// result is the proposer's answer. If the members have changed since the proposal, it is an
-// EpochNotMatchError with a.region. If raft refuses the change, it is raft's error. Neither case
-// changes anything. err stops the store, and is only for an entry that doesn't decode.
+// result is the proposer's answer. If the members have changed since the proposal, result is an
+// EpochNotMatchError with a.region. If raft refuses the change, result is raft's error. Neither
+// case changes anything. err stops the store, and is only for an entry that doesn't decode.
 func (a *applier) applyConfChange(e *raft.Entry) (result, err error) {
 	cc, change, err := decodeConfChange(e.Data)
 	if err != nil {
@@ -220,14 +220,14 @@ func (r *Replica) Removed() bool { return r.removed != nil }
 // removedReason is the reason given to requests that are pending when the peer is destroyed.
 const removedReason = "the peer was removed from its region"
 
-// Destroy adds the end of this peer to w. The peer may have no data yet. Afterwards no request
-// waits for it ([removedReason]), it has no received snapshots, and its last [View] has only
-// Region, Peer and Removed.
+// Destroy adds to w the work that destroys this peer. The peer may have no data yet. Afterwards no
+// request waits for it ([removedReason]), it has no received snapshots, and its last [View] has
+// only Region, Peer and Removed.
 //
 // All that remains of the peer in the data store is a tombstone: a [Record] with the peer and its
 // whole region, from which the source of a merge can learn what became of its target. A crash
-// leaves either that or the intact peer. Other regions lose nothing. The store removes the log
-// later.
+// leaves either only the tombstone, or the intact peer. Other regions lose nothing. The store
+// removes the log later.
 //
 // See [Replica.FailPending], [Replica.discardSnapshots] and [Replica.deleteRange].
 func (r *Replica) Destroy(w *Work) {

@@ -91,9 +91,9 @@ type mergeProgress struct {
 // The request id gets its answer when the merge has ended on this store. From the proposal on,
 // readers have no lease ([Replica.splitPending]).
 //
-// After an error nothing was proposed. Errors: the error of [checkMerge]; then a BusyError, while
-// some store could not finish the merge without a leader of the source ([raft.Status]); errors from
-// encoding the command and from [Replica.trackProposal].
+// After an error nothing was proposed. Errors: the error of [checkMerge]; otherwise a BusyError, as
+// long as some store would need a leader of the source to finish the merge ([raft.Status]); errors
+// from encoding the command and from [Replica.trackProposal].
 func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if err := checkMerge(&r.region, target); err != nil {
 		return err
@@ -153,7 +153,8 @@ func (r *Replica) allHaveLog() bool {
 //
 // Otherwise the source is frozen, also after a restart ([Merging], [frozenEpoch]). No read succeeds
 // any more ([appliedState.CheckMerging]). The request for the merge stays unanswered until the
-// merge ends ([mergeProgress]). The other stores need no tick to freeze, too.
+// merge ends ([mergeProgress]). The source's peers on the other stores freeze without waiting for a
+// tick.
 func (a *applier) applyPrepareMerge(c *command.PrepareMerge, position raftlog.Position) error {
 	if c.Epoch != a.region.Epoch || len(a.conf.VotersOutgoing) > 0 {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
@@ -178,17 +179,18 @@ func (s *appliedState) CheckMerging() error {
 }
 
 // applyCommitMerge applies c in the target. result is the proposer's answer, and err stops the
-// store. If c is out of date, nothing changes, and result is an EpochNotMatchError with a.region. A
-// removed peer changes nothing either, and has no error.
+// store. If c is out of date, nothing changes, and result is an EpochNotMatchError with a.region.
+// If a.peer was removed, nothing changes either, and both results are nil.
 //
 // Otherwise the source's peer exists (Config.Peer) and is [Replica.readyToMerge], but may never get
 // its PrepareMerge ([appliedState.freeze]). All stores get the same result nevertheless. a.region
-// has the keys of both regions, and the lowest Version that replaces both. Its Merged has the last
-// [maxMerged] of these ids: the source's list, the target's list, the source. Copies of the old
-// regions don't change.
+// has the keys of both regions, and the lowest Version that makes it newer than both. Its Merged
+// lists the source's Merged, then the target's Merged, then the source's id, and keeps only the
+// last [maxMerged] ids. Copies of the old regions don't change.
 //
-// The source's peer ends ([Replica.endMerged]). Apart from its data it leaves only a tombstone with
-// its frozen region. A restart finds the whole merge or nothing of it.
+// The source's peer ends ([Replica.endMerged]). Its pairs now belong to the target. All else that
+// remains of it in the data store is a tombstone with its frozen region. A restart finds the whole
+// merge or nothing of it.
 //
 // err wraps ErrCorrupt if freeze or [checkMerge] fails.
 func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
@@ -214,10 +216,10 @@ func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	return nil, nil
 }
 
-// readyToMerge reports whether this peer, the source of a merge, has its final data. A committed
-// CommitMerge names index as the index of the PrepareMerge. The target's peer asks again and again,
-// and the result must become true even if the source never has a leader again
-// ([raft.RawNode.CommitTo]).
+// readyToMerge reports whether this peer, the source of a merge, has its final data. index is the
+// index of the source's PrepareMerge, and comes from a CommitMerge that the target has committed.
+// The target's peer asks again and again, and the result must become true even if the source never
+// has a leader again ([raft.RawNode.CommitTo]).
 //
 // A peer that has no data, or is installing a snapshot, is not ready and doesn't change.
 func (r *Replica) readyToMerge(index uint64) bool {

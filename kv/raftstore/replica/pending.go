@@ -55,9 +55,9 @@ func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 // snapshotAccepted runs when a snapshot has replaced the log up to upTo, so that this peer will
 // never apply those entries.
 //
-// A proposal that the snapshot may include gets a region.UndeterminedError. Otherwise, a proposal
-// that can't follow the snapshot because of its term gets a region.StaleCommandError. The rest stay
-// in the queue.
+// A proposal that the snapshot may include gets a region.UndeterminedError. Any other proposal gets
+// a region.StaleCommandError if its term shows that its entry can't come after upTo. Only the
+// proposals without an answer stay in the queue.
 func (q *proposalQueue) snapshotAccepted(upTo raftlog.Position, w *Work) {
 	kept := q.queue[:0]
 	for _, p := range q.queue {

@@ -12,9 +12,9 @@ import (
 // peers. Each change of the hard state is written, even a commit index alone. No vote or
 // acknowledgement leaves before it is durable, and rd causes no sync that it doesn't need.
 //
-// A large w.Log is written in parts, so each prefix must be a state from which raft can restart.
-// The region may have no log yet. [Replica.acceptSnapshot] must also learn that rd has no snapshot;
-// its error is returned.
+// A large w.Log is written in parts, so raft must be able to restart from any prefix of w.Log. The
+// region may have no log yet. [Replica.acceptSnapshot] has work to do even if rd has no snapshot,
+// and persist returns its error.
 //
 // See [Replica.appendEntries], [Replica.ensureLogExists] and [Replica.buildMessages].
 func (r *Replica) persist(rd *raft.Ready, w *Work) error {

@@ -69,8 +69,9 @@ func (r *Replica) requestReadIndex() {
 	q.queued = nil
 }
 
-// confirmReads makes the requested batches that states answers wait for their read indexes. Raft's
-// answers can come in any order, and can be for batches that no longer exist.
+// confirmReads handles states, which are raft's answers to the batches in r.reads.requested. A
+// batch with an answer is confirmed, and waits until its read index is applied. The answers can
+// come in any order, and can be for batches that no longer exist.
 func (r *Replica) confirmReads(states []raft.ReadState) {
 	q := &r.reads
 	for _, state := range states {
@@ -87,9 +88,9 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 	}
 }
 
-// answerReads answers the confirmed reads that the data can serve once w.Data is written, with the
-// term r.leadTerm. They are no longer pending afterwards. A batch may wait for the batches before
-// it.
+// answerReads answers the confirmed reads that the data store can serve once w.Data is written. The
+// answers carry the term r.leadTerm. Afterwards these reads no longer count as pending. A batch may
+// wait for the batches before it.
 //
 // See [Work.answerRead].
 func (r *Replica) answerReads(w *Work) {

@@ -81,8 +81,9 @@ func (t *OutgoingSnapshots) Release() {
 }
 
 // makeSnapshot implements raft's Storage.Snapshot. The pairs are streamed later, from an engine
-// snapshot of cfg.Data that stays open in cfg.Outgoing. The result's Data is its id there, as 8
-// bytes in big endian. Metadata describes exactly the state that will be streamed.
+// snapshot of cfg.Data that stays open in cfg.Outgoing. The result's Data is the engine snapshot's
+// id in cfg.Outgoing, as 8 bytes in big endian. Metadata describes exactly the state that will be
+// streamed.
 //
 // The error is raft.ErrSnapshotTemporarilyUnavailable if cfg.Outgoing is full, if this peer was
 // removed, or if it has no complete data. Errors of the data store and of [readState] are returned.

@@ -117,8 +117,8 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 // pass [checkSplit]. The arguments are not modified.
 //
 // The first region is oldRegion, of which only the end and the epoch change. All regions have the
-// same epoch, whose Version has grown by len(newRegions). The peers of a new region correspond by
-// position to its PeerIDs and to oldRegion.Peers.
+// same epoch, whose Version has grown by len(newRegions). The peers of a new region have the ids in
+// its PeerIDs and the stores of oldRegion.Peers, both in the same order.
 func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []region.Region {
 	all := make([]region.Region, 0, 1+len(newRegions))
 	remaining := oldRegion
@@ -137,19 +137,20 @@ func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []regi
 }
 
 // applySplit applies the split c, and returns the proposer's answer. A split that no longer fits
-// the region changes nothing, and gets an EpochNotMatchError with a.region. Neither does an
-// impossible split ([checkSplit]) change anything.
+// the region changes nothing, and gets an EpochNotMatchError with a.region. An impossible split
+// changes nothing either, and gets the error of [checkSplit].
 //
-// Afterwards a.region is the remainder, and a.w.Created has this store's peer of each new region.
-// Each new peer has the role of the old peer on its store, in a valid [raft.ConfState], and has
-// applied [InitialPosition]. A restart finds the whole split or nothing of it, however large its
-// records are.
+// Afterwards a.region is what remains of the old region, and a.w.Created has this store's peer of
+// each new region. Each new peer has the role of the old peer on its store, in a valid
+// [raft.ConfState], and has applied [InitialPosition]. A restart finds the whole split or nothing
+// of it, however large its records are.
 //
 // A new region gets no peer here if a.peer was removed, or if Config.Superseded says so. Then this
 // store gives up that region's keys ([Replica.deleteRange]), and leaves any record of it alone.
 //
-// No pending read is answered from the old range: it gets an EpochNotMatchError with the remainder.
-// The other stores need no tick to apply the split, too ([raft.RawNode.BroadcastCommit]).
+// No pending read is answered from the old range: each gets an EpochNotMatchError with the new
+// a.region. The other stores apply the split without waiting for a tick
+// ([raft.RawNode.BroadcastCommit]).
 func (a *applier) applySplit(c *command.Split) error {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}

@@ -11,9 +11,9 @@ import (
 	"tinykv/raft"
 )
 
-// publish stores the peer's present view in r.next, and adds it to w if it differs from
-// r.published, which readers have now. It runs at the end of the peer's work in each turn, and
-// leaves r.published to [Replica.Done].
+// publish stores the peer's present view in r.next, and adds that view to w if it differs from
+// r.published, the view that readers have now. publish runs at the end of the peer's work in each
+// turn. It doesn't change r.published; [Replica.Done] does that.
 //
 // When this turn's messages leave, readers must not have a longer lease than r.next grants.
 //

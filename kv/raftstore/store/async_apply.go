@@ -104,9 +104,9 @@ func (s *Store) dropDelayedSnapshot(regionID uint64) {
 	}
 }
 
-// delaySnapshot reports whether the received snapshot e must wait for a running job, and then keeps
-// it in s.applying. A snapshot can delete the data of any region, because that region may have been
-// merged into the snapshot's region.
+// delaySnapshot reports whether the received snapshot e must wait for a running job. If so, it
+// keeps e in s.applying. A snapshot can delete the data of any region, because that region may have
+// been merged into the snapshot's region.
 func (s *Store) delaySnapshot(e *SnapshotReceived) bool {
 	q := &s.applying
 	if len(q.running) == 0 {

@@ -127,8 +127,8 @@ func (s *Store) wakeFollowers(storeID uint64) {
 // heardFrom records that the sender of msg is alive. msg is a store's heartbeat or a leader's last
 // append, and so has an Incarnation.
 //
-// If the sender has restarted, exactly the hibernating peers whose leaders were there wake up. The
-// silence before msg counts towards their election timeouts.
+// If the sender has restarted, the hibernating peers whose leaders were on that store wake up, and
+// no others. The silence before msg counts towards their election timeouts.
 //
 // See [Store.remote] and [Store.wake].
 func (s *Store) heardFrom(msg *replica.Message) {
@@ -141,12 +141,13 @@ func (s *Store) heardFrom(msg *replica.Message) {
 }
 
 // tickRemotes replaces the heartbeats and election timeouts of hibernating regions. It runs in
-// every turn, and counts one tick if s.nextTick has moved since s.remotesAt, however far.
+// every turn, and counts one tick if s.nextTick is no longer s.remotesAt, even if several ticks
+// have passed.
 //
-// Every StoreHeartbeatTicks ticks (s.heartbeatElapsed), each store with followers of hibernating
-// leaders gets a MsgHeartbeat in w.Immediate. The message has only the two store ids and
-// s.incarnation. When a store has been silent for ElectionTicks, the peers whose leaders are there
-// wake up.
+// Every StoreHeartbeatTicks ticks (s.heartbeatElapsed), each store that has followers of this
+// store's hibernating leaders gets a MsgHeartbeat in w.Immediate. The message has only the two
+// store ids and s.incarnation. When a store has been silent for ElectionTicks, the peers whose
+// leaders are on that store wake up.
 //
 // See [remoteStore] and [Store.wake].
 func (s *Store) tickRemotes(w *replica.Work) {

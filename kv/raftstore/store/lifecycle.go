@@ -19,16 +19,17 @@ import (
 
 // targetPeer returns the peer on this store that handles msg, and creates it if necessary. An
 // existing peer of the region gets the message even if msg.To has another id, unless the message
-// proves that peer's removal: then the peer goes ([Store.removeStale]). A removed peer never
-// returns, and a new peer never finds another peer's log ([slot.occupied]).
+// proves that peer's removal: then the store removes the peer ([Store.removeStale]). A removed peer
+// never returns, and a new peer never finds another peer's log ([slot.occupied]).
 //
 // Only an [isInitialMessage] can create or replace a peer. Later peers have higher ids, but a
-// higher id alone is no proof, unless the old peer already knows of its removal.
+// higher id alone doesn't prove that the old peer was removed. The id is enough only if the old
+// peer already knows of its removal.
 //
 // The store drops a message that gets a [refusal]. The reason is StalePeer if the receiver was
-// removed or its predecessor is not gone yet, and UnknownRegion if msg can't create a peer. Other
-// errors come from [Store.checkAddress], which every message must pass, [Store.checkRoom] and
-// [replica.New].
+// removed or the region's earlier peer on this store is not gone yet, and UnknownRegion if msg
+// can't create a peer. Other errors come from [Store.checkAddress], which every message must pass,
+// [Store.checkRoom] and [replica.New].
 func (s *Store) targetPeer(msg *replica.Message) (*peer, error) {
 	if err := s.checkAddress(msg); err != nil {
 		return nil, err

@@ -89,10 +89,10 @@ func (s *Store) advanceMergeIfSafe(p *peer) error {
 // advanceMerge runs after each turn of p, this store's peer of a frozen source. It asks for the
 // commit of the merge if the target's peer here can still commit it. It asks for the rollback if
 // this store can prove that the merge has not happened and never will. p gives up its leadership
-// only if this store can never learn the outcome.
+// only if this store doesn't know the outcome of the merge, and has no peer that could learn it.
 //
-// The target's peer may lag, hibernate or be gone. A proposal waits for no tick ([Store.wake],
-// [Store.enqueueReady]). Errors come from [Store.lastRegion].
+// The target's peer may lag, hibernate or be gone. A proposal goes ahead without waiting for a tick
+// ([Store.wake], [Store.enqueueReady]). Errors come from [Store.lastRegion].
 //
 // See [replica.Replica.CommitMerge], [replica.Replica.RollbackMerge] and
 // [replica.Replica.PassLeadership]. They do nothing on a follower, and may be repeated.

@@ -91,9 +91,9 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 	return view
 }
 
-// createLog makes sure, through w, that the region regionID has a log, which is durable before the
-// region's record. A split has created the region in this turn. A new log starts at
-// [replica.InitialPosition], which is committed.
+// createLog makes sure, through w, that the region regionID has a log, and that the log becomes
+// durable before the region's record does. A split has created the region in this turn. A new log
+// starts at [replica.InitialPosition], which is committed.
 //
 // The store may be applying the split again after a crash. Or messages may have created a peer
 // without data, which is perhaps still running. The region keeps every term, vote and entry that it
@@ -167,8 +167,8 @@ func (s *Store) checkWaiting() error {
 const maxEarlyVotes = 16
 
 // keepEarlyVote gets each message that the store has refused because a split is pending. It keeps
-// the message in s.earlyVotes only if the sender would otherwise wait for an election timeout. That
-// list has the newest [maxEarlyVotes] messages of all regions.
+// the message in s.earlyVotes only if the sender would otherwise repeat it no sooner than after an
+// election timeout. That list has the newest [maxEarlyVotes] messages of all regions.
 func (s *Store) keepEarlyVote(msg *replica.Message) {
 	if msg.Raft.Type != raft.MsgVote && msg.Raft.Type != raft.MsgPreVote {
 		return

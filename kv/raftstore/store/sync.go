@@ -30,7 +30,7 @@ func (s *Store) requestDataSync(p *peer) {
 }
 
 // startDataSync appends a SyncData to effects if a peer waits for a sync or [Store.changesNeedSync]
-// asks for one, and none is running. The sync follows the data writes of this turn, serves all
+// asks for one, unless a sync is running. The sync follows the data writes of this turn, serves all
 // waiting peers, and counts in stats.DataSyncs.
 //
 // See [dataSync] and [replica.Replica.NeedsDataSync].

@@ -17,7 +17,7 @@ func (s *Store) NextTick() time.Duration { return s.nextTick }
 // than now. A late call must neither shift that schedule nor lengthen a lease.
 //
 // After a long pause the peers get only the newest [maxTicks] ticks. A store that has ended gives
-// none.
+// no ticks.
 //
 // See [replica.Replica.Tick] and [Store.enqueueAll].
 func (s *Store) tick(now time.Duration) {

@@ -75,8 +75,9 @@ func (s *Store) Done(now time.Duration) {
 }
 
 // finishTurn ends a turn whose effects are all carried out. Each peer in s.turn.processed learns
-// that once, and any work that this enables happens in the next turn, without a tick. Nothing of
-// this turn is repeated, and the store forgets the regions whose logs it has removed.
+// once that its work is done. If a peer then has new work, the next turn does that work, without a
+// tick. No later turn repeats the work of this one, and the store forgets the regions whose logs it
+// has removed.
 //
 // See [replica.Replica.Done], [Store.enqueue] and [Store.forgetDestroyed].
 func (s *Store) finishTurn() {
@@ -245,8 +246,8 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 // effects returns the effects for w, the work of all regions in this turn. The driver carries them
 // out in order, and can crash between any two; [replica.Work] says what depends on what.
 //
-// An empty field gets no effect. All regions share one WriteLog. The background effects come last.
-// s.stats counts the log writes and the data writes.
+// An empty field of w gets no effect. All regions share one WriteLog. The background effects come
+// last. s.stats counts the log writes and the data writes.
 //
 // See [Store.send], [Store.countLogWrite] and [Store.background].
 func (s *Store) effects(w *replica.Work) []Effect {

@@ -63,7 +63,7 @@ func New() *Queue {
 // holder of w.Key from now on, which ends a reservation for any other transaction.
 //
 // w.ID must be new, and w.LockedBy must not be w.StartTS. If the key is reserved for w.LockedBy,
-// that transaction must be the older one.
+// that transaction must be older than w.StartTS.
 //
 // The queue may already contain a cycle, because holders change. Add examines each transaction at
 // most once.
@@ -116,8 +116,9 @@ func (q *Queue) Locked(key []byte, startTS uint64) {
 }
 
 // Released tells the queue that key is no longer locked, and returns the ID of the request to wake,
-// if the key has any. It is the oldest transaction's request with the lowest ID, even if that was
-// woken before. The request stays in the queue, and the key is reserved for its transaction.
+// if the key has any requests. It chooses the oldest transaction, and among that transaction's
+// requests the one with the lowest ID, even if that request was woken before. The request stays in
+// the queue, and the key is reserved for its transaction.
 func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
 	l := q.keys[string(key)]
 	if l == nil {
