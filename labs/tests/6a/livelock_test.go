@@ -56,7 +56,8 @@ func (c *cluster) repeating() string {
 	var lines []string
 	for _, e := range last {
 		if n := counts[kindOf(e)]; n > 2 && len(lines) < shown {
-			lines = append(lines, fmt.Sprintf("%d× node %d to node %d: %.160s", n, e.from, e.node, explain.Text(e.text)))
+			text := explain.Text(e.text)
+			lines = append(lines, fmt.Sprintf("%d× node %d to node %d: %.160s", n, e.from, e.node, text))
 		}
 		delete(counts, kindOf(e))
 	}

@@ -20,7 +20,9 @@ func TestGeneratedSingleMessages(t *testing.T) {
 		c.pass(4, c.hosts)
 		c.flying = nil
 		for range t.Steps(1 + t.IntN(50)) {
-			kind, position, compacts := t.IntN(10), t.IntN(60), t.OneIn(2)
+			kind := t.IntN(10)
+			position := t.IntN(60)
+			compacts := t.OneIn(2)
 			switch {
 			case kind < 7 && len(c.flying) > 0:
 				c.deliverOne(position%len(c.flying), compacts)
