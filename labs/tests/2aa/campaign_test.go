@@ -109,7 +109,7 @@ func TestGrantedPreVoteLeavesVoteFree(t *testing.T) {
 
 // A node in term 6 rejects pre-votes. The rejection carries term 6, so that an outdated
 // pre-candidate learns it. But it never carries less than the pre-candidate's own term, which is
-// one below the requested term. No rule demands a response, so a silent node passes too.
+// one below the requested term. Only the outdated pre-candidate needs a response.
 func TestRejectedPreVoteCarriesTerm(t *testing.T) {
 	c := newCluster(t, terms)
 	disk := logOf(votersUpTo(3), 1, 1)
@@ -117,6 +117,10 @@ func TestRejectedPreVoteCarriesTerm(t *testing.T) {
 	n := c.Start(1, disk)
 	for _, asked := range []uint64{5, 6} { // these terms are not after the node's term
 		ms := n.Receive(raft.Message{Type: raft.MsgPreVote, From: 2, Term: asked, Index: 9, LogTerm: 1})
+		if len(find(ms, raft.MsgPreVoteResp, 2)) == 0 {
+			c.Broken("a rejection with term 6. Node 2 has the better log, and asks for this term for ever "+
+				"unless it learns that the term has begun", format(ms))
+		}
 		for _, m := range find(ms, raft.MsgPreVoteResp, 2) {
 			if !m.Reject || m.Term != 6 {
 				c.Broken("a rejection with term 6", format(ms))
