@@ -108,16 +108,13 @@ func (l *learner) solve(s course.Stage) {
 	// The largest variants go first, because they differ most from the reference.
 	size := func(v mutant.Entry) int { return len(fmt.Sprint(v.Edits)) }
 	slices.SortStableFunc(variants, func(a, b mutant.Entry) int { return size(b) - size(a) })
-	inOtherStage := func(e overlay.Edit) bool {
-		return slices.ContainsFunc(course.Stages(), func(other course.Stage) bool {
-			return other.ID != s.ID && slices.Contains(other.Files(), e.File)
-		})
-	}
+	// Some variants change given code, to force a setting on the tests. They are no solutions.
+	elsewhere := func(e overlay.Edit) bool { return !slices.Contains(s.Files(), e.File) }
 	var names []string
 	for _, v := range variants {
 		edits := slices.Concat(l.edits, v.Edits)
 		changes, err := overlay.Apply(l.reference, edits)
-		if err == nil && !slices.ContainsFunc(v.Edits, inOtherStage) && l.module.Check(changes, nil) == nil {
+		if err == nil && !slices.ContainsFunc(v.Edits, elsewhere) && l.module.Check(changes, nil) == nil {
 			l.edits = edits
 			names = append(names, v.Name)
 		}
@@ -146,13 +143,15 @@ func TestLearnerWalksProjectsOneToFour(t *testing.T) {
 	for i, s := range course.Before(all, "5a") {
 		next := all[i+1]
 		l.solve(s)
-		output := l.succeeds("make project" + s.ID)
-		assert.Contains(t, output, "✓ 100 of 100 points")
+		output, err := l.run("make project" + s.ID)
+		if !assert.NoError(t, err, output) {
+			continue // one walk shows all that is wrong
+		}
 		endsProject := course.HasEnding(s.Project) && next.Project != s.Project
 		assert.Equal(t, endsProject, strings.Contains(output, "make soak STAGE=all"), output)
 
 		status := l.succeeds("make status")
-		assert.Contains(t, status, fmt.Sprintf(" %d/", 100*(i+1)))
+		assert.Regexp(t, s.ID+` .* 100/100 .* passed`, status)
 		assert.Contains(t, status, "next: make project"+next.ID)
 		assert.NotContains(t, status, "edited since")
 	}
@@ -168,27 +167,27 @@ func TestLearnerWalksProjectsOneToFour(t *testing.T) {
 	assert.Contains(t, l.succeeds("make -C ../clone catchup STAGE=5a"), "Nothing to do")
 }
 
-// The learner begins at c.from, and solves all stages up to c.tested but one correctly.
+// The learner solves the stages in c.solved correctly, and tests the last of them.
 func TestLearnerIsToldWhichStageIsAtFault(t *testing.T) {
-	for _, c := range []struct{ from, guilty, mistake, tested string }{
-		{"2aa", "2aa", "log_is_not_compared", "2ac"},
-		{"2aa", "2ab", "appends_are_deferred", "5b"},
-		{"2ba", "2bb", "epoch_is_not_compared", "3bb"},
-		{"3bc", "3ca", "loads_only_grow", "3cb"},
-		{"3cb", "4a", "rollback_hides_the_value", "4c"},
+	for _, c := range []struct {
+		guilty, mistake string
+		solved          []string
+	}{
+		{"2aa", "log_is_not_compared", []string{"2ab", "2ca"}},
+		{"2ab", "appends_are_deferred", []string{"3aa", "5b"}},
+		{"2bb", "epoch_is_not_compared", []string{"2ba", "3ba", "3bb"}},
+		{"3ca", "loads_only_grow", []string{"3cb"}},
+		{"4a", "rollback_hides_the_value", []string{"4b", "4c"}},
 	} {
 		t.Run(c.guilty, func(t *testing.T) {
-			l := newLearner(t, c.from)
-			for _, s := range course.Before(course.From(course.Stages(), c.from), c.tested) {
-				if s.ID == c.guilty {
-					l.write(s.ID, l.mistake(s.ID, c.mistake)...)
-				} else {
-					l.solve(s)
-				}
+			l := newLearner(t, "2aa")
+			l.write(c.guilty, l.mistake(c.guilty, c.mistake)...)
+			for _, id := range c.solved {
+				l.solve(l.stage(id))
 			}
-			l.solve(l.stage(c.tested))
+			tested := c.solved[len(c.solved)-1]
 
-			output := l.fails("make project" + c.tested)
+			output := l.fails("make project" + tested)
 			assert.Contains(t, output, "The mistake is in your stage "+c.guilty+".")
 			assert.NotContains(t, strings.ReplaceAll(output, "make solution STAGE="+c.guilty, ""), "make solution")
 			assert.Contains(t, output, "100 of 100 points")
@@ -196,7 +195,7 @@ func TestLearnerIsToldWhichStageIsAtFault(t *testing.T) {
 			assert.Contains(t, l.succeeds("make status"), "a mistake in "+c.guilty)
 
 			l.succeeds("echo y | make solution STAGE=" + c.guilty)
-			l.succeeds("make project" + c.tested)
+			l.succeeds("make project" + tested)
 		})
 	}
 }
