@@ -77,8 +77,8 @@ func (r *runner) blameAll(ctx context.Context, hidden bool) {
 	}
 }
 
-// blame looks for the earlier stage behind each failure of s. A test earns its points if such a
-// stage is at fault, and the test passes without that stage.
+// blame looks for the earlier stage behind each failure of s. A test earns its points if it passes
+// without that stage: a learner who had left the stage unwritten would get them too.
 func (r *runner) blame(ctx context.Context, s *stageRun) {
 	if !slices.ContainsFunc(s.results, s.isSuspicious) || r.opts.Reference == nil {
 		return
@@ -159,11 +159,25 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 	}
 
 	// The test fails only with the learner's code on both sides, or it doesn't always fail.
-	if !passesAlone || in.passes(ctx, in.stage, test) {
+	if !passesAlone || !in.isRepeatable(ctx, alone, test) {
 		return Blame{}, false
 	}
 	i := in.bisect(ctx, test, nil)
-	return Blame{Stage: in.suspects[i].ID, Shared: true}, false
+	return Blame{Stage: in.suspects[i].ID, Shared: true}, true
+}
+
+// isRepeatable reports whether a test passes on a mix, and fails on the learner's code, several
+// times in a row. Without this check, a race in the tested stage would get a second chance.
+func (in *investigation) isRepeatable(ctx context.Context, mix *stageRun, test course.Test) bool {
+	const repeats = 3
+	for range repeats {
+		delete(in.passed[mix], test.Name)
+		delete(in.passed[in.stage], test.Name)
+		if !in.passes(ctx, mix, test) || in.passes(ctx, in.stage, test) {
+			return false
+		}
+	}
+	return true
 }
 
 // bisect returns the index of the first suspect with which a test fails, if all later suspects and
