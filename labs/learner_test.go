@@ -175,7 +175,7 @@ func TestLearnerIsToldWhichStageIsAtFault(t *testing.T) {
 	}{
 		{"2aa", "log_is_not_compared", []string{"2ab", "2ca"}},
 		{"2ab", "appends_are_deferred", []string{"3aa", "5b"}},
-		{"2bb", "epoch_is_not_compared", []string{"2ba", "3ba", "3bb"}},
+		{"2bb", "version_is_not_compared_again", []string{"2ba", "3ba", "3bb"}},
 		{"3ca", "loads_only_grow", []string{"3cb"}},
 		{"4a", "rollback_hides_the_value", []string{"4b", "4c"}},
 	} {

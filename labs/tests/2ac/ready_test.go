@@ -238,7 +238,7 @@ func TestReadyHoldsImmediateAndDeferredMessages(t *testing.T) {
 	n := c.StartEmpty(1, voters(1, 2, 3)).WinElection(2, 3)
 	n.AckAll(2, 3)
 	n.MustPropose("x")
-	n.MustStep(raft.Message{Type: raft.MsgPreVote, From: 3, Term: n.Term() + 1})
+	n.MustStep(raft.Message{Type: raft.MsgPreVote, From: 3, Term: n.Term()}) // node 3 is a term behind
 	rd := n.HandleReady()
 	if len(rd.Immediate())+len(rd.Deferred()) != len(rd.Messages) {
 		c.Brokenf("Messages consist of Immediate and Deferred",

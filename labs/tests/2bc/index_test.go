@@ -200,6 +200,7 @@ func TestOneRoundForAllReads(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: oneRound})
 	leader := c.Elect(1)
 	leader.MustPut("a", "1")
+	last := leader.LogState().Last.Index
 	const each = 100
 	for round := range 3 {
 		before := len(c.SentBy(leader, raft.MsgHeartbeat))
@@ -221,11 +222,8 @@ func TestOneRoundForAllReads(t *testing.T) {
 		c.Logf("store 1 has served %d times %d reads", round+1, each)
 	}
 
-	// The log has only two entries: the leader's empty one, and the put.
-	const followers, appendsForEach = 2, 4
-	appends := len(c.SentBy(leader, raft.MsgApp))
-	c.Check(appends <= followers*appendsForEach, "reads add no entry to the log: store 1 sends at most 8 appends",
-		"%d appends", appends)
+	now := leader.LogState().Last.Index
+	c.Check(now == last, fmt.Sprintf("reads add no entry: the log still ends at %d", last), "it ends at %d", now)
 }
 
 // A read waits for the entries that were committed when it arrived, not for later ones.

@@ -167,17 +167,15 @@ func TestNewLeaderKnowsSizeOfItsLog(t *testing.T) {
 }
 
 // Raft drops proposals during a leadership transfer, also the proposal of a compaction. Here the
-// transfer fails, because its target is isolated. The leader must then propose the compaction
+// transfer fails, because each TimeoutNow is lost. The leader must then propose the compaction
 // again, although no further write arrives.
 func TestDroppedCompactionIsProposedAgain(t *testing.T) {
 	c, leader := newCluster(t, length)
 	writePairs(c, leader, 0, 30)
-	c.Isolate(c.Store(2))
+	c.Network = storetest.DropTypes(raft.MsgTimeoutNow)
 	leader.TransferLeader(c.Store(2))
 	c.Run()
-	c.Tick(3)
-	c.Heal()
-	c.Tick(20)
+	c.Tick(23)
 	c.Check(leader.Leads(), "store 1 still leads, because the transfer failed", "%s", leader)
 	checkShort(c, leader)
 }

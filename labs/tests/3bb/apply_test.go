@@ -253,13 +253,14 @@ func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 	c.Network = storetest.DropTypes(raft.MsgAppResp)
 	request := leader.Split(1, "g")
 	sent := false
+	before := leader.View().Region.Epoch
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if send, ok := e.(store.Send); ok && s == leader {
 			for _, m := range send.Messages {
 				sent = sent || len(m.Raft.Entries) > 0
 			}
 		}
-		splitUnderWay := sent && !request.Answered()
+		splitUnderWay := sent && leader.View().Region.Epoch == before
 		c.Check(!splitUnderWay || leader.View().LeaseUntil == 0,
 			"the lease is revoked before the split is sent",
 			"it lasts until %v", leader.View().LeaseUntil)

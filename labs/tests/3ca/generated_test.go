@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -349,6 +350,9 @@ func (m *model) checkLookups(c *explain.Case) {
 
 	keys := region.Range{Start: at, End: m.drawKey(c)}
 	limit := c.Scale(explain.Pick(c, 9, 1, 2, 3, 0, -1), 1100)
+	if c.OneIn(8) {
+		limit = math.MaxInt // a store that wants all regions of a range passes this
+	}
 	want := m.within(keys)
 	want = want[:max(0, min(limit, len(want)))]
 	m.same(want, m.ScanRegions(keys, limit), "ScanRegions(%q to %q, limit %d)", keys.Start, keys.End, limit)

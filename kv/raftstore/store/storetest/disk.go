@@ -62,9 +62,7 @@ func (d *Disk) keepAtCrash(keep Keep) {
 // Open opens an engine on the disk.
 func (d *Disk) Open() (*simstore.Engine, error) { return simstore.OpenEngine(d.Disk) }
 
-// random is a random source that a test can fix. Raft draws its election timeouts from such a
-// source. So a store whose source has the mode "low" draws shorter timeouts than a store with the
-// mode "highest".
+// random is a random source that a test can fix.
 type random struct {
 	*rand.PCG
 	mode mode
@@ -76,7 +74,6 @@ type mode uint8
 const (
 	seeded  mode = iota // the generator decides
 	lowest              // rand.IntN(n) returns 0
-	low                 // rand.IntN(n) returns n/4
 	highest             // rand.IntN(n) returns n-1
 )
 
@@ -87,8 +84,6 @@ func (r *random) Uint64() uint64 {
 	switch r.mode {
 	case lowest:
 		return 1 << 32 // not 0, because rand.IntN may reject 0, and would then draw again for ever
-	case low:
-		return 1<<62 + 1<<30 // a quarter of the range, in the high and in the low 32 bits
 	case highest:
 		return 1<<64 - 1
 	}

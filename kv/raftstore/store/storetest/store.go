@@ -40,15 +40,14 @@ type Store struct {
 	clock        time.Duration // the time since the start
 	starts       uint64        // counts the starts; unlike the other fields, a start doesn't reset it
 	crash        *Crash        // see CrashAt
-	random       *random       // decides the election timeouts
+	random       constant      // decides the election timeouts
 	config       store.Config
 	loggedStates map[uint64]raftlog.State // the log states after the last write; a step shows only changes
 }
 
 func newStore(c *Cluster, id uint64) *Store {
 	// Each disk and each random source gets a seed or a stream of its own.
-	s := &Store{Cluster: c, LogDisk: NewDisk(2 * id), DataDisk: NewDisk(2*id + 1), random: newRandom(id, 1)}
-	s.random.mode = highest // the longest election timeout, unless Elect chooses this store
+	s := &Store{Cluster: c, LogDisk: NewDisk(2 * id), DataDisk: NewDisk(2*id + 1)}
 	machine := simstore.Machine{
 		ClusterID:  ClusterID,
 		ID:         id,
@@ -64,11 +63,12 @@ func newStore(c *Cluster, id uint64) *Store {
 // configure completes the store's configuration at each start, and keeps a copy of it.
 func (s *Store) configure(cfg *store.Config) {
 	cfg.TickInterval = TickInterval
-	cfg.Rand = rand.New(s.random)
+	cfg.Rand = rand.New(&s.random)
 	if change := s.Cluster.options.Config; change != nil {
 		change(cfg)
 	}
 	s.config = *cfg
+	s.drawLongestTimeouts() // unless Elect chooses this store
 }
 
 // Start starts the store from its disks. It ends the test if that fails.

@@ -104,14 +104,14 @@ func (c *Cluster) elect(id uint64, elected func(s *Store) bool) *Store {
 	c.T.Helper()
 	s := c.Store(id)
 	steps := c.Steps()
-	s.random.mode = low
+	s.drawShortTimeouts()
 	for n := 2 * s.electionTicks(); n > 0 && !elected(s); n-- {
 		c.Tick(1, s)
 	}
 	for n := 20 * s.electionTicks(); n > 0 && !elected(s); n-- {
 		c.Tick(1)
 	}
-	s.random.mode = highest
+	s.drawLongestTimeouts()
 	c.Check(elected(s), fmt.Sprintf("store %d, which campaigns first, is elected", id), "%s", c)
 	c.ForgetSteps(steps)
 	s.logElection()
