@@ -268,13 +268,19 @@ func (l *learner) drawPrograms(id string, n int) (programs []mutant.Entry) {
 	all, err := mutant.Huntable(l.reference, l.stage(id))
 	require.NoError(l.t, err)
 	random := rand.New(rand.NewPCG(1, 0))
-	for len(programs) < n {
+	for tries := 0; len(programs) < n; tries++ {
+		require.Less(l.t, tries, 100, "the mutants of %s don't combine", id)
 		var names []string
 		for _, i := range random.Perm(len(all))[:3] {
 			names = append(names, all[i].Name)
 		}
-		more := append(slices.Clone(programs), l.withMistakes(id, names))
-		if changes, err := mutant.Combine(l.reference, more); err == nil && l.module.Check(changes, nil) == nil {
+		program := l.withMistakes(id, names)
+		changes, err := overlay.Apply(l.reference, program.Edits)
+		if err != nil || l.module.Check(changes, nil) != nil {
+			continue
+		}
+		more := append(slices.Clone(programs), program)
+		if _, err := mutant.Combine(l.reference, more); err == nil {
 			programs = more
 		}
 	}

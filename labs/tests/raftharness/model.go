@@ -407,7 +407,7 @@ func (m *member) voteReceived(msg *raft.Message, role raft.StateType) {
 	from := setOf(msg.From)
 	if msg.Reject {
 		m.no |= from
-		m.counted &^= from // of two different responses, the node may count either
+		m.counted &^= from // the node may count either response
 		return
 	}
 	m.yes |= from
