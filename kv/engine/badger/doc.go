@@ -2,7 +2,7 @@
 // that was written for the first TinyKV course. It is small enough to read. A single store may use
 // it; clusters run on pebble.
 //
-//	Write ─► group ─► stage ─► commit ─► badger: value log ─► memory table ─► tables
+//	Write ─► group ─► stage ─► commit ─► badger: value log ─► memtable ─► tables
 //
 // Concurrent writes form a group, which shares one transaction and its sync. Their operations are
 // staged as the pending writes of that transaction, and then it is committed. A stored key begins

@@ -79,7 +79,7 @@ func TestFailedFlushEndsTheProcess(t *testing.T) {
 	for id := range 10 {
 		require.NoError(t, os.Mkdir(filepath.Join(dir, fmt.Sprintf("%08x.sst", id)), 0o755))
 	}
-	go func() { // write until a memory table is full and has to be flushed
+	go func() { // write until a memtable is full and has to be flushed
 		value := strings.Repeat("x", 1<<20)
 		for i := 0; ; i++ {
 			if err := e.Write(oneForTest(fmt.Sprint(i), value), engine.Synced); err != nil {
@@ -105,7 +105,7 @@ func TestOldSnapshotFindsItsKeys(t *testing.T) {
 	require.NoError(t, err)
 	defer s.Close()
 
-	// Overwrite the keys with more data than a memory table holds, so that the old and the new
+	// Overwrite the keys with more data than a memtable holds, so that the old and the new
 	// versions are in different tables.
 	rng := rand.New(rand.NewPCG(1, 2))
 	value := make([]byte, 2<<10)

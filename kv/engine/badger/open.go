@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	tableBytes    = 8 << 20  // also the size of a memory table: no entry may be larger
+	tableBytes    = 8 << 20  // also the size of a memtable: no entry may be larger
 	cacheBytes    = 16 << 20 // for the blocks of tables
 	valueLogBytes = 16 << 20 // preallocated: most of what a fresh store takes on disk
 

@@ -181,7 +181,7 @@ func (suite Suite) TestReopenEmptyEngine(t *testing.T) {
 	h.Snapshot().WantPairs(engine.Default, "", "")
 }
 
-// TestReopenKeepsMuchData writes more than the memory tables of an engine hold.
+// TestReopenKeepsMuchData writes more than the memtables of an engine hold.
 func (suite Suite) TestReopenKeepsMuchData(t *testing.T) {
 	h := suite.Begin(t, Durable)
 	const keys, rounds = 300, 5

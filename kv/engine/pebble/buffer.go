@@ -1,6 +1,6 @@
-// The write buffer: small writes gather in it, and go into the memory table as one sorted batch.
+// The write buffer: small writes gather in it, and go into the memtable as one sorted batch.
 //
-// Each insert into the memory table searches a skip list, and most steps of that search miss the
+// Each insert into the memtable searches a skip list, and most steps of that search miss the
 // processor's cache. In a sorted batch the search starts at the previous key, so the more keys a
 // batch has, the less each one costs.
 

@@ -10,16 +10,16 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Pebble subtracts the size of its memory tables from the capacity of the block cache (see
-// Options.cacheSize). The test lets the memory tables grow to their full size, and checks that the
+// Pebble subtracts the size of its memtables from the capacity of the block cache (see
+// Options.cacheSize). The test lets the memtables grow to their full size, and checks that the
 // cache still keeps the blocks that were read.
 func TestBlocksStayInTheCacheBesideMemoryTablesOfFullSize(t *testing.T) {
 	e, err := Open("store", Options{FS: vfs.NewMem(), Unlogged: true})
 	require.NoError(t, err)
 	defer e.Close()
 
-	// Pebble starts with a small memory table, and doubles the size of each next one. After these
-	// 75 MiB, the memory tables have their full size. The keys are two bytes, big-endian.
+	// Pebble starts with a small memtable, and doubles the size of each next one. After these
+	// 75 MiB, the memtables have their full size. The keys are two bytes, big-endian.
 	for i := range 1200 {
 		var b engine.Batch
 		b.Put(engine.Default, []byte{byte(i >> 8), byte(i)}, make([]byte, 64<<10))

@@ -27,7 +27,7 @@ func inMemory(opts pebble.Options) enginetest.Suite {
 func TestConformance(t *testing.T) { inMemory(pebble.Options{}).Run(t) }
 
 // A store of a cluster keeps its data without a write-ahead log, and with a write buffer. The
-// contract must still hold, because a synced write flushes the memory table, and a read drains the
+// contract must still hold, because a synced write flushes the memtable, and a read drains the
 // write buffer.
 func TestConformanceUnlogged(t *testing.T) {
 	inMemory(pebble.Options{Unlogged: true, WriteBuffer: true, SeparateValues: true}).Run(t)

@@ -1,7 +1,7 @@
 // Package pebble stores engine data in github.com/cockroachdb/pebble, a log-structured merge tree.
 // It is the engine of servers.
 //
-//	Write ─► batch ─► pebble: log ─► memory table ─► tables, compacted in levels
+//	Write ─► batch ─► pebble: log ─► memtable ─► tables, compacted in levels
 //
 // Each key begins with a byte for its column family (keys.go). Pebble reaches the file system
 // through a wrapper, which ends the process on an error of the disk (fs.go).
@@ -10,7 +10,7 @@
 // range delete is one entry, however many keys it covers. Open checks the manifest, because pebble
 // mistakes damage there for a torn write (manifest.go).
 //
-// A fresh store takes some KiB of disk. Memory is bounded by the cache and the memory tables
+// A fresh store takes some KiB of disk. Memory is bounded by the cache and the memtables
 // (options.go).
 //
 // What it leaves out: ingestion of tables, and checkpoints. Damage in the last 32 KiB of the log

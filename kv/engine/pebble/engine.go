@@ -141,7 +141,7 @@ func (e *Engine) commit(b *engine.Batch, wo *pebble.WriteOptions) error {
 }
 
 // sortedOps yields the operations of a batch in the order of their keys. Sorted keys are cheaper to
-// insert, because the memory table starts the search for each key at the previous key. If several
+// insert, because the memtable starts the search for each key at the previous key. If several
 // operations have the same key, sortedOps yields only the last one.
 //
 // If the batch deletes a range, the order of its operations matters across keys. Then sortedOps

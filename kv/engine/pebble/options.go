@@ -1,5 +1,5 @@
 // The options of an engine, and how they translate to pebble's own options. L0 is pebble's top
-// level, which receives the flushed memory tables. Only there may tables overlap.
+// level, which receives the flushed memtables. Only there may tables overlap.
 
 package pebble
 
@@ -23,7 +23,7 @@ type Options struct {
 
 	// Unlogged leaves out the write-ahead log, for data that can be written again from elsewhere,
 	// such as a replica's data from its raft log. Then a Buffered write uses only memory until the
-	// memory table is full, and a Synced write flushes all memory tables, which is slow.
+	// memtable is full, and a Synced write flushes all memtables, which is slow.
 	Unlogged bool
 
 	// WriteBuffer gathers Buffered writes until the next read or sync, or until the buffer is
@@ -31,7 +31,7 @@ type Options struct {
 	WriteBuffer bool
 
 	// ShortLived is for data that is soon deleted again, oldest first, such as a raft log. It gets
-	// larger memory tables, so that most of it never becomes a table on disk.
+	// larger memtables, so that most of it never becomes a table on disk.
 	ShortLived bool
 
 	// SeparateValues keeps values of 256 bytes or more in blob files, so that most compactions
@@ -70,7 +70,7 @@ const (
 	bloomBitsPerKey  = 10       // 1 % false positives
 )
 
-// shape controls when memory tables are flushed and when tables are compacted. Larger numbers write
+// shape controls when memtables are flushed and when tables are compacted. Larger numbers write
 // fewer bytes in all, and use more memory and more files.
 type shape struct {
 	memTableBytes uint64 // also the size of a file of pebble's write-ahead log
@@ -84,14 +84,14 @@ type shape struct {
 func (o *Options) shape() shape {
 	switch {
 	case o.ShortLived:
-		// The memory table is twice as large as the raft log that a region keeps
+		// The memtable is twice as large as the raft log that a region keeps
 		// (replica.Limits.CompactBytes), so most entries are deleted before they are flushed.
 		// Flushed entries take disk space until a compaction. Tables of a raft log hardly overlap,
 		// so only the limit on their number (l0Tables) starts one. With 33 MiB of live entries, the
 		// directory stays below 500 MiB, of which 320 MiB are reused files of the write-ahead log.
 		return shape{memTableBytes: 64 << 20, memTables: 3, overlapping: 8, l0Tables: 20}
 	case o.Unlogged:
-		// The memory table is flushed whenever the raft log is compacted, so there are many small
+		// The memtable is flushed whenever the raft log is compacted, so there are many small
 		// tables.
 		return shape{memTableBytes: 32 << 20, memTables: 3, overlapping: 8}
 	}

@@ -1,4 +1,4 @@
-// The size of a range: tables on disk, and a share of the memory tables. Deleted pairs count until
+// The size of a range: tables on disk, and a share of the memtables. Deleted pairs count until
 // they are compacted.
 
 package pebble
@@ -12,7 +12,7 @@ import (
 	"tinykv/kv/engine"
 )
 
-// ApproximateSize implements engine.Engine. It assumes that the pairs in memory tables are
+// ApproximateSize implements engine.Engine. It assumes that the pairs in memtables are
 // distributed like the pairs on disk, and that the pairs of a table have about the same size. While
 // there is no table on disk, it reads the pairs of the range.
 func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error) {
@@ -57,7 +57,7 @@ func (e *Engine) approximateSize(lower, upper []byte) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	inMemory := e.db.Metrics().WAL.Size // the size of the memory tables
+	inMemory := e.db.Metrics().WAL.Size // the size of the memtables
 	shareOfMemory := uint64(float64(inMemory) * float64(onDisk) / float64(total))
 	return max(uncompressed, onDisk) + shareOfMemory, nil
 }

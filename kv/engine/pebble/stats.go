@@ -8,7 +8,7 @@ import (
 )
 
 // compactedBytes estimates how much the running compactions rewrite below L0, the level of the
-// flushed memory tables. That is the next level, which pebble keeps near 64 MiB, and the range of
+// flushed memtables. That is the next level, which pebble keeps near 64 MiB, and the range of
 // one call of Compact, which is usually a region.
 const compactedBytes = 256 << 20
 
@@ -44,7 +44,7 @@ func (e *Engine) Stats() (Stats, error) {
 		Stalled:                e.stalls.total(),
 	}
 
-	// The next flushes write the memory tables. A compaction writes a new copy of L0 and of some
+	// The next flushes write the memtables. A compaction writes a new copy of L0 and of some
 	// other tables, before it deletes the old one. It may also copy their values in blob files,
 	// which AggregateSize includes.
 	total := m.Total()
