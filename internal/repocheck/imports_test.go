@@ -30,7 +30,7 @@ var directions = map[string][]string{
 	"internal/editor":          {},
 	"internal/explain":         {"internal/simkit", "internal/editor"},
 	"internal/prerequisite":    {},
-	"internal/simkit":          {"internal/style"},
+	"internal/simkit":          {"internal/style", "internal/tracedir"},
 	"internal/style":           {},
 	"internal/sys/atomicfile":  {},
 	"internal/sys/clock":       {},
@@ -39,6 +39,7 @@ var directions = map[string][]string{
 	"internal/sys/launcher":    {},
 	"internal/sys/listener":    {},
 	"internal/sys/virtualtime": {},
+	"internal/tracedir":        {},
 
 	"raft":          {},
 	"raft/rafttest": {"raft", "internal/simkit"},
@@ -203,12 +204,12 @@ var directions = map[string][]string{
 	},
 	"scheduler/client": {"internal/sys/dial", "scheduler/tso", "scheduler/cluster", "kv/region/...", "proto/..."},
 
-	"labs/...":   {"labs/...", "internal/style", "internal/sys/listener"},
+	"labs/...":   {"labs/...", "internal/style", "internal/sys/listener", "internal/tracedir"},
 	"labs/scene": {"internal/style"},
 	"labs/scene/...": {
 		"labs/...", "raft", "raft/rafttest", "kv/...", "scheduler/balance", "scheduler/cluster", "internal/...",
 	},
-	"labs/tests/script":  {"internal/explain", "labs/scene/...", "kv/txn/scripttest"},
+	"labs/tests/script":  {"internal/explain", "internal/tracedir", "labs/scene/...", "kv/txn/scripttest"},
 	"labs/tests/...":     {"labs/tests/...", "raft", "raft/rafttest", "kv/...", "internal/..."},
 	"labs/study/...":     {"labs/study/...", "raft", "raft/rafttest", "kv/...", "internal/..."},
 	"labs/textbook/...":  {"labs/textbook/...", "kv/engine", "kv/security", "internal/sys/..."}, // project 6

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"tinykv/internal/tracedir"
 )
 
 // The lengths of the parts of a report, in lines. The report ends with the names of files and with
@@ -146,7 +148,7 @@ func GradedCommand(stage, test string, seed uint64) string {
 func (r *reporter) saveRun(out Outcome, canShrink bool) string {
 	name := packagePath() + "-" + r.t.Name() + "-" + r.scenarioName
 	name = strings.NewReplacer("/", "-", " ", "_", ".", "").Replace(name)
-	path := filepath.Join(traceDir(), fmt.Sprintf("%s-seed%d", strings.Trim(name, "-"), out.Seed))
+	path := tracedir.Path(fmt.Sprintf("%s-seed%d", strings.Trim(name, "-"), out.Seed))
 
 	lines := r.saveTrace(path+".trace", out)
 	if canShrink {
@@ -175,7 +177,7 @@ func (r *reporter) saveShrunk(shrunk Shrunk, original string) string {
 	}
 	name := strings.TrimSuffix(filepath.Base(original), ".trace")
 	name = strings.TrimSuffix(name, "-shrunk") // the original may have been shrunk before
-	path := filepath.Join(traceDir(), name+"-shrunk")
+	path := tracedir.Path(name + "-shrunk")
 	return section("shrunk:", summary) +
 		r.saveTrace(path+".trace", shrunk.Outcome) +
 		saveFile("page:", path+".html", page.HTML())
@@ -199,8 +201,6 @@ func saveFile(label, file string, content []byte) string {
 	}
 	return section(label, file)
 }
-
-func traceDir() string { return filepath.Join(os.TempDir(), "tinykv-traces") }
 
 // packagePath returns the path of the package under test, such as "./kv/sim". A test runs in the
 // directory of its package, so the path leads from the nearest go.mod to the working directory.

@@ -46,6 +46,7 @@ import (
 
 	"tinykv/internal/sys/failpoint"
 	"tinykv/internal/sys/virtualtime"
+	"tinykv/internal/tracedir"
 	"tinykv/kv/client"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/replica"
@@ -119,7 +120,7 @@ func inVirtualTime(t *testing.T, seed uint64, test func(c *virtualCluster)) (log
 
 // traceDir is the directory for the files of a failure.
 func traceDir(t *testing.T) string {
-	return filepath.Join(os.TempDir(), "tinykv-traces", strings.ReplaceAll(t.Name(), "/", "-"))
+	return tracedir.Path(strings.ReplaceAll(t.Name(), "/", "-"))
 }
 
 // newRandom returns a new random source, derived from the seed. Each goroutine needs its own.

@@ -64,7 +64,8 @@ func TestClusters(t *testing.T) {
 		if s != cluster.Bad {
 			continue
 		}
-		file := filepath.Join(os.TempDir(), "tinykv-traces", fmt.Sprintf("clusters-seed%d.trace", s))
+		dir := fmt.Sprintf("tinykv-traces-%d", os.Getuid())
+		file := filepath.Join(os.TempDir(), dir, fmt.Sprintf("clusters-seed%d.trace", s))
 		os.MkdirAll(filepath.Dir(file), 0o755)
 		trace := fmt.Sprintf("# trace of clusters, version 1\n# test: ./labs/tests/9a TestClusters\n# seed: %d\ntick\ntick\n", s)
 		os.WriteFile(file, []byte(trace), 0o644)

@@ -9,12 +9,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/tracedir"
 	"tinykv/labs/internal/overlay"
 )
 
 func TestFileWithDetailsIsKept(t *testing.T) {
 	root, temp := t.TempDir(), t.TempDir()
-	require.NoError(t, overlay.Files{traceDir + "/run.txt": []byte("all")}.WriteTo(temp))
+	require.NoError(t, overlay.Files{tracedir.Name() + "/run.txt": []byte("all")}.WriteTo(temp))
 	kept := keepTraces(Options{Root: root, TraceDir: "kept"}, temp)
 	assert.Equal(t, []string{"kept/run.txt"}, kept)
 	assert.FileExists(t, filepath.Join(root, "kept", "run.txt"))
@@ -22,7 +23,7 @@ func TestFileWithDetailsIsKept(t *testing.T) {
 
 func TestFailureNamesNoTraceThatIsGone(t *testing.T) {
 	// The grader removes the temporary directory of a test, so a path below $TMPDIR leads nowhere.
-	failure := "got: 3\ntrace: $TMPDIR/" + traceDir + "/a.trace\nreplay: make"
+	failure := "got: 3\ntrace: $TMPDIR/" + tracedir.Name() + "/a.trace\nreplay: make"
 	assert.Equal(t, "got: 3\nreplay: make", replaceLostTraces(failure, Options{}))
 	assert.Contains(t, replaceLostTraces(failure, Options{TraceDir: "kept"}), "not kept: a test keeps at most")
 }

@@ -22,6 +22,7 @@ import (
 	"sync"
 	"time"
 
+	"tinykv/internal/tracedir"
 	"tinykv/labs/course"
 )
 
@@ -96,7 +97,7 @@ func execute(ctx context.Context, b *binary, t course.Test, startLimit time.Dura
 	e.traces = keepTraces(opts, temp)
 	e.rewrite(func(text string) string {
 		for _, kept := range e.traces {
-			text = strings.ReplaceAll(text, filepath.Join(temp, traceDir, path.Base(kept)), kept)
+			text = strings.ReplaceAll(text, filepath.Join(temp, tracedir.Name(), path.Base(kept)), kept)
 		}
 		return replaceLostTraces(strings.ReplaceAll(text, temp, "$TMPDIR"), opts)
 	})
@@ -136,7 +137,6 @@ func (e *execution) rewrite(change func(string) string) {
 }
 
 const (
-	traceDir      = "tinykv-traces" // where a test leaves traces of failed runs, below its temporary directory
 	maxTraceBytes = 16 << 20
 	maxTraces     = 16
 )
@@ -145,7 +145,7 @@ const (
 var traceEndings = []string{".trace", ".html", ".txt"}
 
 // lostTrace matches a line that names a trace which was not kept. Its group is the line's label.
-var lostTrace = regexp.MustCompile(`(?m)^( *[\w ]+: +)?.*\$TMPDIR/` + traceDir + `/.*\n?`)
+var lostTrace = regexp.MustCompile(`(?m)^( *[\w ]+: +)?.*\$TMPDIR/` + tracedir.Name() + `/.*\n?`)
 
 // replaceLostTraces removes the lines that name a trace which is gone. If the run was to keep its
 // traces, they say why this one is missing instead.
@@ -171,12 +171,12 @@ func keepTraces(opts Options, temp string) (kept []string) {
 		return nil
 	}
 	defer root.Close()
-	entries, _ := fs.ReadDir(root.FS(), traceDir)
+	entries, _ := fs.ReadDir(root.FS(), tracedir.Name())
 	for _, e := range entries {
 		if len(kept) == maxTraces || !isTrace(e) {
 			continue
 		}
-		content, err := root.ReadFile(filepath.Join(traceDir, e.Name()))
+		content, err := root.ReadFile(filepath.Join(tracedir.Name(), e.Name()))
 		if err != nil {
 			continue
 		}

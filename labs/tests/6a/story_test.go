@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"tinykv/internal/explain"
+	"tinykv/internal/tracedir"
 )
 
 // event is an entry of the trace. It is a sentence with which the test describes a step, a message
@@ -114,7 +115,7 @@ func shorten(list []string) []string {
 // file returns the path of the file with all events. The grader keeps the files of failed runs that
 // are in this directory.
 func (c *cluster) file() string {
-	return filepath.Join(os.TempDir(), "tinykv-traces", "6a-"+c.t.Name()+".txt")
+	return tracedir.Path("6a-" + c.t.Name() + ".txt")
 }
 
 // fail ends the test, because a rule is broken. The argument want says what should hold, and the

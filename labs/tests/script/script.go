@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"tinykv/internal/explain"
+	"tinykv/internal/tracedir"
 	"tinykv/kv/txn/scripttest"
 	"tinykv/labs/scene"
 	"tinykv/labs/scene/keys"
@@ -62,7 +63,7 @@ func draw(t *testing.T, commands, failure string) (notes []string) {
 		Steps:  steps,
 		First:  last,
 	})
-	file := filepath.Join(os.TempDir(), "tinykv-traces", strings.ReplaceAll(t.Name(), "/", "-")+".html")
+	file := tracedir.Path(strings.ReplaceAll(t.Name(), "/", "-") + ".html")
 	// The failure is useful without the page, so errors are not reported.
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return nil
