@@ -316,7 +316,7 @@ func TestHibernatingLeaderThatIsCutOffTakesNoWrite(t *testing.T) {
 	}
 	t.Parallel()
 	c := newCommand(t, "play")
-	c.Stdin = strings.NewReader("put a 1\nleader 1\nput a 1\nsleep 4s\ncut 1\nsleep 10s\nput a 2\nget a\n")
+	c.Stdin = strings.NewReader("put a 1\nleader 1\nput a 1\nsleep 4s\npartition 1\nsleep 10s\nput a 2\nget a\n")
 	require.NoError(t, c.Run(), c.err.String())
 	assert.Equal(t, strings.Repeat("OK\n", 7)+"2\n", c.out.String())
 }

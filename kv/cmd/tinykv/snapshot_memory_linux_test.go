@@ -37,7 +37,9 @@ func TestSnapshotMemory(t *testing.T) {
 		t.Skip("takes a minute: run make stress NAME=snapshot")
 	}
 	// The region must not split, or its snapshot would have only a part of the data.
-	c := newCluster(t, fmt.Sprintf("--region-max-size=%dMiB", 4*(*snapshotMiB)))
+	regionSize := fmt.Sprintf("--region-max-size=%dMiB", 4*(*snapshotMiB))
+	// The sender's reads fill its block cache. A large one would look like a copy of the snapshot.
+	c := newCluster(t, regionSize, "--block-cache-size=16MiB")
 	kv := connect(t, c.SchedulerAddr())
 	random := rand.New(rand.NewPCG(*seed, 5))
 	for i := range *snapshotMiB {
