@@ -80,6 +80,7 @@ type Test struct {
 	TimeoutSeconds int    // 0: see Timeout
 	Seeded         bool   // it runs seeds: it has the flags -seed, -seeds and -replay, and labs soak runs it
 	Budget         bool   // it measures a cost, and the slow version of an optimization fails it
+	RealTime       bool   // it runs real processes in real time, so its failure may not repeat
 
 	// Repeats is the id of an earlier stage, or "". Such a test has no source of its own: the
 	// grader generates it from that stage's tests (see Repeated). Except lists the tests to skip

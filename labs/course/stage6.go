@@ -33,7 +33,7 @@ var stage6a = Stage{
 		{Name: "TestGeneratedSingleMessages", Points: 4, Seeded: true, TimeoutSeconds: 60},
 		{Name: "TestSmallWorldsWithSnapshots", Points: 3, TimeoutSeconds: 60},
 		{Name: "TestGeneratedFaultsWithSnapshots", Points: 4, Seeded: true, TimeoutSeconds: 60},
-		{Name: "TestServiceOnThreeProcesses", Points: 4, TimeoutSeconds: 90},
+		{Name: "TestServiceOnThreeProcesses", Points: 4, TimeoutSeconds: 90, RealTime: true},
 	},
 }
 

@@ -37,6 +37,7 @@ type TestResult struct {
 	Duration          time.Duration // the running time of the test's process
 	Delayed           time.Duration // the part of Duration in which it waited for a processor or the disk
 	Starved           bool          // it was stopped on a busy machine, before it had used up its time limit
+	RealTime          bool          // see course.Test
 	Replay            string        // a command that runs this test alone
 	PlainReplay       string        // the same as a go test command, if there is one
 	Traces            []string      // files with failed runs, relative to the tree

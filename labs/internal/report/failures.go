@@ -91,12 +91,14 @@ func MostTelling(results []grade.TestResult) grade.TestResult {
 	rank := func(t grade.TestResult) int {
 		switch {
 		case t.Outcome == grade.Passed || t.Outcome == grade.NotRun:
-			return 4
+			return 5
 		case t.Outcome == grade.NotImplemented:
-			return 3
+			return 4
 		case t.Outcome == grade.TimedOut:
-			return 2
+			return 3
 		case isBlamed(t):
+			return 2
+		case t.RealTime: // the learner may not be able to repeat this failure
 			return 1
 		}
 		return 0

@@ -363,3 +363,9 @@ func TestDamagedResultsFileIsAnError(t *testing.T) {
 		assert.ErrorContains(t, err, "remove the file", content)
 	}
 }
+
+func TestFailureThatRepeatsComesBeforeAShorterOneInRealTime(t *testing.T) {
+	short := failureOf(2)
+	short.RealTime = true
+	assert.Equal(t, failureOf(9), report.MostTelling([]grade.TestResult{short, failureOf(9)}))
+}
