@@ -48,6 +48,7 @@ func TestPublishedTreeWorks(t *testing.T) {
 		`test -z "$(gofmt -l $(git ls-files '*.go'))"`,
 		"make stress NAME=tidy SHORT=1",
 		"go test -short -vet=off ./internal/repocheck ./internal/simkit ./proto/generate",
+		"go test -vet=off ./labs/internal/workspace",
 		"make project2aa",
 		"make start DIR=../workspace FROM=2aa; make -C ../workspace project2aa 2>&1 | grep 'not implemented'",
 		"bin/labs check",

@@ -9,7 +9,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -37,6 +39,11 @@ func editorWorkspace(t *testing.T, pkg string) (w *Tree, goTest func(variable st
 			"func TestB(t *testing.T) { t.Log(new(b.T).B()) }\n"),
 	}
 	addEditorFiles(files, w.stages)
+	// The template imports from the real module, whose path changes when it is published.
+	module := strings.TrimSuffix(reflect.TypeFor[Tree]().PkgPath(), "/labs/internal/workspace")
+	for name, content := range files {
+		files[name] = []byte(strings.ReplaceAll(string(content), module, "tinykv"))
+	}
 	require.NoError(t, files.WriteTo(w.Root))
 	return w, func(variable string) (string, error) {
 		cmd := exec.Command("go", "test", "-trimpath", "-vet=off", "-v", "./"+pkg)
