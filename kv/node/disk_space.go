@@ -25,7 +25,7 @@
 //
 // Other programs can still use up the reserve, and then the store ends. A start needs free space,
 // too. So the store keeps a ballast file, and deletes it to have room for the next start.
-// CockroachDB calls such a file a ballast.
+// CockroachDB does the same.
 
 package node
 

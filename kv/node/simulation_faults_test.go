@@ -1,4 +1,4 @@
-// The faults of the simulation of whole nodes, and its changes of regions. Each run has a random
+// The faults of the integration test, and its changes of regions. Each run has a random
 // subset of them (swarm testing: Groce et al., 2012), because one kind of fault often hides
 // another.
 

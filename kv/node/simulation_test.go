@@ -1,4 +1,4 @@
-// The simulation of whole nodes: real clients use a virtual cluster while it suffers random faults.
+// The integration test: real clients use a virtual cluster while it suffers random faults.
 // Then the cluster must recover, and what the clients saw must be linearizable and isolated.
 // doc/testing/integration-tests.md says what is simulated and what replays.
 //

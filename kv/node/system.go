@@ -1,4 +1,4 @@
-// What a node takes from the operating system. The simulation of whole nodes replaces all of it:
+// What a node takes from the operating system. The integration test replaces all of it:
 // see simulation_test.go.
 
 package node

@@ -6,7 +6,8 @@ import "slices"
 
 // Kind is a kind of Problem. All kinds are created in this file by newKind, so Kinds lists them
 // all. Each kind needs a row in doc/operations/troubleshooting.md, and a test that follows its
-// remedy (kv/node/remedies_test.go).
+// remedy (kv/node/remedies_test.go). Stores send the names in their heartbeats, so a name must not
+// change within 1.x.
 type Kind struct{ name string }
 
 // Problems that a store finds in itself.

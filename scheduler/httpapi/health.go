@@ -21,7 +21,7 @@ import (
 // pingLimit is how long a healthy scheduler may take to respond.
 const pingLimit = 3 * time.Second
 
-// view returns the health report. Only the leader has the whole view, so view returns
+// view returns the health report. Only the leader has the whole report, so view returns
 // server.ErrNotLeader if another scheduler leads. If no scheduler leads, view returns a NoScheduler
 // problem, followed by the problems that this scheduler has found itself.
 func (a *api) view(r *http.Request) (cluster.Health, error) {

@@ -2,7 +2,7 @@
 // empty cluster: the commands "tinykv backup" and "tinykv restore". doc/operations/recovery.md is
 // the guide. TiDB's BR is another program; kv/server has the services that it calls.
 //
-//	          scans, several ranges concurrently         transactions and raw writes, several files concurrently
+//	          concurrent scans of ranges               transactions and raw writes, files in parallel
 //	cluster ─────────────────────────────► directory ────────────────────────────────────────────────────► empty cluster
 //	                                       backup.json     the timestamp, and each file with its checksums
 //	                                       *.pairs         the pairs of one range and one kind (package kv/backup)

@@ -1,5 +1,5 @@
 // labs bugs: puts real bugs of the past back into the code, one at a time, and checks that the
-// tests with generated faults still find them.
+// tests with fault injection still find them.
 
 package main
 
@@ -25,7 +25,7 @@ func bugsCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use: "bugs", Args: cobra.NoArgs,
 		Short: "Take the fix of each real bug out: fault injection must find it",
-		Long: `Restore each bug of labs/bugs in turn, and search for it with generated faults. Each line shows the
+		Long: `Restore each bug of labs/bugs in turn, and search for it with fault injection. Each line shows the
 seed that finds it, and the CPU time until then. doc/testing/bugs-we-had.md tells the stories.
 
 The exit status is 0 if all were found, except those for which the file says what is missing to find

@@ -52,7 +52,7 @@ type Host interface {
 
 	// Send sends a message to another node. The argument to is the ID of that node. The message can
 	// be lost. It can also arrive late, out of order, or several times, even after a restart of the
-	// sender or of the receiver. The message is never corrupt.
+	// sender or of the receiver. The message is never corrupted.
 	Send(to int, message []byte)
 
 	// Apply executes the next committed command. The state machine is empty after each start.

@@ -136,7 +136,7 @@ func (f *files) confirm(offset int) error {
 	return err
 }
 
-// rotate seals the active segment and starts the next one (S2), in a ballast file if there is one.
+// rotate seals the active segment and starts the next one (S2), in a spare file if there is one.
 func (f *files) rotate() error {
 	if err := f.sync(); err != nil {
 		return err
@@ -159,7 +159,7 @@ func (f *files) rotate() error {
 	return f.openActive()
 }
 
-// takeSpare returns the path of the oldest ballast file, which the caller must rename or remove.
+// takeSpare returns the path of the oldest spare file, which the caller must rename or remove.
 func (f *files) takeSpare() string {
 	path := f.path(f.oldestSealed() - uint32(f.spare))
 	f.spare--
