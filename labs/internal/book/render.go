@@ -128,7 +128,10 @@ func (b *builder) target(link string, c chapter, l language) string {
 
 // isPage reports whether a file is a page of the book, and not only a file that a page links to.
 func isPage(source string) bool {
-	return path.Ext(source) == ".md" && slices.Contains(pageDirs, path.Dir(source))
+	return slices.ContainsFunc(pageDirs, func(dir string) bool {
+		matches, _ := path.Match(path.Join(dir, "*.md"), source) // the pattern is valid
+		return matches
+	})
 }
 
 // sections returns the search entries of a page: each heading with the text below it. Folded text
