@@ -5,6 +5,7 @@ package grade_test
 import (
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -78,6 +79,16 @@ func TestCodeThatControlsTheTestsIsNotBuilt(t *testing.T) {
 		require.NoError(t, err)
 		assert.Contains(t, buildErr, want)
 	}
+}
+
+// The parser gives up at a depth of 100,000, and then sees no import. The compiler has no limit.
+func TestFileThatOnlyTheCompilerCanParseIsNotBuilt(t *testing.T) {
+	root := cheatTree(t)
+	code := "package a\nimport _ \"unsafe\"\nconst _ = " + strings.Repeat("^", 100_001) + "0\n"
+	write(t, root, map[string]string{"a/more.go": code})
+	_, buildErr, err := grade.Build(t.Context(), grade.Options{Root: root}, cheatStage)
+	require.NoError(t, err)
+	assert.Regexp(t, `a/more.go:3:\d+: exceeded max nesting depth`, buildErr)
 }
 
 // The spy test is told the directory of a hidden pack, and must still be unable to read it. The

@@ -45,8 +45,17 @@ func forbiddenCode(root string, stages []course.Stage) string {
 		if within(name, generatedDir) {
 			continue
 		}
-		content, _ := os.ReadFile(filepath.Join(root, filepath.FromSlash(name)))
-		file := parse(content)
+		// The compiler accepts some files on which the parser gives up, so it can't be left to
+		// refuse them.
+		content, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(name)))
+		if err != nil {
+			return err.Error()
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, content,
+			parser.ParseComments|parser.SkipObjectResolution)
+		if err != nil {
+			return err.Error()
+		}
 		for _, spec := range file.Imports {
 			for forbidden, why := range forbiddenImports {
 				if within(importPath(spec), forbidden) {
@@ -143,7 +152,7 @@ func callsOwnCode(decl *ast.GenDecl) (calls bool) {
 	return calls
 }
 
-// parse returns as much of a file's syntax as can be parsed. The compiler refuses the rest.
+// parse returns as much of a file's syntax as can be parsed. forbiddenCode refuses the rest.
 func parse(content []byte) *ast.File {
 	// ParseFile returns nil only if it can't read the source, and here the source is in memory.
 	file, _ := parser.ParseFile(token.NewFileSet(), "", string(content),
