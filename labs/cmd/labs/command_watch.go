@@ -31,13 +31,9 @@ failed in the last run run first. A save stops the current run. Press ctrl-C to 
 			if err != nil {
 				return err
 			}
-			files, err := watch.NewFiles(here.Root)
-			if err != nil {
-				return err
-			}
-			defer files.Close()
+			files := watch.NewFiles(here.Root)
 			w := watcher{out: cmd.OutOrStdout(), here: here, stages: stages, flags: f, files: files}
-			watch.Loop(cmd.Context(), files.Changes(), w.run)
+			watch.Loop(cmd.Context(), files.Changes(cmd.Context()), w.run)
 			return nil
 		},
 	}

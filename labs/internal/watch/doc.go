@@ -1,6 +1,6 @@
 // Package watch calls a function again whenever files were saved.
 //
-//	editor -- saves --> Files (fsnotify) -- names --> Loop -- after Quiet --> run(ctx, names)
+//	editor -- saves --> Files -- names --> Loop -- after Quiet --> run(ctx, names)
 //
 // Invariants:
 //
@@ -10,5 +10,6 @@
 //  3. Changes that are less than the duration Quiet apart, as in a git checkout, cause one call.
 //
 // Files watches single directories, not trees: call Watch again when the set of directories
-// changes.
+// changes. It compares modification times, and doesn't ask the system for notifications: those have
+// a limit that an editor may have used up, and Windows drives under WSL are reported to send none.
 package watch

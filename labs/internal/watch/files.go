@@ -1,105 +1,126 @@
-// Files: notifications of the operating system about changed files.
+// Files: finds changed files by their modification times.
 
 package watch
 
 import (
-	"fmt"
+	"context"
+	"maps"
+	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-
-	"github.com/fsnotify/fsnotify"
+	"time"
 )
 
-// Files reports changes of Go files and go.mod in the watched directories.
+// interval is the pause between two looks at the files.
+const interval = 200 * time.Millisecond
+
+// Files reports changes of Go files and go.mod in the watched directories. Its methods may be
+// called from any goroutine.
 type Files struct {
-	root    string
-	watcher *fsnotify.Watcher
-	changes chan string
-	stop    chan struct{}
-	wg      sync.WaitGroup
+	root string
+
+	mu   sync.Mutex
+	seen map[string]listing // by watched directory
 }
 
-// NewFiles returns a watcher for the tree at root. Call Watch to select directories, and Close at
-// the end. An error often means that the system's limit of watches is reached.
-func NewFiles(root string) (*Files, error) {
-	watcher, err := fsnotify.NewWatcher()
-	if err != nil {
-		return nil, fmt.Errorf("watch files: %w: close other programs that watch files, or raise the system's limit",
-			err)
-	}
-	f := &Files{root: root, watcher: watcher, changes: make(chan string), stop: make(chan struct{})}
-	f.wg.Go(f.forward)
-	return f, nil
+// listing has the versions of a directory's source files, by their paths below the root.
+type listing map[string]version
+
+// version tells two contents of a file apart.
+type version struct {
+	modifiedNanos int64
+	size          int64
 }
 
-// Changes returns the channel of changed files, relative to root, with slashes. Close closes it.
-func (f *Files) Changes() <-chan string { return f.changes }
+// NewFiles returns a watcher for the tree at root. Call Watch to select directories.
+func NewFiles(root string) *Files { return &Files{root: root} }
 
 // Watch replaces the watched directories by dirs, which are relative to root. It always watches
-// root itself too, for go.mod. It ignores directories that do not exist.
+// root itself too, for go.mod. A directory need not exist yet.
 func (f *Files) Watch(dirs []string) {
-	wanted := map[string]bool{f.root: true}
-	for _, dir := range dirs {
-		wanted[filepath.Join(f.root, filepath.FromSlash(dir))] = true
-	}
-	for _, old := range f.watcher.WatchList() {
-		if !wanted[old] {
-			f.watcher.Remove(old)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	seen := map[string]listing{}
+	for _, dir := range append([]string{"."}, dirs...) {
+		// A directory that stays keeps its listing, so that no change since the last look is lost.
+		files, watched := f.seen[dir]
+		if !watched {
+			files = f.list(dir)
 		}
+		seen[dir] = files
 	}
-	for dir := range wanted {
-		f.watcher.Add(dir) // even if it is watched: the directory may have been replaced
-	}
+	f.seen = seen
 }
 
-// forward sends the names of changed files.
-func (f *Files) forward() {
-	defer close(f.changes)
-	for {
-		select {
-		case event, ok := <-f.watcher.Events:
-			if !ok {
-				return
-			}
-			relative, err := filepath.Rel(f.root, event.Name)
-			if err != nil {
-				continue
-			}
-			name := filepath.ToSlash(relative)
-			if !isSource(name) || event.Op == fsnotify.Chmod {
-				continue
-			}
+// Changes returns a channel of the files that were changed, added or removed, relative to root and
+// with slashes. The channel is closed when ctx ends.
+func (f *Files) Changes(ctx context.Context) <-chan string {
+	changes := make(chan string)
+	go func() {
+		defer close(changes)
+		for {
 			select {
-			case f.changes <- name:
-			case <-f.stop:
+			case <-time.After(interval):
+			case <-ctx.Done():
 				return
 			}
-		case _, ok := <-f.watcher.Errors:
-			// Errors are ignored. If the queue of events overflows, the events that do arrive still
-			// cause a run.
-			if !ok {
-				return
+			for _, name := range f.look() {
+				select {
+				case changes <- name:
+				case <-ctx.Done():
+					return
+				}
 			}
 		}
+	}()
+	return changes
+}
+
+// look returns the files that have changed since the last look, in order.
+func (f *Files) look() []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	changed := map[string]bool{}
+	for dir, before := range f.seen {
+		now := f.list(dir)
+		for _, files := range []listing{before, now} {
+			for name := range files {
+				if before[name] != now[name] {
+					changed[name] = true
+				}
+			}
+		}
+		f.seen[dir] = now
 	}
+	return slices.Sorted(maps.Keys(changed))
+}
+
+// list reads a directory. A file that can't be read counts as removed. That causes a run, in which
+// the compiler reports the reason.
+func (f *Files) list(dir string) listing {
+	files := listing{}
+	entries, _ := os.ReadDir(filepath.Join(f.root, dir))
+	for _, entry := range entries {
+		name := path.Join(dir, entry.Name())
+		if !isSource(name) {
+			continue
+		}
+		if info, err := os.Stat(filepath.Join(f.root, name)); err == nil {
+			files[name] = version{modifiedNanos: info.ModTime().UnixNano(), size: info.Size()}
+		}
+	}
+	return files
 }
 
 // isSource reports whether the file is a Go file, or the root's go.mod or go.sum. Names that begin
 // with "." or "#" are temporary files of editors.
 func isSource(name string) bool {
-	base := name[strings.LastIndexByte(name, '/')+1:]
+	base := path.Base(name)
 	if strings.HasPrefix(base, ".") || strings.HasPrefix(base, "#") {
 		return false
 	}
-	return strings.HasSuffix(base, ".go") || slices.Contains([]string{"go.mod", "go.sum"}, name)
-}
-
-// Close stops the notifications.
-func (f *Files) Close() error {
-	close(f.stop)
-	err := f.watcher.Close()
-	f.wg.Wait()
-	return err
+	return strings.HasSuffix(base, ".go") || name == "go.mod" || name == "go.sum"
 }

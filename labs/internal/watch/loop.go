@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Quiet is the time without changes before a run begins: longer than an editor takes to write and
-// rename a file, and too short to notice.
-const Quiet = 150 * time.Millisecond
+// Quiet is the time without changes before a run begins. It is longer than an editor takes to write
+// and rename a file, and long enough for Files to look once more.
+const Quiet = interval + 50*time.Millisecond
 
 // Loop calls the argument run at once, and again after files have changed. The channel delivers the
 // names of these files. When no further name has arrived for the duration Quiet, Loop cancels the

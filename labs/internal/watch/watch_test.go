@@ -118,34 +118,79 @@ func TestLoopEndsWithItsChannel(t *testing.T) {
 	})
 }
 
-// The files are saved as editors do it, with temporary files beside them.
-func TestFilesReportsSaves(t *testing.T) {
-	root := t.TempDir()
-	for _, dir := range []string{"kv", "other"} {
-		require.NoError(t, os.Mkdir(filepath.Join(root, dir), 0o755))
-	}
-	files, err := watch.NewFiles(root)
-	require.NoError(t, err)
-	defer files.Close()
-	files.Watch([]string{"other"})
-	files.Watch([]string{"kv", "missing"})
-	save := func(name string) {
-		t.Helper()
-		require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte("package kv\n"), 0o644))
-	}
+// watched is a tree whose directories kv and new are watched. Only kv exists.
+type watched struct {
+	t       *testing.T
+	root    string
+	files   *watch.Files
+	changes <-chan string
+}
 
-	// None of these five files may be reported: the first is in a directory that is no longer
-	// watched, and the others are no Go files. Only the rename must be reported.
-	save("other/a.go")
-	save("kv/.a.go.swp")
-	save("kv/a.go~")
-	save("kv/notes.txt")
-	save("kv/tmp.go.new")
-	require.NoError(t, os.Rename(filepath.Join(root, "kv/tmp.go.new"), filepath.Join(root, "kv/a.go")))
-	select {
-	case name := <-files.Changes():
-		assert.Equal(t, "kv/a.go", name)
-	case <-time.After(time.Minute):
-		t.Error("the save of kv/a.go was not noticed")
+// watchTree runs a test in virtual time. No notification of the system could reach it there.
+func watchTree(t *testing.T, test func(t *testing.T, w watched)) {
+	virtualtime.Test(t, func(t *testing.T) {
+		w := watched{t: t, root: t.TempDir()}
+		w.save("kv/a.go", "package kv")
+		w.files = watch.NewFiles(w.root)
+		w.files.Watch([]string{"other"})
+		w.files.Watch([]string{"kv", "new"})
+		w.changes = w.files.Changes(t.Context())
+		test(t, w)
+	})
+}
+
+func (w watched) path(name string) string { return filepath.Join(w.root, name) }
+
+func (w watched) save(name, content string) {
+	require.NoError(w.t, os.MkdirAll(filepath.Dir(w.path(name)), 0o755))
+	require.NoError(w.t, os.WriteFile(w.path(name), []byte(content), 0o644))
+}
+
+// reported returns the names that arrive until none has for a second.
+func (w watched) reported() (names []string) {
+	for {
+		select {
+		case name := <-w.changes:
+			names = append(names, name)
+		case <-time.After(time.Second):
+			return names
+		}
 	}
+}
+
+func TestFilesReportsEachKindOfChangeOnce(t *testing.T) {
+	watchTree(t, func(t *testing.T, w watched) {
+		assert.Empty(t, w.reported(), "nothing has changed")
+
+		w.save("kv/a.go.new", "package kv // as editors save it")
+		require.NoError(t, os.Rename(w.path("kv/a.go.new"), w.path("kv/a.go")))
+		assert.Equal(t, []string{"kv/a.go"}, w.reported(), "a file was replaced")
+
+		require.NoError(t, os.Chtimes(w.path("kv/a.go"), time.Time{}, time.Unix(1, 0)))
+		assert.Equal(t, []string{"kv/a.go"}, w.reported(), "an older file of the same size has come back")
+
+		w.save("new/b.go", "package new")
+		w.save("go.mod", "module m")
+		assert.Equal(t, []string{"go.mod", "new/b.go"}, w.reported(), "files were added")
+
+		require.NoError(t, os.RemoveAll(w.path("kv")))
+		assert.Equal(t, []string{"kv/a.go"}, w.reported(), "a directory was removed")
+	})
+}
+
+func TestFilesIgnoresOtherFiles(t *testing.T) {
+	watchTree(t, func(t *testing.T, w watched) {
+		for _, name := range []string{"other/a.go", "kv/.a.go.swp", "kv/.#a.go", "kv/a.go~", "kv/notes.txt"} {
+			w.save(name, "package kv")
+		}
+		assert.Empty(t, w.reported())
+	})
+}
+
+func TestSaveJustBeforeARunIsNotLost(t *testing.T) {
+	watchTree(t, func(t *testing.T, w watched) {
+		w.save("kv/a.go", "package kv // changed")
+		w.files.Watch([]string{"kv"})
+		assert.Equal(t, []string{"kv/a.go"}, w.reported())
+	})
 }
