@@ -5,6 +5,7 @@ go 1.26.0
 require (
 	github.com/BurntSushi/toml v1.6.0
 	github.com/Connor1996/badger v1.5.1-0.20220222053432-2d2cbf472c77
+	github.com/DataDog/zstd v1.5.7
 	github.com/alecthomas/chroma/v2 v2.20.0
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/bufbuild/protocompile v0.14.1
@@ -17,7 +18,6 @@ require (
 	github.com/creack/pty v1.1.24
 	github.com/dgryski/go-farm v0.0.0-20190423205320-6a90982ecee2
 	github.com/ergochat/readline v0.1.3
-	github.com/fsnotify/fsnotify v1.10.1
 	github.com/go-sql-driver/mysql v1.11.0
 	github.com/golang/snappy v0.0.5-0.20231225225746-43d5d4cd4e0e
 	github.com/mattn/go-isatty v0.0.24
@@ -48,7 +48,6 @@ require (
 
 require (
 	filippo.io/edwards25519 v1.2.0 // indirect
-	github.com/DataDog/zstd v1.5.7 // indirect
 	github.com/RaduBerinde/axisds v0.1.0 // indirect
 	github.com/RaduBerinde/btreemap v0.0.0-20250419174037-3d62b7205d54 // indirect
 	github.com/aymanbagabas/go-osc52/v2 v2.0.1 // indirect
@@ -143,6 +142,9 @@ require (
 	k8s.io/utils v0.0.0-20260108192941-914a6e750570 // indirect
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
+
+// Badger and pebble import this binding of a C library. Ours is pure Go: see internal/zstd/doc.go.
+replace github.com/DataDog/zstd => ./internal/zstd
 
 tool (
 	google.golang.org/grpc/cmd/protoc-gen-go-grpc

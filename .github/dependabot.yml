@@ -3,7 +3,7 @@ updates:
   # These modules import the root module, so they change together. kv/tests/interop and kv/tests/tidb are left out: they pin
   # the releases of TiKV's client and of TiDB whose protocol we implement.
   - package-ecosystem: gomod
-    directories: [/, /examples, /kv/tests/bench, /raft/bench]
+    directories: [/, /examples, /internal/zstd, /kv/tests/bench, /raft/bench]
     schedule:
       interval: monthly
     groups:

@@ -22,7 +22,6 @@ type Stage struct {
 	TestDir   string // "labs/tests/1a": the package of the graded tests
 	SuiteDir  string // a package with tests that TestDir only calls; empty if there is none
 	Tests     []Test // in the order in which a learner makes them pass
-	NeedsC    bool   // the tests need a C compiler
 	Bonus     bool   // its project is complete without it
 	Stepwise  bool   // Tests[i] passes as soon as Functions[0] to Functions[i] are written
 

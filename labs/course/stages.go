@@ -8,7 +8,7 @@ var stages = []Stage{
 	{
 		ID: "1a", Project: 1, Title: "The engine: column families, batch, snapshot, iterator",
 		Handout: "labs/handouts/1a.md", TestDir: "labs/tests/1a", SuiteDir: "kv/engine/enginetest",
-		NeedsC: true, Stepwise: true,
+		Stepwise: true,
 		Functions: []Function{
 			{"kv/engine/badger/keys.go", "EncodeKey"},
 			{"kv/engine/badger/keys.go", "EncodeRange"},

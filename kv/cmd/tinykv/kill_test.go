@@ -29,7 +29,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
-	"tinykv/kv/engine/badger"
 	"tinykv/kv/engine/open"
 )
 
@@ -48,9 +47,6 @@ const (
 func TestKilledStoreKeepsAcknowledgedWrites(t *testing.T) {
 	for _, engine := range open.Names {
 		t.Run(engine, func(t *testing.T) {
-			if engine == "badger" && !badger.Built {
-				t.Skip(badger.ErrNoCgo)
-			}
 			t.Parallel() // it mostly waits for the disk
 			dir := filepath.Join(t.TempDir(), "data")
 			writers := newWriters()

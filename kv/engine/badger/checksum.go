@@ -1,5 +1,3 @@
-//go:build cgo
-
 // Checksums: badger's tables have none, so each value is stored with one.
 //
 //	┌─────────────────────────────────┬────────────┐

@@ -1,5 +1,3 @@
-//go:build cgo
-
 // The commit. Badger's Commit returns nil even if the write or the sync of its log failed, but then
 // the entries can't be read. So each transaction also writes the next sequence number under an
 // extra key, and commit reads it back before it acknowledges the write.

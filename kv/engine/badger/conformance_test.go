@@ -1,5 +1,3 @@
-//go:build cgo
-
 // These tests run the suite of package enginetest, which checks the contract of kv/engine, on
 // badger.
 

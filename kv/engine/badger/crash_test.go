@@ -1,5 +1,3 @@
-//go:build cgo
-
 // Tests of recovery after a crash. Each test copies the files of an open engine, damages the copy
 // as a crash could, and then opens and writes the copy.
 

@@ -22,8 +22,6 @@
 //   - A crash can tear a transaction that is not synced: every write is synced.
 //   - Its default options take 607 MiB of memory and 256 MiB of disk: ours take 20 MiB and 16 MiB.
 //
-// Badger needs cgo. In a program that was built without a C compiler, Open returns ErrNoCgo.
-//
 // What it leaves out: cheap range deletes (deleting more keys than a batch may hold returns
 // engine.ErrTooLarge) and cheap estimates of sizes. Badger mistakes corruption in its value log or
 // its manifest for a torn write, and drops what follows.

@@ -1,5 +1,3 @@
-//go:build cgo
-
 // The engine: write and close.
 
 package badger
@@ -12,9 +10,6 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/internal/gate"
 )
-
-// Built reports whether this program has the engine, which needs cgo.
-const Built = true
 
 // Engine implements engine.Engine on a badger store.
 type Engine struct {

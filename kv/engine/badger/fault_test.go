@@ -1,5 +1,3 @@
-//go:build cgo
-
 // Tests that provoke the defects of badger that doc.go lists, and check how this package handles
 // them.
 

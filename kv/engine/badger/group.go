@@ -1,5 +1,3 @@
-//go:build cgo
-
 // Group commit: batches that arrive during a commit share the next one, and its sync.
 //
 //	writer 1   ── commit [1] ──────────┐

@@ -1,5 +1,3 @@
-//go:build cgo
-
 // Tests of group commit. A fake commit takes one second of virtual time, during which the other
 // writers queue up.
 

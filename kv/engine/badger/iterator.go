@@ -1,5 +1,3 @@
-//go:build cgo
-
 // Iterators. A cursor (see transaction.go) moves in one direction only. So an iterator has a cursor
 // for each direction, and changes its direction by a seek of the other cursor.
 //

@@ -1,5 +1,3 @@
-//go:build cgo
-
 // Opening badger, configured to use little memory and disk.
 
 package badger

@@ -1,11 +1,8 @@
-// The options of Open. This file has no build constraint, so callers compile without cgo too.
+// The options of Open.
 
 package badger
 
-import (
-	"errors"
-	"log/slog"
-)
+import "log/slog"
 
 // Options of a store. The zero value is right for a server.
 type Options struct {
@@ -24,8 +21,3 @@ type Options struct {
 	// compaction, reads get slower with each new table.
 	NoCompaction bool
 }
-
-// ErrNoCgo: the program was built without cgo, which badger needs for its compression. Install a C
-// compiler and build with CGO_ENABLED=1, or choose another engine.
-var ErrNoCgo = errors.New(
-	"badger: built without cgo: install a C compiler and build with CGO_ENABLED=1, or use --engine pebble")

@@ -1,5 +1,3 @@
-//go:build cgo
-
 // The size of a range.
 
 package badger

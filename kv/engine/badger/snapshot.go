@@ -1,5 +1,3 @@
-//go:build cgo
-
 // Snapshots: read-only transactions of badger.
 
 package badger

@@ -1,5 +1,3 @@
-//go:build cgo
-
 // Staging: the operations of a batch become writes of a transaction.
 
 package badger

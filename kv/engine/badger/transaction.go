@@ -1,5 +1,3 @@
-//go:build cgo
-
 // The types transaction and cursor wrap badger's transaction and iterator, and hide the defects
 // that doc.go lists. Batches, snapshots and iterators use badger only through these two types. All
 // keys in this file are encoded keys (see EncodeKey).

@@ -25,14 +25,10 @@ const DefaultCacheBytes = pebble.DefaultCacheBytes
 // Names lists the engines.
 var Names = []string{"pebble", "badger"}
 
-// Check returns an error if this program can't open the named engine at all: an unknown name, or
-// badger.ErrNoCgo. It does not use the disk.
+// Check returns an error if no engine has this name. It does not use the disk.
 func Check(name string) error {
-	switch {
-	case !slices.Contains(Names, name):
+	if !slices.Contains(Names, name) {
 		return fmt.Errorf("unknown engine %q: use one of %s", name, strings.Join(Names, ", "))
-	case name == "badger" && !badger.Built:
-		return badger.ErrNoCgo
 	}
 	return nil
 }

@@ -100,3 +100,5 @@ require (
 )
 
 replace tinykv => ../../..
+
+replace github.com/DataDog/zstd => ../../../internal/zstd

@@ -272,14 +272,11 @@ func TestGradeWithAHiddenPack(t *testing.T) {
 	assert.ErrorIs(t, err, os.ErrNotExist)
 }
 
-// The stage needs a C compiler, and the machine has none. The reports must say that there is no
-// grade, and must not give 0 points.
+// The machine has no build cache. The reports must say that there is no grade, and must not give 0
+// points.
 func TestReportsWithoutAGradeHaveNoPoints(t *testing.T) {
-	t.Setenv("CGO_ENABLED", "1")
-	t.Setenv("CC", "a-compiler-that-is-not-there")
-	needsC := sumStage
-	needsC.NeedsC = true
-	stages := []course.Stage{needsC}
+	t.Setenv("GOCACHE", "off")
+	stages := []course.Stage{sumStage}
 	dir := t.TempDir()
 	f := runFlags{
 		jobs:       1,
@@ -301,18 +298,18 @@ func TestReportsWithoutAGradeHaveNoPoints(t *testing.T) {
 		var out bytes.Buffer
 		_, err := run(&out)
 		require.ErrorContains(t, err, "not graded: ", name)
-		assert.ErrorContains(t, err, "install gcc", name)
+		assert.ErrorContains(t, err, "set HOME, or GOCACHE", name)
 		assert.NotContains(t, out.String(), "points", name)
 		doc := map[string]any{}
 		require.NoError(t, json.Unmarshal([]byte(readFile(t, f.json)), &doc), name)
 		assert.Nil(t, doc["points"], name)
-		assert.Contains(t, doc["not_graded"], "install gcc", name)
+		assert.Contains(t, doc["not_graded"], "set HOME, or GOCACHE", name)
 		assert.Empty(t, readFile(t, f.gradescope), name)
 		assert.Contains(t, readFile(t, f.junit), `errors="1"`, name)
 	}
 }
 
-// The test sends the names of changed files itself, so it needs no notifications of the system.
+// The test sends the names of changed files itself, so it need not wait for a look at them.
 func TestWatchRunsAgainAfterASave(t *testing.T) {
 	here := sumTree(t, sumWrong)
 	out := &syncBuffer{}

@@ -69,9 +69,9 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 	if message := forbiddenCode(opts.Root, allStages); message != "" {
 		return nil, message, nil
 	}
-	if s.NeedsC || opts.Race {
+	if opts.Race {
 		if problem := missingC(ctx, opts); problem != "" {
-			return nil, "", fmt.Errorf("the tests of stage %s need %s", s.ID, problem)
+			return nil, "", fmt.Errorf("the race detector needs %s", problem)
 		}
 	}
 

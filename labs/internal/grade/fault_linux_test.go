@@ -20,36 +20,46 @@ import (
 )
 
 // gradeTwo grades a test that passes and one that fails, and returns the error of grade.Run.
-func gradeTwo(t *testing.T, stage course.Stage, env ...string) error {
+func gradeTwo(t *testing.T, env ...string) error {
 	t.Helper()
 	_, err := grade.Run(t.Context(), grade.Options{
-		Root: shared.root, Stages: []course.Stage{stage}, Only: regexp.MustCompile("^Test(Passes|Fails)$"), Env: env,
+		Root: shared.root, Stages: []course.Stage{stage9a}, Only: regexp.MustCompile("^Test(Passes|Fails)$"), Env: env,
 	})
 	return err
 }
 
 func TestWithoutAToolThereIsNoGrade(t *testing.T) {
 	sharedRun(t) // writes the tree to shared.root
-	needsC := stage9a
-	needsC.NeedsC = true
 	// This script kills itself. In place of the compiler, it looks like a compiler that the kernel
 	// has killed for lack of memory.
 	killed := t.TempDir() + "/killed"
 	require.NoError(t, os.WriteFile(killed, []byte("#!/bin/sh\nkill -9 $$\n"), 0o755))
 	nowhere := shared.root + "/go.mod/cache" // below a file, where no directory can be created
 	for env, want := range map[string]string{
-		"CGO_ENABLED=0":                   "stage 9a need cgo, which is switched off",
-		"CC=a-compiler-that-is-not-there": "install gcc or clang",
-		"GOCACHE=" + nowhere:              "set HOME, or GOCACHE",
-		"GOCACHE=off":                     "set HOME, or GOCACHE",
-		"GOFLAGS=-toolexec=" + killed:     "memory",
+		"GOCACHE=" + nowhere:          "set HOME, or GOCACHE",
+		"GOCACHE=off":                 "set HOME, or GOCACHE",
+		"GOFLAGS=-toolexec=" + killed: "memory",
 	} {
-		err := gradeTwo(t, needsC, "CGO_ENABLED=1", env)
+		err := gradeTwo(t, env)
 		require.ErrorContains(t, err, want, env)
 		assert.NotContains(t, err.Error(), "\n", env)
 	}
 	t.Setenv("PATH", "")
-	assert.ErrorContains(t, gradeTwo(t, stage9a), "put the go command into PATH")
+	assert.ErrorContains(t, gradeTwo(t), "put the go command into PATH")
+}
+
+func TestOnlyTheRaceDetectorNeedsACCompiler(t *testing.T) {
+	sharedRun(t) // writes the tree to shared.root
+	assert.NoError(t, gradeTwo(t, "CGO_ENABLED=0"))
+	for env, want := range map[string]string{
+		"CGO_ENABLED=0":                   "the race detector needs cgo, which is switched off",
+		"CC=a-compiler-that-is-not-there": "install gcc or clang",
+	} {
+		_, err := grade.Run(t.Context(), grade.Options{
+			Root: shared.root, Stages: []course.Stage{stage9a}, Race: true, Env: []string{"CGO_ENABLED=1", env},
+		})
+		assert.ErrorContains(t, err, want, env)
+	}
 }
 
 // limitedTemp is an environment variable that is set only in the child processes of the test below.
@@ -111,5 +121,5 @@ func gradeInLimitedTemp(t *testing.T, options string) {
 	}
 	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })
 	t.Setenv("TMPDIR", dir)
-	t.Log("no grade: ", gradeTwo(t, stage9a))
+	t.Log("no grade: ", gradeTwo(t))
 }

@@ -110,8 +110,12 @@ func modeOf(content []byte) fs.FileMode {
 	return 0o644
 }
 
+// ZstdModule is the directory of the one nested module without which the tree doesn't build: go.mod
+// has it in place of a C library. So it belongs to each copy of the tree.
+const ZstdModule = "internal/zstd"
+
 // Read returns the source files of the tree at root. It skips hidden directories except .ci, the
-// directory bin, nested modules, and files larger than maxSourceBytes.
+// directory bin, nested modules except ZstdModule, and files larger than maxSourceBytes.
 func Read(root string) (Files, error) { return read(root, false) }
 
 // ReadWithModules is like Read, but includes nested modules.
@@ -181,7 +185,8 @@ func skipDir(p, rel, name string, withModules bool) error {
 	if hidden || rel == "bin" {
 		return fs.SkipDir
 	}
-	if _, err := os.Stat(filepath.Join(p, "go.mod")); err == nil && !withModules {
+	_, err := os.Stat(filepath.Join(p, "go.mod"))
+	if isModule := err == nil; isModule && !withModules && rel != ZstdModule {
 		return fs.SkipDir
 	}
 	return nil

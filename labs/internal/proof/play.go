@@ -129,9 +129,6 @@ func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []strin
 	found := make([]string, len(sessions)) // the problem of each session, or ""
 	var playing sync.WaitGroup
 	for i, shown := range sessions {
-		if shown.badger && !p.cgo { // badger needs a C compiler
-			continue
-		}
 		playing.Go(func() { found[i] = p.playground.play(ctx, shown) })
 	}
 	playing.Wait()

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -41,7 +40,6 @@ type Options struct {
 // check is a check of a stage. An error means that it could not run.
 type check struct {
 	name string
-	runs bool // the check runs the stage's code, so it needs a C compiler if the stage does
 	run  func(ctx context.Context, p *prover, s course.Stage) (problems []string, err error)
 }
 
@@ -52,14 +50,14 @@ var checks = []check{
 	{name: "guided", run: checkGuided},
 	{name: "secret", run: checkSecret},
 	{name: "starter", run: checkStarter},
-	{name: "red", run: checkRed, runs: true},
-	{name: "empty", run: checkEmpty, runs: true},
-	{name: "first", run: checkFirst, runs: true},
-	{name: "steps", run: checkSteps, runs: true},
-	{name: "green", run: checkGreen, runs: true},
-	{name: "commands", run: checkCommands, runs: true},
-	{name: "play", run: checkPlay, runs: true},
-	{name: "failures", run: checkFailures, runs: true},
+	{name: "red", run: checkRed},
+	{name: "empty", run: checkEmpty},
+	{name: "first", run: checkFirst},
+	{name: "steps", run: checkSteps},
+	{name: "green", run: checkGreen},
+	{name: "commands", run: checkCommands},
+	{name: "play", run: checkPlay},
+	{name: "failures", run: checkFailures},
 }
 
 // Checks returns the names of the checks in the order in which they run.
@@ -76,7 +74,6 @@ type prover struct {
 	Options
 	root string // a copy of the reference on disk
 	dir  string // the temporary directory that contains root
-	cgo  bool   // there is a C compiler
 
 	playground *playground // for checkPlay; nil before its first stage
 
@@ -106,7 +103,7 @@ func Run(ctx context.Context, opts Options) (problems []Problem, err error) {
 		}
 	}
 
-	p, err := newProver(ctx, opts)
+	p, err := newProver(opts)
 	if err != nil {
 		return nil, err
 	}
@@ -131,10 +128,6 @@ func Run(ctx context.Context, opts Options) (problems []Problem, err error) {
 // stages.
 func (p *prover) runCheck(ctx context.Context, c check) (problems []Problem, err error) {
 	for _, s := range p.Stages {
-		if c.runs && s.NeedsC && !p.cgo {
-			p.Logf("%-4s %-9s left out: the stage needs a C compiler", s.ID, c.name)
-			continue
-		}
 		start := time.Now()
 		found, err := c.run(ctx, p, s)
 		if err == nil { // a cancelled check may be incomplete, even without an error
@@ -167,7 +160,7 @@ func line(stage, check string, found []string, took time.Duration) string {
 // newProver copies the reference to a temporary directory, so that nothing changes during the run,
 // and files that git does not track have no effect. Because of -trimpath, both directories share
 // the build cache.
-func newProver(ctx context.Context, opts Options) (*prover, error) {
+func newProver(opts Options) (*prover, error) {
 	dir, err := os.MkdirTemp("", "labs-proof-")
 	if err != nil {
 		return nil, err
@@ -178,12 +171,5 @@ func newProver(ctx context.Context, opts Options) (*prover, error) {
 		os.RemoveAll(dir)
 		return nil, fmt.Errorf("copy the reference: %w", err)
 	}
-	enabled, err := exec.CommandContext(ctx, "go", "env", "CGO_ENABLED").Output()
-	if err != nil {
-		os.RemoveAll(dir)
-		return nil, fmt.Errorf("run the go command: %w", err)
-	}
-	// The go command prints 0 if it finds no C compiler.
-	p.cgo = strings.TrimSpace(string(enabled)) == "1"
 	return p, nil
 }

@@ -30,6 +30,6 @@
 // A workspace has no tests but the graded ones, and no commands for authors (handed_out.go).
 //
 // The reference is what git tracks. Without git, it is all source files. Nested modules
-// (benchmarks, the interop tests) are left out, except for the files that build TiDB. Only "make
-// sql" downloads TiDB.
+// (benchmarks, the interop tests) are left out, except for [overlay.ZstdModule] and the files that
+// build TiDB. Only "make sql" downloads TiDB.
 package workspace

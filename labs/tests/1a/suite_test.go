@@ -18,12 +18,7 @@ import (
 // test first, with a message that says more than the grader's timeout.
 var suite = enginetest.Suite{Stage: "1a", Open: openBadger, WaitLimit: 8 * time.Second}
 
-// openBadger skips the test if the engine can't be built. A skipped test earns no points.
-func openBadger(t testing.TB, dir string) (engine.Engine, error) {
-	t.Helper()
-	if !badger.Built {
-		t.Skip("badger needs a C compiler: install one and build with CGO_ENABLED=1")
-	}
+func openBadger(_ testing.TB, dir string) (engine.Engine, error) {
 	return badger.Open(dir, badger.Options{NoCompaction: true})
 }
 
