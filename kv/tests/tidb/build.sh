@@ -12,7 +12,7 @@ mkdir -p "$2"
 output=$(cd "$2" && pwd)/$1
 cd "$(dirname "$0")"
 # Other flags would compile everything again. Leaving out debugging information saves time and space.
-export GOFLAGS=-trimpath GOWORK=off GOGC=400
+export GOFLAGS='-trimpath -buildvcs=false' GOWORK=off GOGC=400
 
 trap 'rm -f "$output.log"' EXIT
 echo "building $1. The first time this downloads TiDB, and compiles it for about 9 minutes on two cores; TIDB=path uses your own" >&2

@@ -6,12 +6,12 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -26,11 +26,8 @@ var tidbBuild = []string{"kv/tests/tidb/build.sh", "kv/tests/tidb/go.mod", "kv/t
 // tracked returns the files of the tree at root that git tracks, as they are on disk; or all source
 // files if the tree is not a repository or git is not installed.
 func tracked(root string) (overlay.Files, error) {
-	list := exec.Command("git", "ls-files", "-z", "--cached")
-	list.Dir = root
-	list.Env = withoutGit(os.Environ())
-	output, err := list.Output()
-	names := strings.FieldsFunc(string(output), func(r rune) bool { return r == 0 })
+	output, err := repository{ctx: context.Background(), root: root}.git("ls-files", "-z", "--cached")
+	names := strings.FieldsFunc(output, func(r rune) bool { return r == 0 })
 	if err != nil || !slices.Contains(names, "go.mod") { // git doesn't track this tree
 		files, err := overlay.Read(root)
 		if err != nil {
@@ -39,7 +36,7 @@ func tracked(root string) (overlay.Files, error) {
 		names = files.Paths()
 	}
 	for _, name := range slices.Clone(names) { // leave out the nested modules
-		if module := path.Dir(name); path.Base(name) == "go.mod" && module != "." {
+		if module := path.Dir(name); path.Base(name) == "go.mod" && module != "." && module != overlay.ZstdModule {
 			names = slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, module+"/") })
 		}
 	}

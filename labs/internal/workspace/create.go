@@ -216,12 +216,13 @@ func download(ctx context.Context, dir string, logf func(string, ...any)) error 
 		err := cmd.Run()
 		return stderr.Bytes(), err
 	}
-	if _, err := list("GOPROXY=off", "GOFLAGS=-mod=readonly"); err == nil {
+	const readOnly = "GOFLAGS=-mod=readonly -buildvcs=false" // git may refuse a folder above dir
+	if _, err := list("GOPROXY=off", readOnly); err == nil {
 		logf("all modules are on this machine: the workspace needs no network")
 		return nil
 	}
 	logf("downloading modules: afterwards the workspace needs no network")
-	if message, err := list("GOFLAGS=-mod=readonly"); err != nil {
+	if message, err := list(readOnly); err != nil {
 		return fmt.Errorf("download the modules of the workspace: %w: connect to a network and try again\n%s", err,
 			strings.TrimSpace(string(message)))
 	}

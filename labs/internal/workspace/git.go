@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -28,33 +30,50 @@ func (r repository) git(args ...string) (string, error) { return r.gitWith(nil, 
 
 // gitWith is like git, with more variables in the environment.
 func (r repository) gitWith(env []string, args ...string) (string, error) {
-	// The learner's configuration could make a commit fail: a missing name, signing, or hooks.
-	args = append([]string{
-		"-c", "user.name=" + courseName, "-c", "user.email=" + courseEmail, "-c", "commit.gpgsign=false",
-		"-c", "core.hooksPath=/dev/null",
-	}, args...)
-	cmd := exec.CommandContext(r.ctx, "git", args...)
-	cmd.Dir = r.root
-	cmd.Env = append(withoutGit(os.Environ()), env...)
-	output, err := cmd.CombinedOutput()
-	text := strings.TrimSpace(string(output))
+	// Many of a user's settings would change what we commit, or make a command fail: line endings,
+	// ignored files, signing, hooks. So git gets a home directory of its own.
+	home, err := os.MkdirTemp("", "labs-git-")
 	if err != nil {
-		return "", fmt.Errorf("%w\n%s", err, text)
+		return "", err
 	}
-	return text, nil
+	defer os.RemoveAll(home)
+	if err := os.WriteFile(filepath.Join(home, ".gitconfig"), []byte(globalConfig), 0o644); err != nil {
+		return "", err
+	}
+
+	cmd := exec.CommandContext(r.ctx, "git", slices.Concat(overrides, args)...)
+	cmd.Dir = r.root
+	ownConfig := []string{"HOME=" + home, "XDG_CONFIG_HOME=" + home, "GIT_CONFIG_NOSYSTEM=1", "GIT_ATTR_NOSYSTEM=1"}
+	cmd.Env = slices.Concat(withoutGit(os.Environ()), ownConfig, env)
+	var messages strings.Builder
+	cmd.Stderr = &messages
+	output, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%w\n%s", err, strings.TrimSpace(string(output)+messages.String()))
+	}
+	return strings.TrimSpace(string(output)), nil
 }
 
-// withoutGit removes the variables by which a git hook names its repository: they would redirect
-// our git commands.
+// globalConfig lets git work in a directory of another user, as is usual in a container. Git
+// refuses that because the directory could make it run programs. But the user has already run the
+// Makefile of this directory.
+const globalConfig = "[safe]\n\tdirectory = *\n"
+
+// overrides are the settings that must hold even if the repository's own configuration differs.
+var overrides = []string{
+	"-c", "user.name=" + courseName,
+	"-c", "user.email=" + courseEmail,
+	"-c", "commit.gpgSign=false",
+	"-c", "core.hooksPath=" + os.DevNull,
+	"-c", "log.showSignature=false",
+	"-c", "merge.ff=true",
+	"-c", "merge.verifySignatures=false",
+}
+
+// withoutGit removes git's variables from an environment. They could name another repository, as
+// they do in a hook, or another author or configuration. Only the path of git's own programs stays.
 func withoutGit(env []string) []string {
-	var kept []string
-	for _, e := range env {
-		switch name, _, _ := strings.Cut(e, "="); name {
-		case "GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_PREFIX", "GIT_OBJECT_DIRECTORY", "GIT_COMMON_DIR":
-			// Drop the variable.
-		default:
-			kept = append(kept, e)
-		}
-	}
-	return kept
+	return slices.DeleteFunc(slices.Clone(env), func(variable string) bool {
+		return strings.HasPrefix(variable, "GIT_") && !strings.HasPrefix(variable, "GIT_EXEC_PATH=")
+	})
 }

@@ -1,0 +1,80 @@
+// A learner's settings of git must not change what Create and Update do.
+
+package workspace
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/internal/overlay"
+)
+
+// usualSettings are settings that people have.
+const usualSettings = `
+[core]
+	autocrlf = true
+	safecrlf = true
+[commit]
+	gpgSign = true
+[log]
+	showSignature = true
+[merge]
+	ff = only
+	verifySignatures = true
+[color]
+	ui = always
+[user]
+	useConfigOnly = true
+`
+
+func TestSettingsOfGitBreakNeitherStartNorUpdate(t *testing.T) {
+	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOENV"} { // they would move with HOME
+		value, err := exec.Command("go", "env", name).Output()
+		require.NoError(t, err)
+		t.Setenv(name, string(value[:len(value)-1]))
+	}
+	realGit, err := exec.LookPath("git")
+	require.NoError(t, err)
+	home := t.TempDir()
+	require.NoError(t, overlay.Files{
+		".gitconfig": []byte(usualSettings),
+		"git/ignore": []byte("*.gz\n*.json\n.vscode\n"),
+		// This git takes every directory for that of another user.
+		"bin/git": fmt.Appendf(nil, "#!/bin/sh\nGIT_TEST_ASSUME_DIFFERENT_OWNER=1 exec %q \"$@\"\n", realGit),
+	}.WriteTo(home))
+	t.Setenv("HOME", home)
+	t.Setenv("XDG_CONFIG_HOME", home)
+	t.Setenv("PATH", filepath.Join(home, "bin")+string(os.PathListSeparator)+os.Getenv("PATH"))
+	t.Setenv("GOFLAGS", "-buildvcs=false") // as under make
+	t.Setenv("GIT_AUTHOR_EMAIL", "me@example.com")
+
+	clone := clone(t)
+	attributes, err := os.ReadFile("../../../.gitattributes")
+	require.NoError(t, err)
+	require.NoError(t, overlay.Files{".gitattributes": attributes}.WriteTo(clone.Root))
+	w := made(t, clone, "1a")
+	repo := repository{ctx: t.Context(), root: w.Root}
+	tracked, err := repo.git("ls-files")
+	require.NoError(t, err)
+	for _, want := range []string{".gitattributes", recordFile, referenceFile, ".vscode/settings.json"} {
+		assert.Contains(t, tracked, want)
+	}
+
+	// The learner commits some work, and has the same settings in the repository itself.
+	mine := "package a\n\n// A is of 1a.\nfunc A() string { return \"mine\" }\n"
+	require.NoError(t, overlay.Files{"kv/a/a.go": []byte(mine)}.WriteTo(w.Root))
+	_, err = repo.git("commit", "-a", "-m", "my work", "--author", "me <me@example.com>")
+	require.NoError(t, err)
+	_, err = repo.git("config", "include.path", filepath.Join(home, ".gitconfig"))
+	require.NoError(t, err)
+
+	update(t, newerClone(t, clone), w)
+	assert.Equal(t, mine, string(read(t, w, "kv/a/a.go")))
+	assert.Contains(t, string(read(t, w, updatedTest)), "// A new test.\n")
+}
