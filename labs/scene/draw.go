@@ -13,6 +13,7 @@ import (
 	"cmp"
 	"fmt"
 	"html"
+	"math"
 	"slices"
 	"strings"
 )
@@ -43,7 +44,10 @@ func (c *canvas) add(format string, args ...any) {
 		case string:
 			args[i] = html.EscapeString(arg)
 		case float64:
-			args[i] = strings.TrimSuffix(fmt.Sprintf("%.1f", arg), ".0")
+			// Many positions lie exactly between two decimals. On arm64 their last bit differs,
+			// because Go fuses multiply and add there. The first rounding removes that bit.
+			rounded := math.Round(arg*1e6) / 1e6
+			args[i] = strings.TrimSuffix(fmt.Sprintf("%.1f", rounded), ".0")
 		}
 	}
 	fmt.Fprintf(c, format, args...)
