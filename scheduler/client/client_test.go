@@ -344,17 +344,19 @@ func TestTimestampRequestsAreBatched(t *testing.T) {
 
 // The first caller gives up before its response comes. The next caller must still get a timestamp.
 func TestCancelledTimestampDoesNotBlockOthers(t *testing.T) {
-	n := newNetwork()
-	pd := &slowTSO{leads: leads{url: "http://" + addr}, let: make(chan struct{})}
-	n.fake(t, addr, pd)
-	c := n.client(t, addr)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
-	_, err := c.Timestamp(ctx)
-	assert.ErrorIs(t, err, context.DeadlineExceeded)
-	close(pd.let)
-	_, err = c.Timestamp(t.Context())
-	assert.NoError(t, err)
+	virtualtime.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		pd := &slowTSO{leads: leads{url: "http://" + addr}, let: make(chan struct{})}
+		n.fake(t, addr, pd)
+		c := n.client(t, addr)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		defer cancel()
+		_, err := c.Timestamp(ctx)
+		assert.ErrorIs(t, err, context.DeadlineExceeded)
+		close(pd.let)
+		_, err = c.Timestamp(t.Context())
+		assert.NoError(t, err)
+	})
 }
 
 func TestTimestampsIncreaseAcrossRestart(t *testing.T) {
@@ -433,19 +435,21 @@ func TestUnreachableAddressIsSkipped(t *testing.T) {
 }
 
 func TestTimeoutNamesAddressAndRemedy(t *testing.T) {
-	c := newNetwork().client(t, "dead:1")
-	for name, call := range map[string]func(context.Context) error{
-		"AllocID":   func(ctx context.Context) error { _, err := c.AllocID(ctx); return err },
-		"Timestamp": func(ctx context.Context) error { _, err := c.Timestamp(ctx); return err },
-	} {
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
-		err := call(ctx)
-		cancel()
-		assert.ErrorIs(t, err, context.DeadlineExceeded, name)
-		assert.ErrorContains(t, err, "dead:1", name)
-		assert.ErrorContains(t, err, "is it running", name)
-		assert.NotContains(t, err.Error(), "\n", name)
-	}
+	virtualtime.Test(t, func(t *testing.T) {
+		c := newNetwork().client(t, "dead:1")
+		for name, call := range map[string]func(context.Context) error{
+			"AllocID":   func(ctx context.Context) error { _, err := c.AllocID(ctx); return err },
+			"Timestamp": func(ctx context.Context) error { _, err := c.Timestamp(ctx); return err },
+		} {
+			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
+			err := call(ctx)
+			cancel()
+			assert.ErrorIs(t, err, context.DeadlineExceeded, name)
+			assert.ErrorContains(t, err, "dead:1", name)
+			assert.ErrorContains(t, err, "is it running", name)
+			assert.NotContains(t, err.Error(), "\n", name)
+		}
+	})
 }
 
 // The scheduler restarts without its records, and so begins a new cluster at the same address.

@@ -18,6 +18,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -290,9 +291,11 @@ func TestStoreWhoseSyncHangsSaysSoAndLosesItsLeaders(t *testing.T) {
 	require.NoError(t, err)
 	points := admin.FailPoints{Scheduler: p.kv.Scheduler()}
 	require.NoError(t, points.Set(step(t), 1, "before-sync-log", "pause"))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	var writer sync.WaitGroup
+	ctx, cancel := context.WithCancel(t.Context())
+	writer.Go(func() { _ = p.kv.Raw().Put(ctx, []byte("k"), []byte("v")) }) // it starts the sync
+	defer writer.Wait()
 	defer cancel()
-	_ = p.kv.Raw().Put(ctx, []byte("k"), []byte("v")) // it starts the sync
 
 	p.awaitPage(status.Status+"/healthz", "503 Service Unavailable\ncritical: store 1: it has waited")
 	p.awaitPage(p.SchedulerAddr()+"/pd/api/v1/store/1", `"state_name": "Stuck"`)
