@@ -38,6 +38,7 @@ var directions = map[string][]string{
 	"internal/sys/failpoint":   {},
 	"internal/sys/launcher":    {},
 	"internal/sys/listener":    {},
+	"internal/sys/memlimit":    {},
 	"internal/sys/virtualtime": {},
 	"internal/tracedir":        {},
 
@@ -184,14 +185,15 @@ var directions = map[string][]string{
 	"kv/cmd/tinykv": {
 		"kv/tools/backup", "kv/coprocessor", "internal/sys/listener", "internal/sys/launcher", "kv/tools/admin",
 		"kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/tools/tidb", "kv/security",
-		"kv/tools/shell", "raft", "internal/sys/atomicfile", "scheduler/node", "scheduler/server",
+		"kv/tools/shell", "raft", "internal/sys/atomicfile", "internal/sys/memlimit", "scheduler/node",
+		"scheduler/server",
 	},
 
 	"scheduler/tso":                 {},
 	"scheduler/cluster":             {"kv/region"},
 	"scheduler/balance":             {"kv/region", "scheduler/cluster"},
 	"scheduler/balance/balancetest": {"kv/region", "scheduler/balance", "scheduler/cluster"},
-	"scheduler/sim":                 {"kv/region", "scheduler/balance/...", "scheduler/cluster"},
+	"scheduler/sim":                 {"kv/region", "scheduler/balance/...", "scheduler/cluster", "internal/sys/memlimit"},
 	"scheduler/server": {
 		"internal/sys/dial", "scheduler/tso", "scheduler/cluster", "scheduler/balance", "kv/txn/mvcc/...",
 		"kv/region/...", "proto/...",

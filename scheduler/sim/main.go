@@ -10,6 +10,8 @@ import (
 	"os"
 	"runtime"
 	"time"
+
+	"tinykv/internal/sys/memlimit"
 )
 
 func main() {
@@ -20,6 +22,8 @@ func main() {
 	size := small
 	if *isFull {
 		size = full
+	} else {
+		memlimit.Enforce(memlimit.DefaultMiB, nil) // make balance runs a learner's code
 	}
 	r := newRun(exitOnFailure{}, size, *seed)
 	err := r.play(os.Stdout)

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,13 +13,17 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
+	"tinykv/internal/sys/launcher"
 	"tinykv/internal/sys/listener"
+	"tinykv/internal/sys/memlimit"
 	"tinykv/kv/client"
 	"tinykv/kv/engine/open"
 	"tinykv/kv/node"
@@ -86,6 +91,8 @@ them. Each store is a process, which the shell can kill, pause and cut off. With
 standalone store, which has no replicas.
 
 At the end, also after ctrl-C or SIGTERM, all processes stop and the directory is removed.
+A process that holds more than 1 GiB ends, and names the code that has allocated it. The variable
+TINYKV_MAX_MIB sets another limit.
 
 The shell takes commands from a pipe, too; then the exit status is 1 if one of them failed.`,
 		Example: `  tinykv play
@@ -152,6 +159,7 @@ func withPlayground(
 			err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	limitOwnMemory(dir)
 
 	if f.logDir != "" {
 		if err := clearLogs(f.logDir); err != nil {
@@ -194,6 +202,21 @@ func withPlayground(
 	return err
 }
 
+// limitOwnMemory ends this process if it runs out of memory: the scheduler and the client in it may
+// be a learner's. The stores end with it.
+func limitOwnMemory(dir string) {
+	stdin := int(os.Stdin.Fd())
+	mode, notATerminal := term.GetState(stdin)
+	memlimit.Enforce(memlimit.DefaultMiB, func() {
+		if notATerminal == nil { // the shell may have switched the echo off
+			_ = term.Restore(stdin, mode)
+		}
+		if err := os.RemoveAll(dir); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+		}
+	})
+}
+
 // serverLog matches the name of a server's log file.
 var serverLog = regexp.MustCompile(`^(store\d+|scheduler)\.log$`)
 
@@ -213,7 +236,9 @@ func clearLogs(dir string) error {
 
 // clusterConfig describes the cluster that the flags ask for.
 func (f playFlags) clusterConfig(dir string, serveFlags []string) play.Config {
+	limitMiB := cmp.Or(os.Getenv(memlimit.Variable), strconv.Itoa(memlimit.DefaultMiB))
 	cfg := play.Config{
+		Program:       launcher.Program{Env: []string{memlimit.Variable + "=" + limitMiB}},
 		Dir:           dir,
 		LogDir:        f.logDir,
 		Stores:        f.stores,

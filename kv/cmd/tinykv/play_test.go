@@ -25,6 +25,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/internal/prerequisite"
+	"tinykv/internal/sys/launcher"
+	"tinykv/internal/sys/memlimit"
 )
 
 // command is a process of tinykv. Its TMPDIR and HOME are a directory of its own, tmp.
@@ -455,4 +457,28 @@ func TestShellRunsOneCommand(t *testing.T) {
 func TestShellWithoutASchedulerSaysWhatToDo(t *testing.T) {
 	const unused = "127.0.0.1:1" // no other test can get this port
 	assertRefused(t, "scheduler at "+unused, "shell", "--scheduler", unused, "--timeout", "200ms", "get", "a")
+}
+
+// No process stays below 1 MiB, so that limit stands in for a learner's endless loop.
+func TestProcessThatRunsOutOfMemoryEndsAndSaysSo(t *testing.T) {
+	const says = "out of memory: more than 1 MiB"
+	t.Run("play", func(t *testing.T) {
+		c := newCommand(t, "play")
+		c.Env = append(c.Env, memlimit.Variable+"=1")
+		c.start()
+		assert.Error(t, c.Wait())
+		assert.Contains(t, c.err.String(), says)
+	})
+	t.Run("store", func(t *testing.T) {
+		limited := launcher.Program{Env: []string{asProgram + "=1", memlimit.Variable + "=1"}}
+		store := run(t, limited, serveArgs(filepath.Join(t.TempDir(), "data"), "pebble")...)
+		awaitExit(t, store)
+		assert.Contains(t, store.Log(), says)
+	})
+}
+
+func TestStoresOfPlayHaveAMemoryLimit(t *testing.T) {
+	t.Setenv(memlimit.Variable, "")
+	cfg := playFlags{stores: 3}.clusterConfig(t.TempDir(), nil)
+	assert.Contains(t, cfg.Program.Env, "TINYKV_MAX_MIB=1024")
 }

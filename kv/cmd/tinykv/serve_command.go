@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tinykv/internal/sys/launcher"
+	"tinykv/internal/sys/memlimit"
 	"tinykv/kv/engine/open"
 	"tinykv/kv/node"
 	"tinykv/raft"
@@ -53,6 +54,7 @@ func newServeCommand() *cobra.Command {
 	cmd, flags := serveCommand()
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		launcher.ExitWithParent()
+		memlimit.Enforce(0, nil) // only if the environment has a limit, as under play
 		if err := flags.complete(cmd); err != nil {
 			return err
 		}

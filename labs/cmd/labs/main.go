@@ -48,7 +48,11 @@ const exitStatus = `The exit status is 0 if every test passes, 1 if not, and 2 w
 then the machine lacks something, and the message says what to do.`
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // the terminal was closed; under nohup the command goes on
+		signals = append(signals, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), signals...)
 	formatHelp(root, screenColumns)
 	err := root.ExecuteContext(ctx)
 	stop()

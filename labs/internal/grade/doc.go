@@ -17,7 +17,8 @@
 //  2. All stages are compiled before the first test runs. If a test binary changes afterwards, its
 //     stage earns nothing. Only the search for the stage at fault compiles later.
 //  3. When Run returns, all processes that it started have ended, and their files are removed. On
-//     Linux this includes processes that left their process group.
+//     Linux this includes processes that left their process group. If the grader is killed, its
+//     tests end too.
 //  4. Results are in the order of the course. Only the tests in Stage.Tests earn points.
 //  5. Run does not write to the tree, except for traces of failed runs.
 //  6. If a stage's test binary hangs before its first test begins, its other tests are not run.
@@ -25,8 +26,8 @@
 //     Run returns an error that says what to do. If the code under test may be the cause, Run
 //     grades the test as usual.
 //  8. The time limits don't count the time that a test waits for a CPU or the disk. So a busy
-//     machine fails no test, and a hang is detected as quickly as on an idle machine. On systems
-//     without /proc all time counts.
+//     machine fails no test, and a hang is detected as quickly as on an idle machine. Linux has the
+//     figures in /proc. Other systems run ps (ps.go); if they can't, all time counts.
 //  9. One mistake costs points in one stage. A test that fails only because of a mistake in an
 //     earlier stage earns its points, and its result names that stage (blame.go). A run without
 //     failures builds and runs nothing twice.

@@ -15,7 +15,6 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -223,19 +222,23 @@ func testEnv(opts Options, temp, mark string) []string {
 
 // supervise starts the process, watches its time and memory, and returns when it has ended.
 func supervise(ctx context.Context, cmd *exec.Cmd, e *execution, begun <-chan struct{}) {
-	// The kernel kills the process when the thread that started it ends (see ownGroup), so this
-	// goroutine must keep its thread.
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	limitOwnFiles(maxFileSize)
+	limitOwnFiles()
 	start := time.Now()
 	if e.startErr = cmd.Start(); e.startErr != nil {
 		return
 	}
 	limitFiles(cmd.Process, maxFileSize)
+	release, err := bindGroup(cmd.Process)
+	if err != nil {
+		killGroup(cmd.Process)
+		_ = cmd.Wait() // the error says that the process was killed
+		e.startErr = err
+		return
+	}
+	defer release()
 	dead := make(chan error, 1)
 	go func() { dead <- cmd.Wait() }()
-	err := watch(ctx, cmd.Process, e, begun, dead)
+	err = watch(ctx, cmd.Process, e, begun, dead)
 	e.duration = time.Since(start).Round(time.Millisecond) // as in the report, so that sums agree
 	killGroup(cmd.Process)
 	if state := cmd.ProcessState; state != nil {
@@ -267,9 +270,12 @@ func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct
 			e.cancelled = true
 		case <-poll.C:
 			// Reading the whole group is slow, so most rounds check only the memory of p.
-			group := groupState{memory: processMemory(p.Pid), processes: 1}
+			group := groupState{memory: system.memory(p.Pid), processes: 1}
 			if round%groupPollEvery == 0 {
-				group = stateOf(p.Pid)
+				var err error
+				if group, err = system.group(p.Pid); err != nil {
+					group = groupState{waits: true} // all time counts; see observerNotices
+				}
 				took.add(time.Since(start), group.used, group.waits)
 				e.delayed = took.now - took.sum
 			}
@@ -297,6 +303,21 @@ func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct
 		killGroup(p)
 		return <-dead
 	}
+}
+
+// observer is a way to read the state of processes.
+type observer struct {
+	memory func(pid int) int64               // the bytes of one process; it is cheap
+	group  func(pid int) (groupState, error) // the group that the process leads
+}
+
+// observerNotices returns a notice if the state of processes can't be read, as in a sandbox that
+// forbids ps.
+func observerNotices() []string {
+	if _, err := system.group(os.Getpid()); err != nil {
+		return []string{fmt.Sprintf("tests have no memory limit here, and a busy machine can time them out: %v", err)}
+	}
+	return nil
 }
 
 // groupState describes the processes of a group.

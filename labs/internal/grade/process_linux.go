@@ -1,4 +1,4 @@
-// Process groups and limits on Linux.
+// What only Linux offers: /proc, and limits for another process.
 
 package grade
 
@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -16,31 +15,8 @@ import (
 	"unsafe"
 )
 
-// ownGroup puts the process into its own group. The kernel kills it if the grader is killed.
-func ownGroup(cmd *exec.Cmd) {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	if cmd.Cancel != nil {
-		cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	}
-}
-
-// killGroup kills the processes of a group, if there are any.
-func killGroup(p *os.Process) { syscall.Kill(-p.Pid, syscall.SIGKILL) }
-
-// requestStackTraces makes a Go process print its goroutines and exit.
-func requestStackTraces(p *os.Process) { syscall.Kill(p.Pid, syscall.SIGQUIT) }
-
-// limitOwnFiles lowers the soft limit on file size for the grader's own process. A child inherits
-// the limit, so the child is limited from its start. A child could raise a soft limit again, so
-// limitFiles sets the child's hard limit as soon as the child has started.
-func limitOwnFiles(size uint64) {
-	var own syscall.Rlimit
-	err := syscall.Getrlimit(syscall.RLIMIT_FSIZE, &own)
-	if err == nil && own.Cur > size {
-		own.Cur = size
-		_ = syscall.Setrlimit(syscall.RLIMIT_FSIZE, &own) // without it, limitFiles still applies
-	}
-}
+// system reads the state of processes from /proc.
+var system = observer{memory: processMemory, group: stateOf}
 
 // limitFiles limits the size of each file that the process and its children write, and disables
 // core dumps.
@@ -60,14 +36,6 @@ func allocate(file *os.File, size int64) error {
 		return nil
 	}
 	return err
-}
-
-// exitSignal returns the name of the signal that ended the process, or "".
-func exitSignal(s *os.ProcessState) string {
-	if status, ok := s.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		return status.Signal().String()
-	}
-	return ""
 }
 
 // processMemory returns the resident memory of the process in bytes, without pages of files.
@@ -96,8 +64,8 @@ const (
 	statTick   = time.Second / 100 // the unit of times on all architectures of Linux
 )
 
-// stateOf returns the state of a process group.
-func stateOf(group int) groupState {
+// stateOf returns the state of a process group. It never fails.
+func stateOf(group int) (groupState, error) {
 	all := groupState{waits: true}
 	for _, pid := range procEntries() {
 		fields := readStat(fmt.Sprintf("/proc/%d/stat", pid))
@@ -119,7 +87,7 @@ func stateOf(group int) groupState {
 			}
 		}
 	}
-	return all
+	return all, nil
 }
 
 // readStat returns the fields of a stat file after the name of the command.

@@ -1,16 +1,17 @@
-// Unix systems without /proc: process groups are killed, but only the Go runtime limits memory.
-// process_linux.go describes what each function is for.
+// Process groups on Linux and macOS.
 
-//go:build !linux && unix
+//go:build unix
 
 package grade
 
 import (
 	"os"
 	"os/exec"
+	"strconv"
 	"syscall"
 )
 
+// ownGroup puts the process into its own group.
 func ownGroup(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if cmd.Cancel != nil {
@@ -18,15 +19,45 @@ func ownGroup(cmd *exec.Cmd) {
 	}
 }
 
-func killGroup(p *os.Process)          { syscall.Kill(-p.Pid, syscall.SIGKILL) }
-func requestStackTraces(p *os.Process) { syscall.Kill(p.Pid, syscall.SIGQUIT) }
-func processMemory(int) int64          { return 0 }
-func stateOf(int) groupState           { return groupState{waits: true} } // all time counts
-func killMarked(string)                {}
-func limitOwnFiles(uint64)             {}
-func limitFiles(*os.Process, uint64)   {}
-func allocate(*os.File, int64) error   { return nil }
+// killGroup kills the processes of a group, if there are any.
+func killGroup(p *os.Process) { syscall.Kill(-p.Pid, syscall.SIGKILL) }
 
+// bindGroup makes sure that the group of p doesn't outlive the grader, even if the grader is killed.
+// The caller must call release when the group has ended.
+//
+// A shell waits for the end of a pipe that only the grader holds open, and then kills the group.
+// The shell has a group of its own, so the signals of a closing terminal don't reach it.
+func bindGroup(p *os.Process) (release func(), err error) {
+	shell := exec.Command("/bin/sh", "-c", `read nothing; kill -s KILL -- "-$0"`, strconv.Itoa(p.Pid))
+	ownGroup(shell)
+	if _, err := shell.StdinPipe(); err != nil { // Wait closes the pipe
+		return nil, err
+	}
+	if err := shell.Start(); err != nil {
+		return nil, err
+	}
+	return func() {
+		killGroup(shell.Process)
+		_ = shell.Wait() // the error says that the shell was killed
+	}, nil
+}
+
+// requestStackTraces makes a Go process print its goroutines and exit.
+func requestStackTraces(p *os.Process) { syscall.Kill(p.Pid, syscall.SIGQUIT) }
+
+// limitOwnFiles lowers the soft limit on file size for the grader's own process. A child inherits
+// the limit, so the child is limited from its start. A child could raise a soft limit again, so
+// on Linux limitFiles sets the child's hard limit as soon as the child has started.
+func limitOwnFiles() {
+	var own syscall.Rlimit
+	err := syscall.Getrlimit(syscall.RLIMIT_FSIZE, &own)
+	if err == nil && own.Cur > maxFileSize {
+		own.Cur = maxFileSize
+		_ = syscall.Setrlimit(syscall.RLIMIT_FSIZE, &own) // a process may always lower its limit
+	}
+}
+
+// exitSignal returns the name of the signal that ended the process, or "".
 func exitSignal(s *os.ProcessState) string {
 	if status, ok := s.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		return status.Signal().String()

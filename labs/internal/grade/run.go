@@ -101,6 +101,7 @@ func Run(ctx context.Context, opts Options) (*Report, error) {
 
 	r.checkBinaries()
 	report := r.report()
+	report.Notices = append(report.Notices, observerNotices()...)
 	report.Duration = time.Since(start)
 	return report, nil
 }

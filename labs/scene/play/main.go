@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"tinykv/internal/sys/memlimit"
 	"tinykv/labs/scene"
 	"tinykv/raft/rafttest"
 )
@@ -38,6 +39,7 @@ func main() {
 	if len(os.Args) < 3 {
 		log.Fatal("run make scenes STAGE=2ab in a workspace, or go run ./labs/cmd/labs scenes 2ab")
 	}
+	memlimit.Enforce(memlimit.DefaultMiB, nil)
 	page := os.Args[1]
 	status := 0
 	differs := false

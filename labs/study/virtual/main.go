@@ -5,6 +5,7 @@ package main
 import (
 	"runtime/debug"
 
+	"tinykv/internal/sys/memlimit"
 	"tinykv/labs/study"
 )
 
@@ -12,5 +13,6 @@ func main() {
 	// Most runs have a small heap and make much garbage, so fewer collections save time.
 	debug.SetGCPercent(800)
 	debug.SetMemoryLimit(1 << 30)
+	memlimit.Enforce(2*memlimit.DefaultMiB, nil)
 	study.Virtual.Main()
 }

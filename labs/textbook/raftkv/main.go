@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"tinykv/internal/sys/memlimit"
 	"tinykv/labs/textbook/service"
 )
 
@@ -30,6 +31,7 @@ func main() {
 	}
 	flag.Parse()
 	log.SetFlags(0)
+	memlimit.Enforce(memlimit.DefaultMiB, nil)
 	if err := run(strings.Split(*addrs, ","), *dir); err != nil {
 		log.Fatal("raftkv: ", err)
 	}

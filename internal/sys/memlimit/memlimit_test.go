@@ -1,0 +1,65 @@
+package memlimit
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+var kept [][]byte
+
+// programs run in child processes, each with a limit of 64 MiB.
+var programs = map[string]func(){
+	"loop": func() {
+		for range 512 { // bounded, in case the limit doesn't work
+			kept = append(kept, make([]byte, 1<<20))
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(time.Minute)
+	},
+	"garbage": func() {
+		for range 512 {
+			kept = [][]byte{make([]byte, 1<<20)}
+			time.Sleep(time.Millisecond)
+		}
+	},
+}
+
+func TestMain(m *testing.M) {
+	if program := programs[os.Getenv("MEMLIMIT_TEST_PROGRAM")]; program != nil {
+		Enforce(64, func() { fmt.Println("cleaned up") })
+		program()
+		return
+	}
+	m.Run()
+}
+
+func run(t *testing.T, program, limit string) (string, error) {
+	child := exec.CommandContext(t.Context(), os.Args[0])
+	child.Env = append(os.Environ(), "MEMLIMIT_TEST_PROGRAM="+program, Variable+"="+limit)
+	output, err := child.CombinedOutput()
+	return string(output), err
+}
+
+func TestGrowingHeapEndsTheProcessAndNamesItsOrigin(t *testing.T) {
+	output, err := run(t, "loop", "")
+	require.Error(t, err)
+	assert.Regexp(t, `^cleaned up\nout of memory: more than 64 MiB, most of it from \S*memlimit_test.go:20,`, output)
+}
+
+func TestGarbageDoesNotCount(t *testing.T) {
+	output, err := run(t, "garbage", "")
+	assert.NoError(t, err, output)
+}
+
+func TestVariableSetsTheLimit(t *testing.T) {
+	output, _ := run(t, "loop", "100")
+	assert.Contains(t, output, "more than 100 MiB")
+	output, _ = run(t, "garbage", "1G")
+	assert.Contains(t, output, "TINYKV_MAX_MIB=1G: use a number of MiB")
+}
