@@ -1,14 +1,6 @@
 # A short list of targets. `make` alone lists them.
 
-GO      ?= go
-LABS     = ./bin/labs
-
-# Every command builds with the same flags, so nothing is compiled twice. Trimmed paths let clones and workspaces share one build cache.
-export GOFLAGS := $(filter-out -trimpath -mod=%,$(GOFLAGS)) -trimpath
-export GO111MODULE = on
-
-# A go.work above this folder is not about us.
-export GOWORK = off
+include labs/go.mk
 
 # A sans-I/O package has no goroutine, so nothing in it can race: make race leaves it out.
 PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balance|cluster|sim|tso))(/|$$)
@@ -27,8 +19,8 @@ name = $(if $(filter command line,$(origin NAME)),$(NAME))
 given = $(if $(filter command line,$(origin $(1))),$(2) '$($(1))')
 
 .DEFAULT_GOAL := help
-.PHONY: help play sql start book study test redis mongo orders update soak replay hunt check unit race interop tidb fuzz \
-	macos readme examples sim bugs stress bench proof mutants variants rename pictures proto labs FORCE
+.PHONY: help play sql start book study test redis mongo orders update soak replay hunt check race interop tidb fuzz \
+	macos readme examples sim bugs stress bench proof mutants variants rename pictures proto FORCE
 
 # labs/help.awk explains the comments that make up this list.
 help:
@@ -36,12 +28,12 @@ help:
 
 ## Start here
 
-play: ## run three stores, with a shell and a web page to break them | STORES=1 ENGINE=badger WITH=async-apply
+play: modules ## run three stores, with a shell and a web page to break them | STORES=1 ENGINE=badger WITH=async-apply
 	@echo "building the server; the first time this takes a few minutes, and names what it compiles"
 	@$(GO) build -v -o bin/tinykv ./kv/cmd/tinykv
 	@./bin/tinykv play --prefer-addr 127.0.0.1:2379 $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
 
-sql: $(if $(TIDB),,bin/tidb-server) ## the same with TiDB on top, and a SQL prompt | TIDB=path FLAGS='--servers 2'
+sql: modules $(if $(TIDB),,bin/tidb-server) ## the same with TiDB on top, and a SQL prompt | TIDB=path FLAGS='--servers 2'
 	@$(GO) build -v -o bin/tinykv ./kv/cmd/tinykv
 	@./bin/tinykv sql --tidb-server '$(or $(TIDB),bin/tidb-server)' --prefer-addr 127.0.0.1:2379 $(FLAGS)
 
@@ -57,22 +49,28 @@ book: labs ## read the course and the guide in a browser | EXPORT=site ADDR=127.
 study: labs ## see what each optimization gains and costs | NAME=ladder FLAGS='--disk 5ms'
 	@$(LABS) study $(name) $(FLAGS)
 
-test: ## check the tree: make check, and make unit
-	@echo "This takes about two minutes on two cores, and up to 12 the first time, when the dependencies are compiled."
-	@$(MAKE) --no-print-directory check unit
+# Many tests wait for timers, so more packages run at a time than there are cores. But a package can take 1 GB, and a
+# laptop may have only 8. The go command starts the packages in the order given.
+test: modules ## run the short tests of the database, and the graded tests
+	@echo "This takes about two minutes on two cores, and up to eight the first time, when the dependencies are compiled."
+	@$(GO) test -short -vet=off -timeout 40m -p 4 \
+		./kv/cmd/tinykv ./scheduler/... ./raft/... $$($(GO) list ./... | grep -vxF "$$($(GO) list $(TOOLS))")
 
 ## Applications
 
 redis: ## a Redis server on the cluster of make play | SCHEDULER=host:2379 ADDR=127.0.0.1:6380
+	@$(call download,examples)
 	@$(GO) build -C examples -o ../bin/redis ./redis
 	@./bin/redis $(call given,SCHEDULER,-scheduler) $(call given,ADDR,-addr)
 
 mongo: ## a MongoDB server on the cluster of make play | SCHEDULER=host:2379 ADDR=127.0.0.1:27018
+	@$(call download,examples)
 	@$(GO) build -C examples -o ../bin/mongo ./mongo
 	@./bin/mongo $(call given,SCHEDULER,-scheduler) $(call given,ADDR,-addr)
 
-orders: ## an order system with and without transactions, under faults | SCHEDULER=host:2379
+orders: modules ## an order system with and without transactions, under faults | SCHEDULER=host:2379
 	@$(GO) build -o bin/tinykv ./kv/cmd/tinykv
+	@$(call download,examples)
 	@$(GO) build -C examples -o ../bin/orders ./orders
 	@./bin/orders $(call given,SCHEDULER,-scheduler)
 
@@ -96,21 +94,13 @@ hunt: labs ## find a planted mistake from a failing run: make hunt STAGE=2ab | S
 
 ## Checks of the code
 
-check: ## format, style, vet, staticcheck, and references to the code
-	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); \
+check: labs ## format, style, vet, staticcheck, and references to the code
+	@unformatted=$$("$$($(GO) env GOROOT)/bin/gofmt" -l .) || exit 1; \
 	if [ -n "$$unformatted" ]; then echo "gofmt these files:"; echo "$$unformatted"; exit 1; fi
 	$(GO) test -vet=off -run '^TestStyle' ./internal/repocheck
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
-	@$(MAKE) --no-print-directory labs
 	$(LABS) check
-
-# Many tests wait for timers, so more packages run at a time than there are cores. The go command starts them in the order given.
-unit: ## the short tests of the database, and the graded tests
-	@[ "$$($(GO) env CGO_ENABLED)" = 1 ] || \
-	echo "there is no C compiler: the tests of the badger engine and of stage 1a are skipped"
-	$(GO) test -short -vet=off -timeout 40m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) \
-		./kv/cmd/tinykv ./scheduler/... ./raft/... $$($(GO) list ./... | grep -vxF "$$($(GO) list $(TOOLS))")
 
 race: ## the tests with goroutines, under the race detector | SHORT=1 PKG=./kv/server/...
 	$(GO) test -race $(short) -timeout 40m $$($(GO) list $(or $(PKG),./internal/sys/... ./kv/... ./scheduler/... ./labs/tests/1a ./labs/tests/1b) | grep -vE '$(PURE)')
@@ -137,13 +127,9 @@ fuzz: ## run each fuzz target for a while | TIME=10s PKG=kv/raftstore
 		grep -qx '    context deadline exceeded' "$$log" && fuzz "$${file%/*}" "$$target" || exit 1; \
 	done
 
-# Without a C compiler for macOS, vet skips the files that need cgo. So we look up the system calls that they use.
-# TiKV's client can't be built for macOS without cgo at all, so the interop tests that import it are left out. So is TiDB's module, which is a
-# large download.
+# TiKV's client can't be built for macOS without a C compiler for it, so the interop tests that import it are left out.
+# So is TiDB's module, which is a large download.
 macos: ## vet the modules for macOS, tests included
-	@for name in $$(git grep -l '^//go:build cgo' -- '*.go' | xargs grep -ohE '(unix|syscall)\.[A-Z][[:alnum:]_]*' | sed 's|^unix|golang.org/x/sys/unix|' | sort -u); do \
-		GOOS=darwin GOARCH=arm64 $(GO) doc -c "$$name" >/dev/null 2>&1 || { echo "macOS has no $$name" >&2; exit 1; }; \
-	done
 	@for mod in $$(git ls-files go.mod '*/go.mod' ':!kv/tests/tidb'); do \
 		packages=./...; [ $$mod != kv/tests/interop/go.mod ] || packages=./guard; \
 		echo "vet $$(dirname $$mod)"; GOOS=darwin GOARCH=arm64 $(GO) vet -C "$$(dirname $$mod)" $$packages || exit 1; \
@@ -269,6 +255,17 @@ stress/shrink: ## seeded failures must shrink, and be drawn | STAGE=2ab
 stress/study: ## the tables and charts of doc/optimizations must match the code
 	$(GO) test -count=1 ./labs/study/...
 
+# On arm64 Go fuses multiply and add, so a computation with floats can differ in its last bit.
+stress/arm64: ## projects 1 to 4 and the figures on emulated arm64 | SHORT=1
+	GOARCH=arm64 CGO_ENABLED=0 $(GO) test -short -vet=off -timeout 3h -exec 'env -u GOARCH qemu-aarch64-static' \
+		./labs/scene/play ./labs/study/... ./scheduler/sim $(if $(SHORT),./labs/tests/2ab ./labs/tests/3cb ./labs/tests/4b,./labs/tests/[1-4]*)
+
+# The scheduler's port is what make play takes. A lone server takes the other two as well.
+stress/ports: modules ## the short tests must pass while the default ports are in use
+	$(GO) build -o bin/tinykv ./kv/cmd/tinykv
+	@dir=$$(mktemp -d) || exit 1; ./bin/tinykv serve --data-dir "$$dir/data" & \
+	trap 'kill $$!; wait; rm -rf "$$dir"' EXIT; GOFLAGS="$$GOFLAGS -count=1" $(MAKE) --no-print-directory test && kill -0 $$!
+
 # SHORT leaves out TiDB's module, whose dependencies take 2 GB.
 stress/tidy: ## each go.mod and go.sum must be tidy | SHORT=1
 	@for mod in $$(git ls-files go.mod '*/go.mod' $(if $(SHORT),':!kv/tests/tidb')); do \
@@ -296,9 +293,5 @@ bench/ycsb: ## load three stores with go-ycsb while their regions split | MIB=10
 
 bench/balance: ## simulate the scheduler with 1,000 stores for two days
 	$(GO) run ./scheduler/sim --full --svg doc/pictures/balance-full.svg
-
-# labs is built rather than run by go run, which would add "exit status 1" to every failed test.
-labs:
-	@$(GO) build -o bin/labs ./labs/cmd/labs
 
 FORCE:

@@ -37,3 +37,25 @@ jobs:
           key: ci-${{ steps.go.outputs.version }}-${{ hashFiles('**/go.sum') }}
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
+
+  # What a learner runs, on the machines that learners have.
+  learner:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { os: macos-latest, go: "1.26" }
+          - { os: ubuntu-latest, go: stable } # the newest Go
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 60
+    env:
+      CGO_ENABLED: 0
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: ${{ matrix.go }}
+      # setup-go sets GOTOOLCHAIN, and a learner doesn't.
+      - run: env -u GOTOOLCHAIN make test readme project1

@@ -25,7 +25,9 @@ func runMake(t *testing.T, args ...string) (string, error) {
 	// The cache of go test notices a change only in the files that this process reads. So read
 	// the files that make will use, or an edit of them would leave the cached result valid.
 	readFile(t, "Makefile")
-	readFile(t, "labs/help.awk")
+	for _, script := range []string{"labs/help.awk", "labs/go.mk", "labs/go.sh"} {
+		readFile(t, script)
+	}
 	cmd := exec.CommandContext(t.Context(), "make", args...)
 	// This test may itself run under make. The inner make must not inherit from the outer one.
 	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=")
@@ -137,10 +139,7 @@ func TestToolsPrintOnlyMakeCommands(t *testing.T) {
 func TestCIRunsEveryCheck(t *testing.T) {
 	t.Chdir(treeRoot)
 	makefile := readFile(t, "Makefile")
-	// CI runs "make test", so the verbs in that rule count as called. The rule ends at an empty
-	// line.
-	testRule := findAll(t, `(?s)\ntest:.*?\n\n`, makefile)[0][0]
-	scripts := readFile(t, ".ci/run") + readFile(t, ".ci/long") + testRule
+	scripts := readFile(t, ".ci/run") + readFile(t, ".ci/long")
 
 	// The verbs to look for stand between these two headings of the Makefile. The rule of a verb
 	// has a help text, as in "race: ## the tests with goroutines".
@@ -150,8 +149,8 @@ func TestCIRunsEveryCheck(t *testing.T) {
 		if verb == "bench" {
 			continue // a measurement has no verdict
 		}
-		// A call of make or $(MAKE) with this verb, outside of a comment.
-		callsVerb := `(?m)^[^#]*(make|MAKE\)) (.* )?` + verb + `\b`
+		// A call of make with this verb, outside of a comment.
+		callsVerb := `(?m)^[^#]*make ` + verb + `\b`
 		assert.Regexp(t, callsVerb, scripts, "add it to .ci/run or to .ci/long")
 	}
 

@@ -26,7 +26,7 @@ func init() {
 starter compiles, the table of stages fits the tests, and the names and files in pages and comments
 exist.
 
-A translation that is out of date is a warning. make test runs this command.`,
+A translation that is out of date is a warning. make check runs this command.`,
 		RunE: runCheck,
 	})
 }

@@ -10,7 +10,7 @@
 //   - Pages, comments, failure messages, the descriptions of mutants and the Makefile name
 //     identifiers and files. These names are looked up in the tree (names.go).
 //
-// Check reports the references that lead nowhere; make test runs it. Rename renames a function in
+// Check reports the references that lead nowhere; make check runs it. Rename renames a function in
 // the Go files and in all those references.
 //
 // A name of another project, such as RocksDB, looks like one of our names. foreign.txt lists such

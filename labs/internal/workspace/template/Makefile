@@ -1,7 +1,6 @@
 # The commands of the course. `make` alone lists them.
 
-GO  ?= go
-LABS = ./bin/labs
+include labs/go.mk
 
 # need ends a command that lacks STAGE with a usage message.
 need = $(if $(STAGE),,echo "say which stage: make $(1)" >&2; exit 1;)
@@ -9,14 +8,9 @@ need = $(if $(STAGE),,echo "say which stage: make $(1)" >&2; exit 1;)
 # given passes a variable on as a flag, but only from the command line: an environment may have a SEED.
 given = $(if $(filter command line,$(origin $(1))),$(2) '$($(1))')
 
-# Neither a go.work in a parent directory nor your own settings of Go matter.
-export GOWORK = off
-export GO111MODULE = on
-export GOFLAGS := $(filter-out -trimpath -mod=%,$(GOFLAGS)) -trimpath
-
 .DEFAULT_GOAL := help
 .PHONY: help play sql unit debug test status read book watch study soak replay scenes hunt hint outline solution catchup update \
-	overlay raftkv balance labs FORCE
+	overlay raftkv balance FORCE
 
 help:
 	@awk -v stage={{.First.ID}} -f labs/help.awk Makefile
@@ -34,6 +28,7 @@ status: labs ## points of all stages, and what is not implemented | STAGE=2aa
 
 # Without the segmented log, the stores use the log that you write in 2ba.
 play: labs ## run your code on three stores that you can kill | ENGINE=badger WITH=async-apply
+	@[ -x bin/tinykv ] || echo "building the server; the first time this takes a few minutes"
 	@overlay=$$($(LABS) overlay) && $(GO) build -overlay="$$overlay" -o bin/tinykv ./kv/cmd/tinykv
 	@./bin/tinykv play --log-dir .labs/play --without segmented-log $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
 
@@ -97,7 +92,7 @@ hunt: labs ## find a planted mistake from a failing run: make hunt STAGE=2ab | S
 study: labs ## see what each optimization gains and costs | NAME=pipelining FLAGS='--disk 5ms'
 	@$(LABS) study $(if $(filter command line,$(origin NAME)),$(NAME)) $(FLAGS)
 
-raftkv: ## build bin/raftkv, a key-value service on your Raft of 6a
+raftkv: modules ## build bin/raftkv, a key-value service on your Raft of 6a
 	@$(GO) build -o bin/raftkv ./labs/textbook/raftkv
 
 balance: labs ## simulate your scheduler of 3cb for some hours | FLAGS='--svg mine.svg'
@@ -109,9 +104,5 @@ overlay: labs ## print the file that an editor's debugger needs
 update: ## bring in new stages from a clone: make update FROM=../tinykv
 	@$(if $(FROM),,echo "say where your clone of TinyKV is: make update FROM=../tinykv" >&2; exit 1;) \
 		$(MAKE) --no-print-directory -C '$(FROM)' update DIR='$(CURDIR)'
-
-# go run would print "exit status 1" after every failed test, so labs is built.
-labs:
-	@$(GO) build -o bin/labs ./labs/cmd/labs
 
 FORCE:

@@ -1,0 +1,33 @@
+# How we run Go. The Makefile of the clone and that of a workspace both begin with this file.
+
+GO  ?= go
+LABS = ./bin/labs
+
+# The newest Go that this release was tested with. A later one may not compile our dependencies.
+NEWEST_GO = 1.27.3
+
+# If the installed Go is later than that, it fetches that version and hands over to it.
+ifeq ($(GOTOOLCHAIN),)
+export GOTOOLCHAIN := $(shell GO='$(GO)' sh labs/go.sh toolchain $(NEWEST_GO))
+endif
+
+# Every command builds with the same flags, so nothing is compiled twice. Trimmed paths let clones and workspaces share
+# one build cache. Without -buildvcs=false a build fails if git refuses the folder, as it does that of another user.
+export GOFLAGS := $(filter-out -trimpath -mod=% -buildvcs%,$(GOFLAGS)) -trimpath -buildvcs=false
+
+# Neither a go.work above this folder nor a setting for older projects is about us.
+export GOWORK = off
+export GO111MODULE = on
+
+# download fetches what the module in a folder needs. If it can't, it says in one line what to do.
+download = GO='$(GO)' sh labs/go.sh download $(1)
+
+.PHONY: modules labs
+
+modules:
+	@$(call download,.)
+
+# labs is built rather than run by go run, which would add "exit status 1" to every failed test.
+labs: modules
+	@[ -x $(LABS) ] || echo "building the tools of the course; the first time this takes a minute or two" >&2
+	@$(GO) build -o $(LABS) ./labs/cmd/labs
