@@ -97,7 +97,7 @@ hunt: labs ## find a planted mistake from a failing run: make hunt STAGE=2ab | S
 check: labs ## format, style, vet, staticcheck, and references to the code
 	@unformatted=$$("$$($(GO) env GOROOT)/bin/gofmt" -l .) || exit 1; \
 	if [ -n "$$unformatted" ]; then echo "gofmt these files:"; echo "$$unformatted"; exit 1; fi
-	$(GO) test -vet=off -run '^TestStyle' ./internal/repocheck
+	$(GO) test -vet=off -run '^Test(Style|Librsvg)' ./internal/repocheck
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
 	$(LABS) check

@@ -111,9 +111,12 @@ func (g graph) draw() string {
 	height := y(len(folders)-1) + boxHeight + margin
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d">
 <style>
-svg { --page: #fff; --text: #1b2430; --box: #e8f1fa; --accent: #1f6bb0; background: var(--page); font: 14px ui-monospace, Menlo, Consolas, monospace }
-@media (prefers-color-scheme: dark) { svg { --page: #12161d; --text: #e0e6ee; --box: #1d2f43; --accent: #6cb2f0 } }
-rect { fill: var(--box) } text { fill: var(--text) } circle { fill: var(--accent) } path { fill: none; stroke: var(--accent) }
+svg { background: #fff; font: 14px ui-monospace, Menlo, Consolas, monospace }
+rect { fill: #e8f1fa } text { fill: #1b2430 } circle { fill: #1f6bb0 } path { fill: none; stroke: #1f6bb0 }
+@media (prefers-color-scheme: dark) {
+  svg { background: #12161d }
+  rect { fill: #1d2f43 } text { fill: #e0e6ee } circle { fill: #6cb2f0 } path { stroke: #6cb2f0 }
+}
 </style>
 `, width, height, width*6/5) // a browser shows the picture at 120% of its size
 

@@ -262,7 +262,7 @@ func (l *layout) drawRow(c *canvas, r, old Row, top float64) float64 {
 	if r.Term > 0 {
 		term := fmt.Sprint("term ", r.Term)
 		c.mark(r.Term != old.Term, 65, top+11, widthOf(term), 10)
-		c.text("aside", 65, top+20, term)
+		c.text("term", 65, top+20, term)
 	}
 	height := 30.0
 	if r.Role != "" {

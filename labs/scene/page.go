@@ -7,6 +7,7 @@ import (
 	_ "embed"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -197,15 +198,37 @@ func (f Figure) SVG() []byte {
 	var svg canvas
 	svg.add(`<svg xmlns="http://www.w3.org/2000/svg" class="panel" width="%v" height="%v" viewBox="0 0 %v %v">`+"\n",
 		width, y+margin, width, y+margin)
-	// The shared style sheet defines its variables before its rule for "*".
-	variables, _, _ := strings.Cut(style.CSS, "* {")
-	svg.WriteString("<style>" + strings.Join(strings.Fields(variables+drawingStyle), " ") + "</style>\n")
+	svg.WriteString("<style>" + stillStyle() + "</style>\n")
 	svg.rect("behind", 0, 0, width, y+margin)
 
 	// The data has one line for each step.
 	data, _ := json.Marshal(f) // can't fail; it escapes <, > and &, so the result is valid in XML
 	data = bytes.ReplaceAll(data, []byte(`{"Number"`), []byte("\n"+`{"Number"`))
 	return slices.Concat([]byte(svg.String()+c.String()+"\n<metadata>"), data, []byte("</metadata></svg>\n"))
+}
+
+// Patterns in a style sheet.
+var (
+	// definition matches "--text: #1b2430;". Its groups are the name and the value.
+	definition = regexp.MustCompile(`(--[\w-]+): ([^;]+);`)
+	// drawingRule matches a line of drawing.css that has rules, and defines no variables.
+	drawingRule = regexp.MustCompile(`(?m)^\..*`)
+)
+
+// stillStyle returns the style sheet of a still picture. Only browsers know CSS variables, so the
+// rules have the light colours in their place. For browsers they follow again, with the dark ones.
+func stillStyle() string {
+	// A variable's first definition is the light one, and its last definition the dark one. Among
+	// equal patterns a Replacer prefers the first.
+	var light, dark []string
+	for _, match := range definition.FindAllStringSubmatch(style.CSS+drawingStyle, -1) {
+		pair := []string{"var(" + match[1] + ")", match[2]}
+		light = slices.Concat(light, pair)
+		dark = slices.Concat(pair, dark)
+	}
+	rules := strings.Join(drawingRule.FindAllString(drawingStyle, -1), " ")
+	return strings.NewReplacer(light...).Replace(rules) +
+		"\n@media (prefers-color-scheme: dark) { " + strings.NewReplacer(dark...).Replace(rules) + " }"
 }
 
 // Read returns the figure in a picture that SVG has made. ok is false for any other picture.

@@ -18,21 +18,22 @@ const (
 )
 
 // styles has the colours of package style, and three more for series. The classes c0 to c5 are the
-// colours of series, in order.
+// colours of series, in order. It has no CSS variables, because only browsers know them.
 const styles = `<style>
-svg { --text: #1b2430; --faint: #5d6878; --page: #fff; --line: #dbe1e9;
-  --c0: #8793a3; --c1: #1f6bb0; --c2: #d06a12; --c3: #1a9476; --c4: #a04fb5 }
-@media (prefers-color-scheme: dark) { svg { --text: #e0e6ee; --faint: #98a4b4; --page: #12161d; --line: #2f3948;
-  --c0: #7c899b; --c1: #6cb2f0; --c2: #f2a25c; --c3: #4fd0a8; --c4: #d79be8 } }
-svg { color: var(--text); fill: currentColor; font: 12px Helvetica, Arial, sans-serif }
+svg { color: #1b2430; fill: currentColor; font: 12px Helvetica, Arial, sans-serif }
 text, rect, circle, polygon { fill: currentColor }
 polyline { fill: none; stroke: currentColor; stroke-linejoin: round }
-.page { color: var(--page) } .faint { color: var(--faint) } .grid { color: var(--line) }
-.c0 { color: var(--c0) } .c1 { color: var(--c1) } .c2 { color: var(--c2) } .c3 { color: var(--c3) }
-.c4 { color: var(--c4) } .c5 { color: var(--text) }
+.page { color: #fff } .faint { color: #5d6878 } .grid { color: #dbe1e9 }
+.c0 { color: #8793a3 } .c1 { color: #1f6bb0 } .c2 { color: #d06a12 } .c3 { color: #1a9476 }
+.c4 { color: #a04fb5 } .c5 { color: #1b2430 }
 .bold { font-weight: bold } .middle { text-anchor: middle } .end { text-anchor: end }
 .thick { stroke-width: 2 } .dashed { stroke-dasharray: 4 3 }
-.halo { stroke: var(--page); stroke-width: 3; stroke-linejoin: round; paint-order: stroke }
+.halo { stroke: #fff; stroke-width: 3; stroke-linejoin: round; paint-order: stroke }
+@media (prefers-color-scheme: dark) {
+  svg, .c5 { color: #e0e6ee } .page { color: #12161d } .faint { color: #98a4b4 } .grid { color: #2f3948 }
+  .c0 { color: #7c899b } .c1 { color: #6cb2f0 } .c2 { color: #f2a25c } .c3 { color: #4fd0a8 }
+  .c4 { color: #d79be8 } .halo { stroke: #12161d }
+}
 </style>`
 
 // Picture is a part of an SVG file.
