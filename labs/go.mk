@@ -4,7 +4,7 @@ GO  ?= go
 LABS = ./bin/labs
 
 # The newest Go that this release was tested with. A later one may not compile our dependencies.
-NEWEST_GO = 1.27.3
+NEWEST_GO = 1.27.5
 
 # If the installed Go is later than that, it fetches that version and hands over to it.
 ifeq ($(GOTOOLCHAIN),)

@@ -1,7 +1,7 @@
 #!/bin/sh
 # What go.mk must find out before the first Go program is built.
 #
-#	go.sh toolchain 1.27.3    prints the GOTOOLCHAIN to use if the installed Go is later than 1.27, and else nothing
+#	go.sh toolchain 1.27.5    prints the GOTOOLCHAIN to use if the installed Go is later than 1.27, and else nothing
 #	go.sh download DIR        downloads what the module in DIR needs, or says in one line why it can't
 set -eu
 go=${GO:-go}

@@ -132,14 +132,15 @@ func TestFirstBuildSaysThatItRunsAndAsksGitNothing(t *testing.T) {
 const seeReadme = `see "What you need" in README.md`
 
 func TestMissingOrOldGoPointsToTheReadme(t *testing.T) {
+	const needs = `^TinyKV needs Go 1.\d+ or newer, and `
 	eachMakefile(t, func(t *testing.T, tree freshTree) {
 		output, err := tree.make("GO=no-such-go")
 		assert.Error(t, err)
-		assert.Regexp(t, `^TinyKV needs Go 1.\d+ or newer, and there is no no-such-go in the PATH: `+seeReadme+"\n$", output)
+		assert.Regexp(t, needs+`there is no no-such-go in the PATH: `+seeReadme+"\n$", output)
 
 		output, err = tree.makeWith("go1.19.8", "OLD=1")
 		assert.Error(t, err)
-		assert.Regexp(t, `^TinyKV needs Go 1.\d+ or newer, and this is 1.19: `+seeReadme+"\n$", output)
+		assert.Regexp(t, needs+`this is 1.19: `+seeReadme+"\n$", output)
 	})
 }
 

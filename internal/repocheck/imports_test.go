@@ -193,7 +193,9 @@ var directions = map[string][]string{
 	"scheduler/cluster":             {"kv/region"},
 	"scheduler/balance":             {"kv/region", "scheduler/cluster"},
 	"scheduler/balance/balancetest": {"kv/region", "scheduler/balance", "scheduler/cluster"},
-	"scheduler/sim":                 {"kv/region", "scheduler/balance/...", "scheduler/cluster", "internal/sys/memlimit"},
+	"scheduler/sim": {
+		"kv/region", "scheduler/balance/...", "scheduler/cluster", "internal/sys/memlimit",
+	},
 	"scheduler/server": {
 		"internal/sys/dial", "scheduler/tso", "scheduler/cluster", "scheduler/balance", "kv/txn/mvcc/...",
 		"kv/region/...", "proto/...",

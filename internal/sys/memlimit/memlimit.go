@@ -19,7 +19,7 @@ import (
 const (
 	// DefaultMiB lets three stores reach the limit on a laptop with 8 GB.
 	DefaultMiB = 1024
-	// Variable is an environment variable with a limit in MiB, or 0 for none. It has precedence over
+	// Variable is an environment variable with a limit in MiB, or 0 for none. It overrides
 	// the argument of Enforce.
 	Variable = "TINYKV_MAX_MIB"
 

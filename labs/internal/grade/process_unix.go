@@ -22,7 +22,7 @@ func ownGroup(cmd *exec.Cmd) {
 // killGroup kills the processes of a group, if there are any.
 func killGroup(p *os.Process) { syscall.Kill(-p.Pid, syscall.SIGKILL) }
 
-// bindGroup makes sure that the group of p doesn't outlive the grader, even if the grader is killed.
+// bindGroup keeps the group of p from outliving the grader, even if the grader is killed.
 // The caller must call release when the group has ended.
 //
 // A shell waits for the end of a pipe that only the grader holds open, and then kills the group.
