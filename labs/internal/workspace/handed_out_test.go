@@ -60,6 +60,7 @@ func TestWorkspaceHasExactlyThePackagesThatItImports(t *testing.T) {
 			}
 		}
 	}
+	delete(libraries, overlay.ZstdModule) // the engines import it, by another path
 	for dir := range libraries {
 		assert.True(t, imported[dir], "nothing in a workspace imports %s: add it to leftOut", dir)
 	}
