@@ -232,6 +232,7 @@ func (s *RaftStore) propose(ctx context.Context, e store.Event, bytes int) error
 	return ctx.Err()
 }
 
+// contextOf converts the context of a request from its form on the wire.
 func contextOf(rc *kvrpcpb.Context) store.RequestContext {
 	return store.RequestContext{
 		ClusterID: rc.GetClusterId(),

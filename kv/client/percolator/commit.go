@@ -145,6 +145,7 @@ func (t *Transaction) newCommit(mode Mode) *commit {
 // keys returns the keys of the transaction, the primary first.
 func (c *commit) keys() [][]byte { return keysOf(c.mutations) }
 
+// keysOf returns the keys of the mutations, in their order.
 func keysOf(mutations []txn.Mutation) [][]byte {
 	keys := make([][]byte, len(mutations))
 	for i, m := range mutations {

@@ -42,6 +42,7 @@ func regionKey(prefix byte, region uint64) []byte {
 	return binary.BigEndian.AppendUint64(key, region)
 }
 
+// entryKey returns the engine's key for an entry of a region, in new memory.
 func entryKey(region, index uint64) []byte {
 	key := append(make([]byte, 0, entryKeySize), entryPrefix)
 	key = binary.BigEndian.AppendUint64(key, region)
@@ -123,6 +124,7 @@ func decodeInstall(key, value []byte) (*Install, error) {
 	return &Install{File: string(rest[:nameBytes]), Header: rest[nameBytes:]}, nil
 }
 
+// encodeEntry returns the engine's value for an entry, in new memory. Its checksum covers the key.
 func encodeEntry(key []byte, e *raft.Entry) []byte {
 	value := make([]byte, 0, 1+binary.MaxVarintLen64+len(e.Data)+sumBytes)
 	value = binary.AppendUvarint(append(value, byte(e.Type)), e.Term)

@@ -169,6 +169,7 @@ func (l *engineLog) stageState(r *regionLog) {
 	l.put(key, encodeState(key, &r.staged))
 }
 
+// put adds a record to l.batch. The batch keeps both slices, so the caller must not change them.
 func (l *engineLog) put(key, value []byte) {
 	l.batch.Take(engine.Op{Kind: engine.OpPut, CF: engine.Default, Key: key, Value: value})
 }

@@ -43,8 +43,10 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// appliedKey returns the key of a region's applied position, in the column family Meta.
 func appliedKey(id uint64) []byte { return recordKey(appliedPrefix, id) }
-func regionKey(id uint64) []byte  { return recordKey(regionPrefix, id) }
+
+func regionKey(id uint64) []byte { return recordKey(regionPrefix, id) }
 
 func recordKey(prefix byte, id uint64) []byte {
 	key := make([]byte, 0, recordKeyBytes)

@@ -283,6 +283,7 @@ func (s *Store) send(list []Effect, messages []replica.Message) []Effect {
 	return append(list, Send{messages})
 }
 
+// countLogWrite counts one write of the log in s.stats, and its sync if it has one.
 func (s *Store) countLogWrite(d engine.Durability) {
 	s.stats.LogWrites++
 	if d == engine.Synced {
