@@ -50,6 +50,10 @@ func (s Stage) Command(test string) string {
 // not have one.
 func (s Stage) Walkthroughs() string { return "labs/walkthroughs/" + s.ID + ".md" }
 
+// GivenCode returns the path that the page of the stage's given code has in the book. The page is
+// generated, so there is no such file.
+func (s Stage) GivenCode() string { return strings.TrimSuffix(s.Handout, ".md") + ".code.md" }
+
 // AlwaysGuided reports whether the stage's stubs contain their walkthroughs in every workspace.
 func (s Stage) AlwaysGuided() bool { return s.Project == 1 }
 

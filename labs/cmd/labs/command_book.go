@@ -34,7 +34,11 @@ With --export, write it as static files instead: they need no server and no netw
 			if err != nil {
 				return err
 			}
-			pages, err := book.Build(os.DirFS(here.Root))
+			files, err := here.Pages()
+			if err != nil {
+				return err
+			}
+			pages, err := book.Build(files)
 			if err != nil {
 				return fmt.Errorf("build the book: %w", err)
 			}

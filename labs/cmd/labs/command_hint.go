@@ -44,7 +44,7 @@ The last hint is the walkthrough of a function, which gives away its steps.`,
 			if err != nil {
 				return err
 			}
-			return showHint(cmd.OutOrStdout(), here.Root, args[0], tier)
+			return showHint(cmd.OutOrStdout(), here, args[0], tier)
 		},
 	}
 	command.Flags().IntVar(&tier, "tier", 0, "show this tier: 1 the nudge, 2 the idea, 3 the way")
@@ -53,7 +53,7 @@ The last hint is the walkthrough of a function, which gives away its steps.`,
 
 // showHint lists the questions if word names a stage, such as "1a". It shows a hint if word names a
 // hint, such as "1a.2", and a walkthrough if it names a function, such as "2ab.sendAppend".
-func showHint(w io.Writer, root, word string, tier int) error {
+func showHint(w io.Writer, here *workspace.Tree, word string, tier int) error {
 	id, name, hasName := strings.Cut(word, ".")
 	stage, ok := course.ByID(id)
 	if !ok {
@@ -66,11 +66,11 @@ func showHint(w io.Writer, root, word string, tier int) error {
 	if tier < 0 || tier > len(hint.Tiers) {
 		return fmt.Errorf("TIER=%d: use 1 for the nudge, 2 for the idea, 3 for the way", tier)
 	}
-	all, err := readHints(root, stage)
+	all, err := readHints(here, stage)
 	if err != nil {
 		return err
 	}
-	seen, err := hint.ReadSeen(root)
+	seen, err := hint.ReadSeen(here.Root)
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func showHint(w io.Writer, root, word string, tier int) error {
 	}
 	for _, h := range all.hints {
 		if h.ID() == word {
-			return showTiers(w, root, h, seen, tier)
+			return showTiers(w, here.Root, h, seen, tier)
 		}
 	}
 	if found, ok := findWalkthrough(all.walkthroughs, name); ok {
@@ -116,8 +116,8 @@ type stageHints struct {
 	walkthroughs []hint.Walkthrough
 }
 
-func readHints(root string, stage course.Stage) (all stageHints, err error) {
-	text, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(stage.Handout)))
+func readHints(here *workspace.Tree, stage course.Stage) (all stageHints, err error) {
+	text, err := os.ReadFile(filepath.Join(here.Root, filepath.FromSlash(stage.Handout)))
 	if errors.Is(err, fs.ErrNotExist) {
 		return all, fmt.Errorf("the handout %s is missing", stage.Handout)
 	}
@@ -128,7 +128,11 @@ func readHints(root string, stage course.Stage) (all stageHints, err error) {
 		return all, fmt.Errorf("read the hints in %s: %w", stage.Handout, err)
 	}
 	all.commonBugs = hint.CommonBugs(string(text))
-	all.walkthroughs, err = hint.ReadWalkthroughs(os.DirFS(root), stage)
+	reference, err := here.Reference()
+	if err != nil {
+		return all, err
+	}
+	all.walkthroughs, err = hint.ParseWalkthroughs(stage, string(reference[stage.Walkthroughs()]))
 	return all, err
 }
 
@@ -198,7 +202,7 @@ func showTiers(w io.Writer, root string, h hint.Hint, seen hint.Seen, tier int) 
 }
 
 func printMarkdown(w io.Writer, text string) error {
-	rendered, err := renderMarkdown(w, text)
+	rendered, err := renderMarkdown(w, text, hintWidth(w))
 	if err != nil {
 		return err
 	}
@@ -207,7 +211,7 @@ func printMarkdown(w io.Writer, text string) error {
 }
 
 // renderMarkdown formats Markdown if w is a terminal.
-func renderMarkdown(w io.Writer, text string) (string, error) {
+func renderMarkdown(w io.Writer, text string, columns int) (string, error) {
 	if !isTerminal(w) {
 		return text, nil
 	}
@@ -215,7 +219,7 @@ func renderMarkdown(w io.Writer, text string) (string, error) {
 	if os.Getenv("NO_COLOR") != "" {
 		style = glamour.WithStandardStyle("notty")
 	}
-	renderer, err := glamour.NewTermRenderer(style, glamour.WithWordWrap(hintWidth(w)))
+	renderer, err := glamour.NewTermRenderer(style, glamour.WithWordWrap(columns))
 	if err != nil {
 		return "", fmt.Errorf("prepare the terminal: %w", err)
 	}

@@ -1,4 +1,4 @@
-// labs read: a handout in the terminal, without its answers.
+// labs read: a handout in the terminal, without its answers, or the given code of its stage.
 
 package main
 
@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/given"
 	"tinykv/labs/internal/hint"
 	"tinykv/labs/internal/workspace"
 	"tinykv/labs/scene"
@@ -22,42 +23,71 @@ import (
 func init() {
 	answers := false
 	command := &cobra.Command{
-		Use:   "read STAGE",
+		Use:   "read STAGE[.code]",
 		Short: "Read a handout in the terminal, without answers and hints",
 		Long: `Read a handout in the terminal. Answers and hints stay hidden until you ask for them.
+With .code, read the given declarations that the stage needs.
 
 On a terminal the text opens in $PAGER, or in less.`,
-		Example: "  labs read 1a\n  labs read 1a --answers",
+		Example: "  labs read 1a\n  labs read 1a --answers\n  labs read 2ba.code",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, err := workspace.Find(".")
 			if err != nil {
 				return err
 			}
-			stage, ok := course.ByID(args[0])
+			id, wantsCode := strings.CutSuffix(args[0], ".code")
+			stage, ok := course.ByID(id)
 			if !ok {
-				return fmt.Errorf("there is no stage %s: make status lists all stages", args[0])
+				return fmt.Errorf("there is no stage %s: make status lists all stages", id)
 			}
-			text, err := os.ReadFile(filepath.Join(here.Root, filepath.FromSlash(stage.Handout)))
-			if err != nil {
-				return fmt.Errorf("read the handout: %w", err)
+			var text string
+			if wantsCode {
+				text, err = renderGivenCode(cmd.OutOrStdout(), here, stage)
+			} else {
+				text, err = renderHandout(cmd.OutOrStdout(), here, stage, answers)
 			}
-			handoutDir := filepath.Join(here.Root, filepath.Dir(stage.Handout))
-			handout := tellScenes(handoutDir, string(text))
-			if !answers {
-				if handout, err = hint.Fold(stage.ID, handout); err != nil {
-					return fmt.Errorf("%s: %w", stage.Handout, err)
-				}
-			}
-			rendered, err := renderMarkdown(cmd.OutOrStdout(), handout)
 			if err != nil {
 				return err
 			}
-			return page(cmd, rendered)
+			return page(cmd, text)
 		},
 	}
 	command.Flags().BoolVar(&answers, "answers", false, "show the answers and all hints, too")
 	register(command)
+}
+
+// renderHandout returns the handout of a stage, formatted for w.
+func renderHandout(w io.Writer, here *workspace.Tree, stage course.Stage, answers bool) (string, error) {
+	text, err := os.ReadFile(filepath.Join(here.Root, filepath.FromSlash(stage.Handout)))
+	if err != nil {
+		return "", fmt.Errorf("read the handout: %w", err)
+	}
+	handout := tellScenes(filepath.Join(here.Root, filepath.Dir(stage.Handout)), string(text))
+	if !answers {
+		if handout, err = hint.Fold(stage.ID, handout); err != nil {
+			return "", fmt.Errorf("%s: %w", stage.Handout, err)
+		}
+	}
+	return renderMarkdown(w, handout, hintWidth(w))
+}
+
+// renderGivenCode returns the page of a stage's given code, formatted for w.
+func renderGivenCode(w io.Writer, here *workspace.Tree, stage course.Stage) (string, error) {
+	reference, err := here.Reference()
+	if err != nil {
+		return "", err
+	}
+	code, err := given.Load(reference, course.Stages())
+	if err != nil {
+		return "", err
+	}
+	page, err := code.Page(stage)
+	if err != nil {
+		return "", err
+	}
+	const unwrapped = 0 // wrapping would tear the comments apart
+	return renderMarkdown(w, page.Markdown(nil), unwrapped)
 }
 
 // scenePicture matches the Markdown image of a scene, which is a scripted run that a handout shows

@@ -160,7 +160,7 @@ func (b *builder) chapters() ([]chapter, error) {
 		}
 	}
 
-	add(partCourse, "labs/handouts/README.md")
+	add(partCourse, "labs/handouts/README.md", "labs/handouts/prerequisites.md")
 	for _, s := range course.Stages() {
 		add(partCourse, s.Handout)
 	}
@@ -302,6 +302,9 @@ func (b *builder) addLanguage(l language, all []language, chapters []chapter) er
 		if err := b.addPage(url, &v); err != nil {
 			return err
 		}
+		if err := b.addGivenCode(c, l, v); err != nil {
+			return err
+		}
 	}
 
 	encoded, err := json.Marshal(index)
@@ -324,6 +327,7 @@ func (b *builder) readChapter(c *chapter, l language) (err error) {
 	}
 	c.Title = title(c.Text)
 	c.Outdated = c.File != c.Source && isOutdated(b.tree, c.Source, c.Text)
+	b.linkGivenCode(c)
 	return b.addWalkthroughs(c)
 }
 

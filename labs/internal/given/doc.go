@@ -1,0 +1,32 @@
+// Package given makes the page of a stage's given code: the declarations that a learner needs, with
+// their doc comments and without bodies. It replaces the reading of whole files, most of which is
+// about other stages.
+//
+// The reference decides which declarations a page has, and the starter supplies their text:
+//
+//	the reference's solution ── uses ────┐
+//	                                     ├──► names ── looked up in the starter ──► Page ──► Markdown
+//	the stage's contracts ───── link to ─┘
+//
+// Invariants:
+//
+//  1. All text comes from the starter of the whole course. So a page has no helper and no field
+//     that only a solution has, not even one of an earlier stage: the learner's may differ.
+//  2. A struct, an interface and a group of constants or variables are whole, because a selection
+//     would give the design away. A struct brings the types that it embeds, and a type brings its
+//     constants. There are two exceptions. Private fields are left out if the stage writes no code
+//     in their package. And a very large struct has comments only on the fields that are needed.
+//  3. A type has the methods that the stage needs. If it needs one of only a few, it gets the
+//     others too, so that the choice among them is the learner's.
+//  4. An error type says whether it is used as a pointer.
+//  5. A page quotes the numbered rules of a package that the contracts or the handout cite.
+//
+// Example:
+//
+//	code, err := given.Load(reference, course.Stages())
+//	page, err := code.Page(stage)
+//	fmt.Print(page.Markdown(nil))
+//
+// What it leaves out: the contracts themselves, which stand in the files that the learner edits,
+// and other modules, such as the standard library and badger.
+package given

@@ -1,0 +1,197 @@
+// Tests on the real course. With -v, TestPagesAreShort prints the size of each page.
+
+package given
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/starter"
+)
+
+// realCode loads the course once for all tests.
+var realCode = sync.OnceValues(func() (*Code, error) {
+	reference, err := overlay.Read("../../..")
+	if err != nil {
+		return nil, err
+	}
+	return Load(reference, course.Stages())
+})
+
+var pages = map[string]Page{} // caches the results of pageOf
+
+func pageOf(t *testing.T, id string) (*Code, Page) {
+	t.Helper()
+	code, err := realCode()
+	require.NoError(t, err)
+	if _, done := pages[id]; !done {
+		s, _ := course.ByID(id)
+		pages[id], err = code.Page(s)
+		require.NoError(t, err)
+	}
+	return code, pages[id]
+}
+
+func textOf(t *testing.T, id string) string {
+	_, page := pageOf(t, id)
+	return page.Markdown(nil)
+}
+
+func declarationsOf(page Page) (all []Declaration) {
+	for _, pkg := range page.Packages {
+		for _, g := range pkg.Groups {
+			all = append(all, g.Declarations...)
+		}
+	}
+	return all
+}
+
+// parseText parses the text of a declaration, as a reader would.
+func parseText(t *testing.T, d Declaration) ast.Decl {
+	file, err := parser.ParseFile(token.NewFileSet(), d.File, "package p\n"+d.Text, parser.ParseComments)
+	require.NoError(t, err, d.Text)
+	require.Len(t, file.Decls, 1, d.Text)
+	return file.Decls[0]
+}
+
+// namesOn returns all that the text of a page declares.
+func namesOn(t *testing.T, page Page) (names []Name) {
+	for _, d := range declarationsOf(page) {
+		for _, name := range namesOf(path.Dir(d.File), parseText(t, d)) {
+			names = append(names, name.Name)
+		}
+	}
+	return names
+}
+
+func TestEachNameOnAPageExistsInTheStarter(t *testing.T) {
+	code, _ := pageOf(t, "1a")
+	stubs, err := starter.Stubs(code.reference, course.Stages()...)
+	require.NoError(t, err)
+	tree := stubs.Over(code.reference)
+	exists := map[Name]bool{}
+	read := map[string]bool{} // by directory
+	for _, s := range course.Stages() {
+		_, page := pageOf(t, s.ID)
+		for _, name := range namesOn(t, page) {
+			if !read[name.Dir] {
+				read[name.Dir] = true
+				files, err := code.parse(tree, name.Dir)
+				require.NoError(t, err)
+				for _, file := range files {
+					for _, d := range file.Decls {
+						for _, declared := range namesOf(name.Dir, d) {
+							exists[declared.Name] = true
+						}
+					}
+				}
+			}
+			assert.True(t, exists[name], "the page of %s has %s, which the starter lacks", s.ID, name)
+		}
+	}
+}
+
+func TestFunctionsHaveCommentsAndNoBodies(t *testing.T) {
+	for _, s := range course.Stages() {
+		_, page := pageOf(t, s.ID)
+		for _, d := range declarationsOf(page) {
+			if f, ok := parseText(t, d).(*ast.FuncDecl); ok {
+				assert.Nil(t, f.Body, "%s: %s", s.ID, d.FirstLine)
+				isGenerated := strings.HasSuffix(d.File, ".pb.go")
+				assert.True(t, f.Doc != nil || isGenerated, "%s: give %s in %s a comment", s.ID, f.Name, d.File)
+			}
+		}
+	}
+}
+
+func TestPageHasAllThatTheContractsLinkTo(t *testing.T) {
+	for _, s := range course.Stages() {
+		code, page := pageOf(t, s.ID)
+		linked, err := code.Linked(s)
+		require.NoError(t, err)
+		shown := map[string]bool{}
+		for _, name := range namesOn(t, page) {
+			shown[name.String()] = true
+		}
+		for _, f := range s.Functions { // the learner reads these in the stage's files
+			shown[f.Name] = true
+		}
+		for _, name := range linked {
+			assert.True(t, shown[name.String()], "the page of %s lacks %s", s.ID, name)
+		}
+	}
+}
+
+func TestFieldsOfTheSolutionStayHidden(t *testing.T) {
+	code, _ := pageOf(t, "1a")
+	for _, s := range course.Stages() {
+		declarations, err := starter.Declarations(code.reference, s)
+		require.NoError(t, err)
+		for _, d := range declarations {
+			if d.Name == "coveredPeer" {
+				assert.NotContains(t, textOf(t, s.ID), d.Text)
+				assert.Regexp(t, `type coveredPeer struct ?{\s*(//.*\s*)*}`, textOf(t, s.ID))
+				return
+			}
+		}
+	}
+	t.Fatal("no stage has coveredPeer: choose another struct whose fields are the learner's")
+}
+
+func TestStructsAndEnumsAreWhole(t *testing.T) {
+	assert.Contains(t, textOf(t, "2aa"), "\tMsgTimeoutNow", "a type of message that 2aa doesn't use")
+	page := textOf(t, "2ba")
+	assert.Regexp(t, `\tCommittedEntries +\[\]Entry`, page, "a field that 2ba doesn't use")
+	assert.Contains(t, page, "type appliedState struct", "a struct that Replica embeds")
+}
+
+func TestErrorTypeSaysWhetherItIsAPointer(t *testing.T) {
+	assert.Contains(t, textOf(t, "2bb"), "// The error is a pointer: *StaleCommandError.")
+}
+
+func TestCitedRulesAreQuotedWhole(t *testing.T) {
+	page := textOf(t, "2cb")
+	assert.Regexp(t, `// R6 - Compaction\.[^`+"`"+`]*in the data store\.`, page)
+	assert.NotContains(t, page, "R12 - ")
+}
+
+func TestFilesLinkToTheLinesOfTheReadersTree(t *testing.T) {
+	_, page := pageOf(t, "2ba")
+	tree := overlay.Files{"raft/types.go": []byte("package raft\n\ntype Entry struct {\n")}
+	assert.Contains(t, page.Markdown(tree), "[`types.go`](../../raft/types.go#L3)")
+}
+
+// word matches a word of prose or of code, but no lone "//" or "}".
+var word = regexp.MustCompile(`\S*\w\S*`)
+
+func countWords(text string) int { return len(word.FindAllString(text, -1)) }
+
+func TestPagesAreShort(t *testing.T) {
+	const maxWords = 5000 // a page above this needs a better rule, or its stage fewer ideas
+	t.Log("stage   page   files")
+	for _, s := range course.Stages() {
+		code, page := pageOf(t, s.ID)
+		files := map[string]bool{}
+		fileWords := 0
+		for _, d := range declarationsOf(page) {
+			if !files[d.File] {
+				files[d.File] = true
+				fileWords += countWords(string(code.starter[d.File]))
+			}
+		}
+		words := countWords(page.Markdown(nil))
+		t.Logf("%-5s %6d %7d", s.ID, words, fileWords)
+		assert.LessOrEqual(t, words, maxWords, s.ID)
+	}
+}

@@ -1,0 +1,267 @@
+// The names that a stage needs: those that the reference's solution uses, and those to which its
+// contracts link.
+
+package given
+
+import (
+	"errors"
+	"go/ast"
+	"go/token"
+	"go/types"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/starter"
+)
+
+// Name is a declaration of the module, or a member of one.
+type Name struct {
+	Dir    string // of its package: "raft"
+	Top    string // a function, type, constant or variable: "raftLog"
+	Member string // a method or a field of the type Top: "push"; or ""
+}
+
+// String returns the name as a learner would write it: "raftLog.push".
+func (n Name) String() string { return strings.TrimSuffix(n.Top+"."+n.Member, ".") }
+
+// checked is a package of the reference, with the meaning of its identifiers.
+type checked struct {
+	*types.Package
+	files []*ast.File
+	uses  map[*ast.Ident]types.Object
+}
+
+// Import implements types.Importer. It refuses other modules, whose names are on no page.
+func (c *Code) Import(importPath string) (*types.Package, error) {
+	dir, ours := strings.CutPrefix(importPath, c.module+"/")
+	if !ours {
+		return nil, errors.New("not in this module")
+	}
+	p, err := c.check(dir)
+	if err != nil {
+		return nil, err
+	}
+	return p.Package, nil
+}
+
+// check type-checks a package of the reference, once.
+func (c *Code) check(dir string) (*checked, error) {
+	if p := c.checked[dir]; p != nil {
+		return p, nil
+	}
+	files, err := c.parse(c.reference, dir)
+	if err != nil {
+		return nil, err
+	}
+	p := &checked{files: files, uses: map[*ast.Ident]types.Object{}}
+	// Without the other modules the checker reports many unknown names. It still resolves ours.
+	config := types.Config{Importer: c, Error: func(error) {}, IgnoreFuncBodies: !c.hasExercises[dir]}
+	p.Package, _ = config.Check(path.Join(c.module, dir), c.fset, files, &types.Info{Uses: p.uses})
+	c.checked[dir] = p
+
+	// The checker doesn't know to which type a field belongs, but its position tells.
+	for _, file := range files {
+		for _, d := range file.Decls {
+			for _, name := range namesOf(dir, d) {
+				c.declaredAt[name.pos] = name.Name
+			}
+		}
+	}
+	return p, nil
+}
+
+// needs returns the names that a stage needs. Some of them may be absent from the starter.
+func (c *Code) needs(s course.Stage) (map[Name]bool, error) {
+	solution, err := starter.Solution(c.reference, s)
+	if err != nil {
+		return nil, err
+	}
+	needed := map[Name]bool{}
+	for _, d := range solution {
+		p, err := c.check(path.Dir(d.File))
+		if err != nil {
+			return nil, err
+		}
+		for node := range ast.Preorder(find(p, d.Function)) {
+			id, _ := node.(*ast.Ident)
+			c.need(needed, p.uses[id])
+		}
+	}
+	linked, err := c.Linked(s)
+	for _, name := range linked {
+		needed[name] = true
+	}
+	return needed, err
+}
+
+// need adds an object to the needed names. A variable or a constant also needs its type, or the
+// type of its elements.
+func (c *Code) need(needed map[Name]bool, object types.Object) {
+	if name, ok := c.nameOf(object); ok {
+		needed[name] = true
+	}
+	variable, isVariable := object.(*types.Var)
+	_, isConstant := object.(*types.Const)
+	if isConstant || (isVariable && !variable.IsField()) {
+		if name, ok := c.nameOf(elementType(object.Type())); ok {
+			needed[name] = true
+		}
+	}
+}
+
+// elementType returns the T of T, *T, []*T or map[K]T, or nil if that is not a named type.
+func elementType(t types.Type) types.Object {
+	switch t := t.(type) {
+	case *types.Named:
+		return t.Obj()
+	case interface{ Elem() types.Type }:
+		return elementType(t.Elem())
+	}
+	return nil
+}
+
+// nameOf returns the name of an object. It reports false for local names, and for those of other
+// modules.
+func (c *Code) nameOf(object types.Object) (Name, bool) {
+	if object == nil || !object.Pos().IsValid() {
+		return Name{}, false
+	}
+	name, ok := c.declaredAt[object.Pos()]
+	return name, ok
+}
+
+// find returns the declaration of a function, a type or a group, which must be in the package.
+func find(p *checked, f course.Function) ast.Decl {
+	for _, file := range p.files {
+		for _, d := range file.Decls {
+			for _, name := range namesOf("", d) {
+				if name.String() == f.Name {
+					return d
+				}
+			}
+		}
+	}
+	panic("the starter and the type checker disagree about " + f.String())
+}
+
+// docLink matches a link of a doc comment, such as [raftLog.push] or [*raft.Ready]. Its group is
+// the name. It skips an index, as in entries[i].
+var docLink = regexp.MustCompile(`(?:^|[^\w\])])\[\*?([A-Za-z_][\w.]*)\]`)
+
+// Linked returns the names of this module to which the contracts of a stage link, in the order of
+// the contracts.
+func (c *Code) Linked(s course.Stage) (names []Name, err error) {
+	for _, f := range s.Functions {
+		p, err := c.check(path.Dir(f.File))
+		if err != nil {
+			return nil, err
+		}
+		contract := find(p, f).(*ast.FuncDecl).Doc.Text()
+		for _, link := range docLink.FindAllStringSubmatch(contract, -1) {
+			name, ok := c.nameOf(resolve(p.Package, strings.Split(link[1], ".")))
+			if ok && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names, nil
+}
+
+// resolve returns what the parts of a link name, as seen from a package, or nil. The link may begin
+// with an imported package, and go on with fields and methods.
+func resolve(from *types.Package, parts []string) types.Object {
+	object := from.Scope().Lookup(parts[0])
+	if object == nil {
+		for _, imported := range from.Imports() {
+			if imported.Name() == parts[0] && len(parts) > 1 {
+				return resolve(imported, parts[1:])
+			}
+		}
+		return nil
+	}
+	for _, member := range parts[1:] {
+		const addressable = true
+		if object, _, _ = types.LookupFieldOrMethod(object.Type(), addressable, from, member); object == nil {
+			return nil
+		}
+	}
+	return object
+}
+
+// placedName is a name with the position of the identifier that declares it.
+type placedName struct {
+	Name
+	pos token.Pos
+}
+
+// namesOf returns what a declaration declares. A type comes before its fields, or before the
+// methods of its interface.
+func namesOf(dir string, d ast.Decl) (names []placedName) {
+	add := func(id *ast.Ident, top, member string) {
+		names = append(names, placedName{Name{Dir: dir, Top: top, Member: member}, id.Pos()})
+	}
+	switch d := d.(type) {
+	case *ast.FuncDecl:
+		if d.Recv == nil {
+			add(d.Name, d.Name.Name, "")
+		} else {
+			add(d.Name, typeName(d.Recv.List[0].Type).Name, d.Name.Name)
+		}
+	case *ast.GenDecl:
+		for _, spec := range d.Specs {
+			switch spec := spec.(type) {
+			case *ast.ValueSpec:
+				for _, id := range spec.Names {
+					add(id, id.Name, "")
+				}
+			case *ast.TypeSpec:
+				add(spec.Name, spec.Name.Name, "")
+				for _, field := range fieldsOf(spec) {
+					for _, id := range fieldNames(field) {
+						add(id, spec.Name.Name, id.Name)
+					}
+				}
+			}
+		}
+	}
+	return names
+}
+
+// fieldsOf returns the fields of a struct, or the methods of an interface.
+func fieldsOf(spec *ast.TypeSpec) []*ast.Field {
+	switch t := spec.Type.(type) {
+	case *ast.StructType:
+		return t.Fields.List
+	case *ast.InterfaceType:
+		return t.Methods.List
+	}
+	return nil
+}
+
+// fieldNames returns the names of a field. An embedded field has the name of its type.
+func fieldNames(field *ast.Field) []*ast.Ident {
+	if field.Names == nil {
+		return []*ast.Ident{typeName(field.Type)}
+	}
+	return field.Names
+}
+
+// typeName returns the T of *T, T[E] and pkg.T. For any other type it returns an empty name.
+func typeName(t ast.Expr) *ast.Ident {
+	switch t := t.(type) {
+	case *ast.Ident:
+		return t
+	case *ast.StarExpr:
+		return typeName(t.X)
+	case *ast.IndexExpr:
+		return typeName(t.X)
+	case *ast.IndexListExpr:
+		return typeName(t.X)
+	case *ast.SelectorExpr:
+		return t.Sel
+	}
+	return &ast.Ident{}
+}
