@@ -3,10 +3,13 @@
 package overlay
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 )
@@ -53,31 +56,60 @@ func MountIn(dir, root string, changes Files) (*Mounted, error) {
 		origin: regexp.MustCompile(`[^\s:"]*` + regexp.QuoteMeta(treePrefix)),
 	}
 
-	// The overlay file maps the path of each file in the tree to the path of its replacement.
+	inTree := func(p string) string { return filepath.Join("tree", filepath.FromSlash(p)) }
+	if err := write(m.JSON, dir, root, changes, inTree); err != nil {
+		return nil, fmt.Errorf("mount an overlay: %w", err)
+	}
+	return m, nil
+}
+
+// MountCached writes an overlay to the given file, for a go command that runs after this process
+// has ended. The changed files go below cacheDir, and are named after their content. So all trees
+// share them, and the cache doesn't grow with repeated calls. cacheDir and root must be absolute.
+func MountCached(file, cacheDir, root string, changes Files) error {
+	byContent := func(p string) string {
+		sum := sha256.Sum256(changes[p])
+		return fmt.Sprintf("%x-%s", sum[:8], path.Base(p))
+	}
+	if err := write(file, cacheDir, root, changes, byContent); err != nil {
+		return fmt.Errorf("mount an overlay: %w", err)
+	}
+	return nil
+}
+
+// write writes each changed file to its place below dir. It also writes the overlay file, which
+// maps the path of each file in the tree to the path of its replacement. root and dir are absolute.
+func write(file, dir, root string, changes Files, place func(p string) string) error {
 	replace := map[string]string{}
-	present := Files{}
 	for p, content := range changes {
 		if !fs.ValidPath(p) {
-			return nil, fmt.Errorf("mount an overlay: %q is not a path inside a tree", p)
+			return fmt.Errorf("%q is not a path inside a tree", p)
 		}
 		at := filepath.Join(root, filepath.FromSlash(p))
 		replace[at] = "" // for the go command, the file does not exist
 		if content != nil {
-			replace[at] = filepath.Join(dir, "tree", filepath.FromSlash(p))
-			present[p] = content
+			replace[at] = filepath.Join(dir, place(p))
+			if err := update(replace[at], content); err != nil {
+				return err
+			}
 		}
 	}
 	text, err := json.MarshalIndent(map[string]any{"Replace": replace}, "", "\t")
 	if err != nil {
-		return nil, fmt.Errorf("mount an overlay: %w", err)
+		return err
 	}
-	if err := present.WriteTo(filepath.Join(dir, "tree")); err != nil {
-		return nil, fmt.Errorf("mount an overlay: %w", err)
+	return update(file, text)
+}
+
+// update writes a file, unless it has that content already: another build may be reading it.
+func update(file string, content []byte) error {
+	if old, err := os.ReadFile(file); err == nil && bytes.Equal(old, content) {
+		return nil
 	}
-	if err := (Files{"overlay.json": text}).WriteTo(dir); err != nil {
-		return nil, fmt.Errorf("mount an overlay: %w", err)
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		return err
 	}
-	return m, nil
+	return os.WriteFile(file, content, 0o644)
 }
 
 // Flag returns the flag for go build, go test and go vet.

@@ -62,10 +62,12 @@ func Files(reference overlay.Files, stages []course.Stage, setup Setup) (overlay
 	}
 	files[recordFile] = append(text, '\n')
 
-	// The template of .gitignore has another name, so that git does not apply it to the clone.
+	// Some templates have another name than their file, so that git, editors and assistants don't
+	// apply them to the clone.
 	fileOfTemplate := map[string]string{
 		"Makefile":    "Makefile",
 		"README.md":   "README.md",
+		"agents.txt":  "AGENTS.md",
 		"gitignore":   ".gitignore",
 		"vscode.json": ".vscode/settings.json",
 		"goland.xml":  ".run/tests.run.xml",

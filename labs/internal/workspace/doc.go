@@ -6,6 +6,7 @@
 //
 //	the starter               the code with stubs (package starter), the handouts, the graded tests
 //	Makefile, README.md       in versions for a learner
+//	AGENTS.md                 asks a coding assistant to be a tutor
 //	.vscode, .run             settings for the test button of VS Code and GoLand
 //	.labs/workspace.json      the first stage that has stubs, and whether they are guided
 //	.labs/reference.tar.gz    the archive, which holds the reference
@@ -16,8 +17,11 @@
 //  1. Create writes only to a directory outside the clone that is empty or does not exist. If it
 //     fails, it removes what it wrote.
 //  2. Nothing in a workspace names the machine or the clone: it can be copied, pushed and cloned.
-//  3. The solutions are in the archive only: not in the code, its tests or the history. The wrong
-//     programs in labs/mutants quote the solutions, so they too are only in the archive.
+//  3. A search of a workspace finds no answer by accident. The solutions, the walkthroughs and the
+//     mutants, which quote the solutions, are only in the archive. A build unpacks what it needs
+//     into the user's cache directory. The exceptions are asked for: guided stubs, which project 1
+//     always has, and the scratch copy of a hunt. The handouts have their hints folded. This is
+//     courtesy and not secrecy: the reference is public.
 //  4. After Create, everything works without a network.
 //  5. The same tree gives the same archive, byte for byte.
 //

@@ -15,7 +15,7 @@ import (
 // leftOut lists the beginnings of the paths that a workspace lacks.
 var leftOut = []string{
 	// These contain solutions.
-	"labs/bugs/", "labs/mutants/", "labs/variants/",
+	"labs/bugs/", "labs/mutants/", "labs/variants/", "labs/walkthroughs/",
 
 	// These belong to the clone's README and to contributors.
 	".ci/", ".github/", "README.", "CONTRIBUTING.", "internal/repocheck/", "proto/generate/",

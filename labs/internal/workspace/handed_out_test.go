@@ -3,8 +3,10 @@
 package workspace
 
 import (
+	"bytes"
 	"go/parser"
 	"go/token"
+	"io/fs"
 	"os"
 	"path"
 	"strings"
@@ -26,11 +28,58 @@ func realWorkspace(t *testing.T) overlay.Files {
 	return files
 }
 
-func TestBookOfAWorkspaceHasNoDeadLinks(t *testing.T) {
+func TestBookOfAWorkspaceHasNoDeadLinksAndAllPages(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, realWorkspace(t).WriteTo(dir))
-	_, err := book.Build(os.DirFS(dir))
-	assert.NoError(t, err)
+	w, err := Find(dir)
+	require.NoError(t, err)
+	files, err := w.Pages()
+	require.NoError(t, err)
+	site, err := book.Build(files)
+	require.NoError(t, err)
+
+	handout := string(site["labs/handouts/2ab.html"])
+	assert.True(t, strings.Contains(handout, "<summary>raft.maybeCommit</summary>"), "2ab has no walkthroughs")
+	assert.True(t, strings.Contains(handout, `labs/handouts/2ab.code.html"`), "2ab has no link to its given code")
+	assert.Regexp(t, `source/raft/progress.go.html#L\d+`, string(site["labs/handouts/2ab.code.html"]))
+}
+
+// Project 1 is left out, because its stubs are always guided.
+func TestSearchOfAWorkspaceFindsNoAnswer(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("XDG_CACHE_HOME", "")
+	dir := t.TempDir()
+	require.NoError(t, realWorkspace(t).WriteTo(dir))
+	w, err := Find(dir)
+	require.NoError(t, err)
+	_, err = w.OverlayFile("") // as make play does
+	require.NoError(t, err)
+
+	var all bytes.Buffer
+	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		all.Write(read(t, w, name))
+		return nil
+	}))
+	reference, err := w.Reference()
+	require.NoError(t, err)
+	for _, s := range course.From(course.Stages(), "2aa") {
+		for _, name := range append(s.Files(), s.Walkthroughs()) {
+			found := reference.Has(name) && bytes.Contains(all.Bytes(), reference[name])
+			assert.False(t, found, "the workspace has the reference's %s", name)
+		}
+	}
+}
+
+func TestOnlyAWorkspaceInstructsAssistants(t *testing.T) {
+	assert.Contains(t, string(realWorkspace(t)["AGENTS.md"]), "be a tutor")
+	reference, err := tracked("../../..")
+	require.NoError(t, err)
+	for name := range reference {
+		assert.NotEqual(t, "AGENTS.md", path.Base(name), "it would apply to a contributor's assistant")
+	}
 }
 
 func TestOnlyDeadLinksAreRemoved(t *testing.T) {

@@ -82,20 +82,21 @@ func (t *Tree) Current() (string, error) {
 // the rebuilt tests don't rebuild themselves once more.
 const plainTestFile = "internal/editor/rebuild.go"
 
-// OverlayFile writes the result of Overlay to disk, and returns the path of a JSON file for the go
-// command's flag -overlay. Each call replaces what the last one wrote for the same stage.
+// OverlayFile returns the path of a JSON file for the go command's flag -overlay, with the result
+// of Overlay. Each call replaces the file of the last one for the same stage. The reference's files
+// are in the user's cache directory, where an editor's search doesn't come across them.
 func (t *Tree) OverlayFile(stage string) (string, error) {
 	changes, err := t.Overlay(stage)
 	if err != nil {
 		return "", err
 	}
 	changes.Delete(plainTestFile)
-	dir := filepath.Join(t.Root, overlayDir, cmp.Or(stage, "program"))
-	mounted, err := overlay.MountIn(dir, t.Root, changes)
+	cache, err := os.UserCacheDir()
 	if err != nil {
-		return "", err
+		return "", fmt.Errorf("unpack the reference: %w", err)
 	}
-	return mounted.JSON, nil
+	file := filepath.Join(t.Root, overlayDir, cmp.Or(stage, "program")+".json")
+	return file, overlay.MountCached(file, filepath.Join(cache, "tinykv", "reference"), t.Root, changes)
 }
 
 // Unimplemented returns those functions of a stage that are still stubs.
