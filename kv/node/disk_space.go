@@ -13,7 +13,7 @@
 //	compactions of tables and blob files    nothing                     a copy of their input
 //	received snapshots                      diskSpaceGuard              a copy in the engine
 //	temporary files of imports              checkSpace
-//	the raft log                            Limits.StoreCompactBytes    (uses the reserve)
+//	the raft log                            reportRoomForLogs           (uses the reserve)
 //	deletes, locks, commits                 nothing                     (use the reserve)
 //	puts that the client allows when full   nothing                     (use the reserve)
 //	IDENTITY, PROBE, RECOVERY               their small size            (use the reserve)
@@ -36,6 +36,7 @@ import (
 	"io/fs"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -45,6 +46,7 @@ import (
 	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/region"
 	"tinykv/scheduler/client"
+	"tinykv/scheduler/cluster"
 )
 
 const (
@@ -67,6 +69,7 @@ type diskSpace struct {
 	used       atomic.Uint64                     // by the data, in bytes
 	accepted   atomic.Int64                      // bytes admitted since the last measurement
 	fullStores atomic.Pointer[[]uint64]          // other stores that are out of space; may be nil
+	otherIsLow atomic.Bool                       // another store is low on space, or out of space
 }
 
 // measureSpace records the space of the disk, and returns it. The space that the store needs for
@@ -108,6 +111,16 @@ func (n *Node) snapshotBytes() (bytes uint64) {
 // false if the capacity is unknown.
 func isNearlyFull(disk *client.StoreStats) bool {
 	return disk.Capacity > 0 && disk.Available < disk.Reserve()+nearlyFullBytes
+}
+
+// reportRoomForLogs tells the store each second whether its raft logs may grow beyond
+// Limits.StoreCompactBytes for a member that lags, until ctx ends. The other members keep these
+// entries too, so their disks count as well.
+func (n *Node) reportRoomForLogs(ctx context.Context, s *replicatedStore) {
+	for ok := true; ok; ok = every(ctx, time.Second) {
+		spaceIsNeeded := isNearlyFull(n.space.last.Load()) || n.space.otherIsLow.Load()
+		s.ReportDiskSpace(!spaceIsNeeded)
+	}
 }
 
 // checkSpace returns a region.DiskFullError if the disk has only its reserve left. Otherwise the
@@ -170,17 +183,19 @@ func checkMajorityHasRoom(v *replica.View, fullStores []uint64) error {
 }
 
 // noteFullStores takes the problems with which the scheduler has responded to a heartbeat. A
-// problem names another store only if that store is out of space. noteFullStores records these
-// stores in fullStores, and returns the remaining problems, which concern this store.
+// problem names another store only if that store is low on space or out of space. noteFullStores
+// records that in n.space, and returns the remaining problems, which concern this store.
 func (n *Node) noteFullStores(response client.Health) (own client.Health) {
 	var full []uint64
 	for _, p := range response {
-		if p.Store != 0 && p.Store != n.StoreID() {
-			full = append(full, p.Store)
-		} else {
+		switch {
+		case p.Store == 0 || p.Store == n.StoreID():
 			own = append(own, p)
+		case p.Kind == cluster.OutOfSpace:
+			full = append(full, p.Store)
 		}
 	}
+	n.space.otherIsLow.Store(len(own) < len(response))
 	if len(full) == 0 {
 		n.space.fullStores.Store(nil)
 	} else {

@@ -118,3 +118,41 @@ func TestSpaceForInstallingASnapshotIsNotAvailable(t *testing.T) {
 		assert.Equal(s.t, before-1000, n.measureSpace().Available)
 	})
 }
+
+// A store restarts in ten seconds. Meanwhile its eight regions get 128 MiB of writes. The leaders
+// keep these entries for it, unless a disk needs the space.
+func TestRestartNeedsSnapshotsOnlyIfADiskLacksRoom(t *testing.T) {
+	skipIfShort(t)
+	const plentyMiB, nearlyFullMiB = 90 << 10, 1000
+	for name, test := range map[string]struct {
+		runningMiB, stoppedMiB uint64 // the free space of the two running stores, and of the third
+		needsSnapshots         bool
+	}{
+		"large disks":          {plentyMiB, plentyMiB, false},
+		"nearly full disks":    {nearlyFullMiB, plentyMiB, true},
+		"another store is low": {plentyMiB, lowSpaceMiB, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+				s.splitAt("b", "c", "d", "e", "f", "g", "h")
+				s.leader.setFree(test.runningMiB)
+				s.other.setFree(test.runningMiB)
+				s.follower.setFree(test.stoppedMiB)
+				time.Sleep(heartbeatInterval + 5*time.Second)
+
+				s.follower.takeDown(10*time.Second, (*process).terminate)
+				time.Sleep(time.Second)
+				s.follower.setFree(plentyMiB)
+				value := make([]byte, 256<<10)
+				for i := range 4 * 128 {
+					require.NoError(s.t, s.kv.Raw().Put(s.ctx, []byte{byte('a' + i%8), 'x'}, value))
+					time.Sleep(15 * time.Millisecond)
+				}
+				time.Sleep(5 * time.Second)
+				s.awaitHealth()
+				snapshots := s.follower.store().transport.Stats().SnapshotsReceived.Done
+				assert.Equal(s.t, test.needsSnapshots, snapshots > 0, "%d snapshots", snapshots)
+			})
+		})
+	}
+}

@@ -160,6 +160,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 func (n *Node) startRegionTasks(s *replicatedStore, data *watchedEngine) {
 	limits := n.cfg.splitLimits()
 	n.goUntilClosed(s.removeForgottenPeers)
+	n.goUntilClosed(func(ctx context.Context) { n.reportRoomForLogs(ctx, s) })
 	n.goUntilClosed(func(ctx context.Context) {
 		resized := func(v *replica.View, compacted bool) { s.measureAgain(ctx, v, compacted, limits) }
 		n.reclaimSpace(ctx, data, s.Views, resized)

@@ -212,6 +212,9 @@ func (s *RaftStore) ReportUnknownRegion(regionID uint64, holders []region.Region
 	s.report(store.UnknownRegion{RegionID: regionID, Holders: holders})
 }
 
+// ReportDiskSpace reports whether the disks have room for long logs: see store.DiskSpace.
+func (s *RaftStore) ReportDiskSpace(hasRoom bool) { s.report(store.DiskSpace{HasRoom: hasRoom}) }
+
 // propose queues a request and waits for its answer. bytes is the size of the request's data, for
 // the limit of the queue. When ctx ends, propose cancels the request, and waits for the outcome.
 func (s *RaftStore) propose(ctx context.Context, e store.Event, bytes int) error {

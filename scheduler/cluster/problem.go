@@ -151,9 +151,14 @@ func (r *StoreReport) IsStuck() bool { return r.Problems.Has(StuckDisk) }
 
 // HealthKey is the key of the gRPC metadata that goes with a store's heartbeat. The values are
 // JSON. In the header of the request, the value is a StoreReport. In the trailer of the response,
-// the value is a Health: the problems of that store, and an OutOfSpace problem for each other store
-// that is out of space.
+// the value is a Health: the problems of that store, and the problem OutOfSpace or LowSpace for
+// each other store that has it.
 const HealthKey = "tinykv-health-bin"
+
+// HeartbeatAgeKey is the key of the gRPC trailer that goes with the response to GetStore. Its value
+// is the age of the store's last heartbeat, as a time.Duration in text. The time of that heartbeat
+// doesn't tell its age, because the scheduler's clock stays ahead after a jump.
+const HeartbeatAgeKey = "tinykv-heartbeat-age"
 
 // Reserve returns how many bytes a store must keep free, for its raft log and for compactions. That
 // is a tenth of the space that the store can use, and at least MinReserve. Other programs' files

@@ -91,7 +91,7 @@ func storeReport(ctx context.Context) (report cluster.StoreReport) {
 // stores of the cluster. The list has:
 //
 //   - the store's own problems, from the last round of watchHealth
-//   - the problem OutOfSpace for each other store that is out of space
+//   - the problem OutOfSpace or LowSpace for each other store that has it
 //   - if mustReport is set, recoveryProblem, which makes the store report its highest timestamp
 func (s *Server) sendHealth(
 	ctx context.Context, stores []cluster.StoreInfo, previous *cluster.StoreInfo, mustReport bool,
@@ -101,8 +101,11 @@ func (s *Server) sendHealth(
 		if other.Store.ID == previous.Store.ID || other.Store.State == cluster.Tombstone {
 			continue
 		}
-		if other.Stats.IsOutOfSpace() {
+		switch {
+		case other.Stats.IsOutOfSpace():
 			health = append(health, cluster.Problem{Kind: cluster.OutOfSpace, Store: other.Store.ID})
+		case other.Stats.IsLowOnSpace():
+			health = append(health, cluster.Problem{Kind: cluster.LowSpace, Store: other.Store.ID})
 		}
 	}
 	if mustReport {

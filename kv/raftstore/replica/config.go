@@ -62,7 +62,8 @@ type Limits struct {
 
 	// StoreCompactBytes limits the total size of the logs of the regions that a store leads. Above
 	// it the store compacts these logs, even if each log is within the limits above. The logs of
-	// the regions that other stores lead take additional space. Default: 48 MiB.
+	// the regions that other stores lead take additional space. While the disks have room, so do
+	// the logs that wait for a lagging member, up to five times this limit. Default: 48 MiB.
 	StoreCompactBytes uint64
 
 	// MaxLagEntries and MaxLagBytes bound how far a follower may lag before compaction ignores it.

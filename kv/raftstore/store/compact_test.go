@@ -155,3 +155,44 @@ func TestStoreLimitKeepsTheEntriesAfterASnapshotInFlight(t *testing.T) {
 	exceedLimit()
 	assert.LessOrEqual(t, leader.LogState(1).Truncated.Index, first)
 }
+
+// missWrites isolates store 3, and writes this many KiB to all regions together.
+func missWrites(c *storetest.Cluster, leader *storetest.Store, kib int) {
+	c.Isolate(c.Store(3))
+	for range kib / limitedRegions {
+		for id := range uint64(limitedRegions) {
+			writeKiB(leader, id+1, 1)
+		}
+		c.Tick(3)
+	}
+}
+
+func TestLogsWaitForAFollowerWhileTheDisksHaveRoom(t *testing.T) {
+	c, leader := limitedCluster(t)
+	leader.Deliver(store.DiskSpace{HasRoom: true})
+	missWrites(c, leader, 4*storeLogKiB)
+	c.Heal()
+	c.Tick(300)
+	assert.Zero(t, leader.Core.Stats().SnapshotsSent)
+	assert.Equal(t, leader.Pairs(), c.Store(3).Pairs())
+	assert.LessOrEqual(t, logKiB(leader, 1, limitedRegions), toleratedKiB, "KiB after the follower has caught up")
+}
+
+// A restart reads all logs, so no disk is large enough to let them grow without end.
+func TestLogsThatWaitHaveALimitEvenIfTheDisksHaveRoom(t *testing.T) {
+	c, leader := limitedCluster(t)
+	leader.Deliver(store.DiskSpace{HasRoom: true})
+	missWrites(c, leader, 6*storeLogKiB)
+	assert.LessOrEqual(t, logKiB(leader, 1, limitedRegions), 5*storeLogKiB)
+}
+
+func TestLogsThatWaitShrinkWithoutAWriteWhenTheSpaceIsNeeded(t *testing.T) {
+	c, leader := limitedCluster(t)
+	leader.Deliver(store.DiskSpace{HasRoom: true})
+	missWrites(c, leader, 4*storeLogKiB)
+	c.Tick(2 * hibernateTicks)
+	require.Greater(t, logKiB(leader, 1, limitedRegions), toleratedKiB)
+	leader.Deliver(store.DiskSpace{HasRoom: false})
+	c.Tick(3)
+	assert.LessOrEqual(t, logKiB(leader, 1, limitedRegions), toleratedKiB)
+}

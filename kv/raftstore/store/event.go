@@ -169,6 +169,11 @@ type UnknownRegion struct {
 	Holders  []region.Region
 }
 
+// DiskSpace reports whether the disks of the cluster have room for long logs, which save a lagging
+// member its snapshots. The driver reports it about once a second. Until the first report the store
+// assumes that there is no room.
+type DiskSpace struct{ HasRoom bool }
+
 // Stop stops the store: the next Turn answers all pending requests and ends with Stopped. Later
 // events have no effect, except that requests are answered.
 type Stop struct{}
@@ -216,4 +221,5 @@ func (Used) event()             {}
 func (MergeRegion) event()      {}
 func (CurrentRegion) event()    {}
 func (UnknownRegion) event()    {}
+func (DiskSpace) event()        {}
 func (Stop) event()             {}

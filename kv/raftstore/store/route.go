@@ -67,6 +67,8 @@ func (s *Store) route(e Event) {
 		s.currentRegion(&e.Region)
 	case UnknownRegion:
 		s.unknownRegion(&e)
+	case DiskSpace:
+		s.diskSpace(e)
 	case Stop:
 		s.stopping = true
 	}
@@ -114,7 +116,7 @@ func (s *Store) write(e *Write) {
 	}
 	s.stats.Proposals++
 	s.enqueue(p)
-	s.limitLogs(e.Batch.Size())
+	s.countWritten(e.Batch.Size())
 }
 
 func (s *Store) read(e *Read) {

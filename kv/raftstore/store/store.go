@@ -98,6 +98,7 @@ type Store struct {
 
 	nextTick time.Duration // when the next tick is due
 	written  uint64        // bytes proposed since limitLogs last added up the logs
+	hasRoom  bool          // from the last DiskSpace
 
 	awake            []*peer       // the peers that get ticks; the others hibernate
 	remotes          []remoteStore // the stores that share hibernating regions with this one, ascending by id
