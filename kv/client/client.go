@@ -45,7 +45,8 @@ type Options struct {
 
 	// Unary sends each request as a gRPC call of its own. By default the client uses batched RPCs:
 	// concurrent requests share one message (a frame) of a BatchCommands stream, which costs less
-	// CPU time. A request never waits for others.
+	// CPU time. The client doesn't delay a request to fill a frame. But a small request or response
+	// can wait behind a large one on the same stream.
 	Unary       bool
 	Connections int // to each store; 0 means DefaultConnections
 
@@ -72,8 +73,8 @@ var (
 	// ErrRefused means that the request is invalid or the store has failed. A retry won't help.
 	ErrRefused = errors.New("the store refused the request")
 	// ErrTooLarge is an ErrRefused: the response would exceed the limit of a store. Request less.
-	// Scans and batch gets retry with fewer pairs by themselves, so they return this error only if
-	// a single pair is too large.
+	// Scans, batch gets and LockKeys retry with fewer pairs by themselves, so they return this
+	// error only if a single pair is too large.
 	ErrTooLarge = fmt.Errorf("%w: the response would be too large", ErrRefused)
 	// ErrTxnEnded means that the transaction was committed or rolled back before.
 	ErrTxnEnded = percolator.ErrEnded
@@ -107,7 +108,7 @@ type Client struct {
 }
 
 // transport sends one request to the store at an address, until ctx ends. Network errors are gRPC
-// statuses. An error that is or wraps the type unsent means that the request was not sent.
+// statuses. An error that is or wraps the type unsent means that the request has no effect.
 type transport interface {
 	send(ctx context.Context, addr string, req request) (response, error)
 	close() error

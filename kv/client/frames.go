@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"tinykv/kv/region/regionpb"
 	"tinykv/proto/tikvpb"
 )
 
@@ -247,8 +248,12 @@ func (f *frames) streamFailed(s *frameStream, err error) {
 	}
 	// The error is about the stream, so its code says nothing about a single request. Report that
 	// the store is unavailable. Only Unimplemented keeps its code, because no retry can help then.
-	if status.Code(err) != codes.Unimplemented {
-		err = status.Errorf(codes.Unavailable, "the stream to the store ended: %v", status.Convert(err).Message())
+	switch end := status.Convert(err); {
+	case end.Code() == codes.Unavailable && end.Message() == regionpb.StreamDrained:
+		// gRPC delivers a stream's status after all its responses, so these requests never began.
+		err = unsent{err}
+	case end.Code() != codes.Unimplemented:
+		err = status.Errorf(codes.Unavailable, "the stream to the store ended: %v", end.Message())
 	}
 	for id, p := range f.inFlight {
 		delete(f.inFlight, id)

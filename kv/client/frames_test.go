@@ -4,6 +4,8 @@ package client
 
 import (
 	"context"
+	"errors"
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,9 +13,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"tinykv/internal/sys/virtualtime"
+	"tinykv/kv/region/regionpb"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/proto/tikvpb"
 )
@@ -93,4 +98,38 @@ func TestCallerMayReuseItsValueAfterATimeout(t *testing.T) {
 		require.NoError(t, err)
 		assert.Contains(t, string(wire), "first")
 	})
+}
+
+// endingStore is a store whose stream ends with an error after the first frame.
+type endingStore struct {
+	silentStore
+	end error
+}
+
+func (s *endingStore) BatchCommands(
+	ctx context.Context, _ ...grpc.CallOption,
+) (tikvpb.Tikv_BatchCommandsClient, error) {
+	s.ctx = ctx
+	return s, nil
+}
+
+func (s *endingStore) Recv() (*tikvpb.BatchCommandsResponse, error) {
+	<-s.sent
+	return nil, s.end
+}
+
+func TestRequestInFlightHasNoEffectOnlyIfTheStreamIsDrained(t *testing.T) {
+	drained := status.Error(codes.Unavailable, regionpb.StreamDrained)
+	for _, end := range []error{
+		drained,
+		status.Error(codes.Unavailable, "connection reset"),
+		status.Error(codes.Internal, regionpb.StreamDrained),
+		io.EOF,
+	} {
+		f := newFrames(&endingStore{silentStore{sent: make(chan *tikvpb.BatchCommandsRequest)}, end})
+		_, err := f.send(t.Context(), rawPut(&kvrpcpb.RawPutRequest{Key: []byte("k")}))
+		f.close()
+		require.Error(t, err)
+		assert.Equal(t, end == drained, errors.As(err, new(unsent)), "after %v", end)
+	}
 }

@@ -88,7 +88,8 @@ func (cs *connections) send(ctx context.Context, addr string, req request) (resp
 	return res, err
 }
 
-// unsent is the error of a request that was not sent.
+// unsent is the error of a request that can never take effect: it was not sent, or the store has
+// said that it will not begin it.
 type unsent struct{ error }
 
 func (u unsent) Unwrap() error { return u.error }

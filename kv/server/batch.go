@@ -15,6 +15,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -27,6 +28,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"tinykv/kv/region/regionpb"
 	"tinykv/proto/tikvpb"
 )
 
@@ -48,8 +50,10 @@ type (
 // BatchCommands sends one response for each request of each frame, with the request's id, as soon
 // as it is ready and in any order. It returns:
 //   - nil after the client has closed its side, and all responses are sent.
-//   - Unavailable when the store stops. It first sends the responses to all received requests.
+//   - Unavailable with regionpb.StreamDrained when the store stops. It first sends the responses to
+//     all requests that it has begun.
 //   - InvalidArgument for a frame without an id for each request.
+//   - the error of the stream, if a response could not be sent.
 func (s *Server) BatchCommands(stream batchStream) error {
 	b := &batchSession{
 		server:    s,
@@ -58,17 +62,15 @@ func (s *Server) BatchCommands(stream batchStream) error {
 		requests:  make(chan pendingRequest),
 		responses: make(chan pendingResponse, frameResponses),
 	}
-	sent := make(chan struct{})
-	go func() {
-		defer close(sent)
-		b.send()
-	}()
+	sent := make(chan error, 1)
+	go func() { sent <- b.send() }()
 	err := b.receive()
 	close(b.requests)
 	b.running.Wait()
 	close(b.responses)
-	<-sent
-	return err
+	// After a lost response the client must not get StreamDrained: it would repeat a request that
+	// has had its effect.
+	return cmp.Or(<-sent, err)
 }
 
 // batchSession is the server's state for one BatchCommands stream.
@@ -111,7 +113,7 @@ func (b *batchSession) receive() error {
 			}
 			return err
 		case <-b.server.stopping:
-			return status.Error(codes.Unavailable, "the store is stopping")
+			return status.Error(codes.Unavailable, regionpb.StreamDrained)
 		}
 	}
 }
@@ -232,9 +234,8 @@ func (l *sharedLimit) release() {
 }
 
 // send sends responses until b.responses is closed. When the stream is broken, send discards the
-// responses, so that no worker blocks on b.responses.
-func (b *batchSession) send() {
-	broken := false
+// responses, so that no worker blocks on b.responses, and returns the stream's error.
+func (b *batchSession) send() (err error) {
 	for first := range b.responses {
 		if len(b.inFlight) > 1 {
 			// Let other workers finish first, so that their responses share this frame. With 100
@@ -242,17 +243,17 @@ func (b *batchSession) send() {
 			runtime.Gosched()
 		}
 		frame, held := b.gather(first)
-		if !broken {
-			err := b.stream.SendMsg(untilSent(frame, held...))
-			broken = err != nil
+		if err == nil {
+			err = b.stream.SendMsg(untilSent(frame, held...))
 			b.server.metrics.frame.Observe(float64(len(frame.Responses)))
 		}
-		if broken {
+		if err != nil {
 			for _, r := range held {
 				r.release()
 			}
 		}
 	}
+	return err
 }
 
 // gather builds a frame from first and the other responses that are ready, and returns it with the

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/region/regionpb"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/proto/tikvpb"
 )
@@ -127,7 +128,40 @@ func TestStopDrainsBatchCommandsStreams(t *testing.T) {
 	assert.Empty(t, answers[1].GetRawPut().Error)
 	_, err := stream.Recv()
 	assert.Equal(t, codes.Unavailable, status.Code(err))
+	assert.Equal(t, regionpb.StreamDrained, status.Convert(err).Message())
 	<-stopped
+}
+
+// losingStream is a stream that has one frame with a put. It calls lost instead of sending the
+// response.
+type losingStream struct {
+	batchStream
+	ctx      context.Context
+	received bool
+	lost     func()
+}
+
+func (s *losingStream) Context() context.Context { return s.ctx }
+
+func (s *losingStream) Recv() (*batchFrame, error) {
+	if s.received {
+		<-s.ctx.Done()
+		return nil, s.ctx.Err()
+	}
+	s.received = true
+	return &batchFrame{Requests: []*batchRequest{putRequest("a", "1")}, RequestIds: []uint64{1}}, nil
+}
+
+func (s *losingStream) SendMsg(any) error {
+	s.lost()
+	return io.ErrClosedPipe
+}
+
+func TestStreamThatHasLostAResponseIsNotDrained(t *testing.T) {
+	storage, _ := newEngineStorage(t)
+	server := New(storage, Options{})
+	err := server.BatchCommands(&losingStream{ctx: t.Context(), lost: server.Stop})
+	assert.ErrorIs(t, err, io.ErrClosedPipe)
 }
 
 func TestBatchCommandsRejectsMissingRequestIDs(t *testing.T) {

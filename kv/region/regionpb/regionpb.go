@@ -89,3 +89,8 @@ func FromUndetermined(e *region.UndeterminedError) string { return undeterminedM
 
 // IsUndetermined reports whether an error string says that the write may or may not take effect.
 func IsUndetermined(text string) bool { return strings.HasPrefix(text, undeterminedMark) }
+
+// StreamDrained is the message of the gRPC status Unavailable with which a stopping store ends a
+// BatchCommands stream. The store has responded to every request that it has begun, and will begin
+// no other. So a client may send the remaining requests again, even raw writes.
+const StreamDrained = "the store is stopping, and has not begun the requests without a response"

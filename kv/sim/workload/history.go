@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -30,6 +31,10 @@ func SplitKey(random *rand.Rand) []byte { return memcomparable.Encode(rawKey(ran
 // History is the calls and transactions of all clients. The zero value is empty. Its methods may be
 // called from any goroutine.
 type History struct {
+	// Strict says that no lock expires, because nothing fails. Then Check demands a snapshot even
+	// of locking reads whose transaction doesn't commit: see isolation.Transaction.Locking.
+	Strict bool
+
 	// counter is the clock of the history, and the source of unique values. The time package would
 	// not do as the clock, because in virtual time it shows the same time for many events.
 	counter atomic.Int64
@@ -74,7 +79,13 @@ func (h *History) count(what string, err error) error {
 // in dir. Call it after all clients have ended.
 func (h *History) Check(dir string) error {
 	errs := []error{h.checkCalls(dir)}
-	for _, a := range isolation.Check(h.transactions) {
+	transactions := slices.Clone(h.transactions)
+	if h.Strict {
+		for i := range transactions {
+			transactions[i].Locking = false
+		}
+	}
+	for _, a := range isolation.Check(transactions) {
 		if !a.Allowed {
 			errs = append(errs, errors.New(a.String()))
 			break // further anomalies usually have the same cause
