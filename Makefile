@@ -202,10 +202,10 @@ stress/transactions: ## simulate transactions with faults and garbage collection
 	$(GO) test -count=1 -timeout 12h -run '^TestSnapshotIsolation$$' ./kv/sim/txntest -seeds $(or $(SEEDS),1000)
 
 stress/nodes: ## integration tests with fault injection, in virtual time | RUNS=1000 SEED=1
-	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^TestWholeNodes$$' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
+	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^Test(WholeNodes|RollingRestartCostsNothing)$$' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
 
 stress/waits: ## contend for keys, without faults and with stalled clients | RUNS=300 SEED=1
-	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^Test(NothingStalls|BankInEachMix|StalledClients)' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
+	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^Test(NothingStalls|BankInEachMix|StalledClients|LargeValues)' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
 
 stress/health: ## cause each problem, follow its remedy, and see the cluster heal
 	$(GO) test -count=1 -cpu 1 -v -run "^($$(grep -oh '^func Test\w*' kv/node/health_test.go kv/node/disk_space_test.go kv/node/remedies_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/node

@@ -46,4 +46,7 @@
 //
 // Stale reads, and a preference for nearby replicas: with Options.FollowerReads any follower may
 // serve a read.
+//
+// A program can't import both this package and TiKV's kvproto, or TiKV's client: both register the
+// same protobuf names, which protobuf refuses when the program starts.
 package client

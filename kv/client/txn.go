@@ -26,7 +26,7 @@ const (
 // maxAge is how long a transaction keeps its locks if its client doesn't end it.
 const maxAge = time.Hour
 
-// rollbackWait bounds how long Rollback waits for the stores.
+// rollbackWait bounds how long Rollback, or a Commit that has failed, waits for the stores.
 const rollbackWait = 250 * time.Millisecond
 
 // Txn is a transaction: it reads one snapshot of all keys, and its writes become visible together
@@ -42,6 +42,9 @@ type Txn struct {
 	snapshot  percolator.Snapshot // at the start timestamp, unless Run has locked keys first
 	stopBeats func()              // stops the heartbeats; nil until keepLocks starts them
 	released  bool                // finish has released the locks, or does so in the background
+	// rollingBack is closed when a rollback in the background ends. It is nil if there is no such
+	// rollback to wait for.
+	rollingBack <-chan struct{}
 
 	pessimistic bool // see RunOptions
 	// readUnlocked is set once the transaction has read keys without locking them. Normally the
@@ -145,7 +148,7 @@ func (t *Txn) run(ctx context.Context, contended [][]byte, f func(*Txn) error) e
 	if err := f(t); err != nil {
 		return err
 	}
-	return t.Commit(ctx)
+	return t.commit(ctx)
 }
 
 // reader returns a view for one read: the transaction's own writes over its snapshot.
@@ -245,19 +248,36 @@ func (t *Txn) LockKeys(ctx context.Context, keys ...[]byte) error {
 // Commit makes the writes visible, all at once. After an error nothing is written, except after
 // ErrUndetermined: then the transaction may be committed, on all keys or on none. Errors:
 // txn.WriteConflictError, if another transaction has written a key since this one began; see Run.
+// A Commit that fails rolls the transaction back, as Rollback does.
+//
+// A hot key needs Run or LockKeys. Commit doesn't wait for the locks that they take, so beside
+// transactions that queue for a key, a Commit that has not locked that key may never succeed.
 func (t *Txn) Commit(ctx context.Context) error {
+	err := t.commit(ctx)
+	conflict, isConflict := errors.AsType[*txn.WriteConflictError](err)
+	if isConflict && conflict.Reason != txn.SelfRolledBack {
+		return fmt.Errorf("%w; a hot key needs Run or LockKeys", err)
+	}
+	return err
+}
+
+// commit is Commit without the advice, which a caller of Run has followed already.
+func (t *Txn) commit(ctx context.Context) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
 	if t.pessimistic && !t.readUnlocked {
 		if err := t.lockWrites(ctx); err != nil {
-			t.Rollback()
+			t.rollBack(ctx)
 			return err
 		}
 	}
 	t.keepLocks()
-	_, err := t.core.Commit(ctx, t.Mode)
+	if _, err := t.core.Commit(ctx, t.Mode); err != nil {
+		t.rollBack(ctx)
+		return err
+	}
 	t.finish()
-	return err
+	return nil
 }
 
 // lockWrites locks the keys that the transaction has written.
@@ -273,20 +293,28 @@ func (t *Txn) lockWrites(ctx context.Context) error {
 	return t.LockKeys(ctx, keys...)
 }
 
-// Rollback ends the transaction without a change. After Commit it does nothing.
+// Rollback ends the transaction without a change. After Commit it changes nothing.
 //
-// It waits for a moment until the locks of LockKeys are released, because they would be a conflict
-// for the caller's next transaction.
-func (t *Txn) Rollback() {
+// It waits for a moment until the transaction's locks are released, because they would be a
+// conflict for the caller's next transaction.
+func (t *Txn) Rollback() { t.rollBack(context.Background()) }
+
+// rollBack is Rollback. If ctx ends first, a later call goes on waiting.
+func (t *Txn) rollBack(ctx context.Context) {
 	t.core.Rollback()
-	released := t.finish()
-	if released == nil {
+	if released := t.finish(); released != nil {
+		t.rollingBack = released
+	}
+	if t.rollingBack == nil {
 		return
 	}
 	select {
-	case <-released:
+	case <-t.rollingBack:
 	case <-time.After(rollbackWait):
+	case <-ctx.Done():
+		return
 	}
+	t.rollingBack = nil
 }
 
 // finish stops the heartbeats, and releases the locks that Commit or Rollback has left. It releases

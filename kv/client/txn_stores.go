@@ -15,6 +15,7 @@ import (
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc/memcomparable"
 	"tinykv/proto/kvrpcpb"
+	scheduler "tinykv/scheduler/client"
 )
 
 // txnStores implements percolator.Cluster.
@@ -25,6 +26,9 @@ func (s txnStores) Timestamp(ctx context.Context) (uint64, error) {
 	ts, err := s.c.scheduler.Timestamp(ctx)
 	if err != nil && s.c.ctx.Err() != nil { // report Close, not an unresponsive scheduler
 		err = ErrClosed
+	}
+	if errors.Is(err, scheduler.ErrOtherCluster) { // a Client never changes its cluster
+		err = fmt.Errorf("%w; to use the new cluster, restart this program", err)
 	}
 	return ts.Uint64(), err
 }
@@ -353,9 +357,13 @@ func (s txnStores) Resolve(ctx context.Context, keys [][]byte, startTS, commitTS
 	return s.onKeys(ctx, what, startTS, keys, build, nothing)
 }
 
-// LockKeys implements percolator.Cluster.
+// errEnoughValues ends the job of LockKeys early.
+var errEnoughValues = errors.New("enough values for one call")
+
+// LockKeys implements percolator.Cluster. It stops when it has more than maxGroupBytes of values.
 func (s txnStores) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
-	found := map[string]txn.LockedKey{}
+	var values []txn.LockedKey // in the order of the keys, because the job is ordered
+	size := 0
 	begun := time.Now()
 	lock := job[txn.LockKey]{
 		what:    fmt.Sprintf("lock %d keys", len(req.Keys)),
@@ -381,20 +389,20 @@ func (s txnStores) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.Loc
 			if len(results) != len(part) {
 				return fmt.Errorf("%w: %d results for %d locked keys", ErrRefused, len(results), len(part))
 			}
-			for i, r := range results {
-				found[string(part[i].Key)] = txn.LockedKey{
+			for _, r := range results {
+				values = append(values, txn.LockedKey{
 					Found: r.GetExistence(), Value: nonNil(r.GetValue()), ConflictTS: r.GetLockedWithConflictTs(),
-				}
+				})
+				size += len(r.GetValue())
+			}
+			if size > maxGroupBytes {
+				return errEnoughValues
 			}
 			return nil
 		},
 	}
-	if err := run(ctx, s.c, lock, req.Keys); err != nil {
+	if err := run(ctx, s.c, lock, req.Keys); err != nil && !errors.Is(err, errEnoughValues) {
 		return nil, err
-	}
-	values := make([]txn.LockedKey, len(req.Keys))
-	for i, k := range req.Keys {
-		values[i] = found[string(k.Key)]
 	}
 	return values, nil
 }

@@ -140,25 +140,25 @@ func TestRequestThatMeetsAShortLockNeedsOneRoundTrip(t *testing.T) {
 	}
 }
 
-// A store lets a read wait for a lock for 300 ms. This lock stays 5 ms longer, so the store returns
+// A store lets a read wait for a lock for 150 ms. This lock stays 5 ms longer, so the store returns
 // the lock to the client.
 func TestReadThatMeetsALongLockAsksThePrimary(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
-		sent := meetLock(t, cluster, client.AsyncCommit, 305*time.Millisecond, func(txn *client.Txn) {
+		sent := meetLock(t, cluster, client.AsyncCommit, 155*time.Millisecond, func(txn *client.Txn) {
 			assert.Equal(t, "new", get(t, txn, "a"))
 		})
 		assert.EqualValues(t, 4, sent, "read, check the status, resolve the lock, read")
 	})
 }
 
-// The store lets the read wait for 300 ms. Then the reader's status check forces the writer to
+// The store lets the read wait for 150 ms. Then the reader's status check forces the writer to
 // commit above the reader's timestamp, so the reader may ignore the lock.
 func TestReadPassesALongCommitInTwoPhases(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		meetLock(t, cluster, client.TwoPhase, time.Second, func(txn *client.Txn) {
 			begun := time.Now()
 			assert.Equal(t, "none", get(t, txn, "a"))
-			assert.Equal(t, 300*time.Millisecond+3*latency, time.Since(begun), "read and wait, check the status, read")
+			assert.Equal(t, 150*time.Millisecond+3*latency, time.Since(begun), "read and wait, check the status, read")
 		})
 	})
 }

@@ -34,7 +34,7 @@ func TestNothingStallsWithoutFaults(t *testing.T) {
 	waits := map[string]int{}
 	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
 		passed := t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
-			var history workload.History
+			history := workload.History{Strict: true}
 			inVirtualTime(t, seed, func(c *virtualCluster) {
 				s := &simulation{virtualCluster: c, history: &history}
 				s.runWithoutFaults()
@@ -382,4 +382,67 @@ func TestStoreWithoutSchedulerCommitsInTwoPhases(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 	})
+}
+
+// One client, one goroutine. A commit fails, and the next transaction writes a key that the first
+// one had locked.
+func TestNextTransactionDoesNotConflictWithAFailedCommit(t *testing.T) {
+	for _, rollsBack := range []bool{false, true} {
+		inVirtualTime(t, 1, func(c *virtualCluster) {
+			kv := c.startRegions("m")
+			for range 20 {
+				x := c.begin(kv)
+				require.NoError(c.t, setKey(c.ctx, kv, "y"))
+				require.NoError(c.t, x.LockKeys(c.ctx, []byte("a"), []byte("z")))
+				require.NoError(c.t, x.Set([]byte("y"), nil))
+				err := x.Commit(c.ctx)
+				require.True(c.t, client.IsConflict(err))
+				require.ErrorContains(c.t, err, "a hot key needs Run or LockKeys")
+				if rollsBack {
+					x.Rollback()
+				}
+
+				next := c.begin(kv)
+				require.NoError(c.t, next.Set([]byte("z"), nil))
+				require.NoError(c.t, next.Commit(c.ctx), "a transaction without a rival")
+			}
+		})
+	}
+}
+
+// A client dies with twenty locks. When they have expired, another client uses the keys one by one.
+func TestExpiredLocksAreNotAwaited(t *testing.T) {
+	type use func(ctx context.Context, x *client.Txn, key []byte) error
+	for name, test := range map[string]struct {
+		use   use
+		limit time.Duration // for each key
+	}{
+		"read": {func(ctx context.Context, x *client.Txn, key []byte) error {
+			_, _, err := x.Get(ctx, key)
+			return err
+		}, 75 * time.Millisecond},
+		"prewrite": {func(_ context.Context, x *client.Txn, key []byte) error {
+			return x.Set(key, nil)
+		}, 75 * time.Millisecond},
+		"lock": {func(ctx context.Context, x *client.Txn, key []byte) error {
+			return x.LockKeys(ctx, key)
+		}, 150 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, 1, func(c *virtualCluster) {
+				kv := c.startRegions()
+				dead := c.begin(kv)
+				const keys = 20
+				for i := range keys {
+					require.NoError(c.t, dead.Set(fmt.Append(nil, "k", i), nil))
+				}
+				require.NoError(c.t, dead.CommitAndDie(c.ctx, client.CommitPrimary))
+				time.Sleep(2 * lockTTL)
+				for i := range keys {
+					f := func(x *client.Txn) error { return test.use(c.ctx, x, fmt.Append(nil, "k", i)) }
+					assert.Less(c.t, timeOf(func() { assert.NoError(c.t, kv.Run(c.ctx, f)) }), test.limit, "key %d", i)
+				}
+			})
+		})
+	}
 }

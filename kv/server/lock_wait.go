@@ -26,8 +26,9 @@ const (
 	// briefWait bounds how long a read or a prewrite waits for locks. A commit takes milliseconds,
 	// tens of them in a busy store, and a hundred if its client has to follow new leaders. A lock
 	// that stays longer may belong to a dead client. The request then returns the lock, and its
-	// client checks the status of the lock's transaction at the primary key.
-	briefWait = 300 * time.Millisecond
+	// client checks the status of the lock's transaction at the primary key. The tests of TiKV's
+	// client allow 200 ms for all of that.
+	briefWait = 150 * time.Millisecond
 	// A commit of largeCommit or more keys in a region takes long. A read doesn't wait for it if
 	// the client can read past the locks instead. To do so, the client asks the primary key to
 	// raise the commit timestamp above the read's timestamp (txn.MinCommitTSPushed).
@@ -35,6 +36,10 @@ const (
 	// holderWait is how long a request for a pessimistic lock waits for the same transaction, as in
 	// TiKV. The client then checks whether that transaction is alive, and sends the request again.
 	holderWait = time.Second
+	// expiredWait replaces holderWait if the lock has expired, because its client is probably dead.
+	// It may be alive, since heartbeats prolong only the primary's lock. Without any wait, the
+	// request would then go back and forth as fast as it can, and no deadlock would be found.
+	expiredWait = 50 * time.Millisecond
 	// queueWait bounds the whole wait of a request for a pessimistic lock, even if the lock passes
 	// from one transaction to the next meanwhile.
 	queueWait = 10 * time.Second
@@ -84,7 +89,8 @@ func (w *lockWaits) timeout(millis int64) time.Duration {
 // waiter is a request in the lockwait.Table, with the channel that wakes its goroutine.
 type waiter struct {
 	lockwait.Request
-	woken chan struct{}
+	woken       chan struct{}
+	lockExpired bool // the request is queued behind a lock that has expired
 }
 
 func newWaiter() *waiter {
@@ -130,6 +136,9 @@ func (s *Server) waitBriefly(
 	if s.lockWaits.brief == 0 || reservationOf(ctx).held() {
 		return false
 	}
+	if s.hasExpired(locked) {
+		return false // its client is probably dead, and then only the request's client can release it
+	}
 	ctx, cancel := context.WithDeadline(ctx, since.Add(s.lockWaits.brief))
 	defer cancel()
 
@@ -160,6 +169,12 @@ func (s *Server) waitBriefly(
 		s.metrics.waited(kind, waitTimeout)
 		return false
 	}
+}
+
+// hasExpired estimates whether a lock has expired, without asking the scheduler. A wrong estimate
+// only changes how long a request waits.
+func (s *Server) hasExpired(locked *txn.KeyIsLockedError) bool {
+	return s.scheduler.expected != nil && locked.Expired(s.scheduler.expected())
 }
 
 // stillLocked reports whether the leader has the lock now. Errors come from readSnapshot.
@@ -228,7 +243,7 @@ func (s *Server) lockOrEnqueue(
 	err = s.execute(ctx, rc, req.Access(), keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
 		locked, batch, err = txn.LockKeys(snap, req)
 		if !mayWait {
-			return batch, cmp.Or(err, checkLockedValues(locked))
+			return batch, err
 		}
 
 		// The table gets err, because a txn.KeyIsLockedError says which key is locked.
@@ -247,9 +262,11 @@ func (s *Server) lockOrEnqueue(
 		s.lockWaits.with(func(t *lockwait.Table) { wait, deadlock = t.Enqueue(&w.Request, req.Keys, err) })
 		if wait != nil {
 			queued = true
+			blocking, isLocked := errors.AsType[*txn.KeyIsLockedError](err)
+			w.lockExpired = isLocked && s.hasExpired(blocking)
 			return nil, nil
 		}
-		return batch, cmp.Or(deadlock, err, checkLockedValues(locked))
+		return batch, cmp.Or(deadlock, err)
 	})
 	if queued {
 		return nil, true, nil
@@ -275,6 +292,10 @@ func (s *Server) awaitTurn(
 		deadlock = s.reportWait(reporting, w)
 	}
 	holder := s.currentWait(w).LockedBy
+	patience := s.lockWaits.holder
+	if w.lockExpired {
+		patience = expiredWait
+	}
 	for {
 		select {
 		case <-w.woken:
@@ -289,7 +310,7 @@ func (s *Server) awaitTurn(
 		case <-ctx.Done():
 			s.metrics.waited("lock", waitTimeout)
 			return false, context.Cause(ctx)
-		case <-time.After(min(s.lockWaits.holder, time.Until(deadline))):
+		case <-time.After(min(patience, time.Until(deadline))):
 			// Go on waiting only if the queue moves, which means that the lock has a new holder.
 			before := holder
 			holder = s.currentWait(w).LockedBy
@@ -297,6 +318,7 @@ func (s *Server) awaitTurn(
 				s.metrics.waited("lock", waitTimeout)
 				return false, nil
 			}
+			patience = s.lockWaits.holder
 		}
 	}
 }

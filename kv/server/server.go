@@ -48,7 +48,7 @@ type Options struct {
 	Timestamp func(context.Context) (uint64, error)
 	// ExpectedTimestamp estimates the scheduler's next timestamp without asking. It may be nil. If
 	// a request's timestamp is far above the estimate, the server calls Timestamp to check whether
-	// the request is in the future.
+	// the request is in the future. The estimate also says which locks have expired.
 	ExpectedTimestamp func() uint64
 
 	// Deadlock returns a lockwait.DeadlockError if the request's wait for a lock closes a cycle
@@ -143,7 +143,7 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 	s.registerBulk(g)
 }
 
-// Stop ends the BatchCommands streams after they have sent the responses to all received requests.
+// Stop ends the BatchCommands streams after they have responded to the requests that have begun.
 // Clients never close these streams, so grpc.Server.GracefulStop would wait for them without end.
 func (s *Server) Stop() { s.stopOnce.Do(func() { close(s.stopping) }) }
 

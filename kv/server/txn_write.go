@@ -281,7 +281,8 @@ func (s *Server) KvPessimisticLock(
 	return lockResponse(req, locked), err
 }
 
-// checkLockedValues returns txn.ErrResultTooLarge if the values are too large for one response.
+// checkLockedValues returns txn.ErrResultTooLarge if the values are too large for one response. A
+// request that waits collects them from several calls of txn.LockKeys.
 func checkLockedValues(locked []txn.LockedKey) error {
 	size := 0
 	for _, l := range locked {

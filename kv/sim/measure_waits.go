@@ -12,7 +12,7 @@ import (
 
 // The times of packages server and client, which the simulator can't import.
 const (
-	briefWait      = 300 * time.Millisecond
+	briefWait      = 150 * time.Millisecond
 	minLockBackoff = 2 * time.Millisecond
 	maxLockBackoff = 500 * time.Millisecond
 )

@@ -22,6 +22,9 @@ func (e *KeyIsLockedError) Error() string {
 		quote(e.Key), e.Lock.StartTS, quote(e.Lock.Primary))
 }
 
+// Expired reports whether the lock has outlived its time to live at the timestamp now.
+func (e *KeyIsLockedError) Expired(now uint64) bool { return expired(&e.Lock, now) }
+
 // ConflictReason says which rule a transaction would have broken. The protocol has the same
 // numbers.
 type ConflictReason uint8

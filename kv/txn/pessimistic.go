@@ -66,8 +66,8 @@ type LockedKey struct {
 //
 // Errors, which leave no batch: KeyIsLockedError: wait for that transaction, and try again;
 // WriteConflictError with PessimisticRetry: use a new ForUpdateTS; AlreadyExistError;
-// PessimisticLockRolledBackError; ErrBadMutation if the transaction has prewritten a key; errors
-// from invalid requests; errors from the snapshot.
+// PessimisticLockRolledBackError; ErrBadMutation if the transaction has prewritten a key;
+// ErrResultTooLarge; errors from invalid requests; errors from the snapshot.
 func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch, error) {
 	if err := checkKeys([][]byte{req.Primary}, req.StartTS); err != nil {
 		return nil, nil, err
@@ -80,9 +80,13 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 	defer reader.Close()
 	batch := &engine.Batch{}
 	results := make([]LockedKey, 0, len(req.Keys))
+	var size resultSize
 	for _, k := range req.Keys {
 		result, err := lockWithOptions(reader, batch, req, k)
 		if err != nil {
+			return nil, nil, err
+		}
+		if err := size.add(len(result.Value)); err != nil {
 			return nil, nil, err
 		}
 		results = append(results, result)

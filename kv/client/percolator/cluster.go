@@ -59,6 +59,9 @@ type Cluster interface {
 
 	// LockKeys locks keys in the order of the request, and returns their values in that order. It
 	// sends its parts one after the other. After an error the first keys may be locked.
+	//
+	// If the values are large, LockKeys may stop early, and return only the values of the first
+	// keys, at least one. The caller then requests the other keys.
 	LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error)
 	// UnlockKeys removes the pessimistic locks that the transaction startTS has on the keys.
 	UnlockKeys(ctx context.Context, keys [][]byte, startTS, forUpdateTS uint64) error

@@ -63,16 +63,25 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 		return nil
 	}
 	req.Primary = t.choosePrimary(req.Keys[0].Key)
-	req.First = t.forUpdateTS == 0
 
-	values, err := t.lockKeys(ctx, req)
-	if err != nil {
-		t.failed = fmt.Errorf("transaction %d can't lock its keys: %w", t.TS, err)
-		return t.failed
+	// Large values arrive in parts, so the transaction stops as soon as it is too large.
+	for len(req.Keys) > 0 && t.failed == nil {
+		req.First = t.forUpdateTS == 0
+		values, err := t.lockKeys(ctx, req)
+		if err != nil {
+			t.failed = fmt.Errorf("transaction %d can't lock its keys: %w", t.TS, err)
+			break
+		}
+		t.recordLocks(req.Keys[:len(values)], values)
+		req.Keys = req.Keys[len(values):]
+		t.failed = checkSize(t.bytes)
 	}
+	return t.failed
+}
 
-	// Record the locks, and the values that the transaction sees from now on.
-	for i, k := range req.Keys {
+// recordLocks records the locks of keys, and the values that the transaction sees from now on.
+func (t *Transaction) recordLocks(keys []txn.LockKey, values []txn.LockedKey) {
+	for i, k := range keys {
 		c := t.changes[string(k.Key)]
 		// If the key had a newer version, Force has locked it at that version's commit timestamp.
 		c.lockedAt = max(t.forUpdateTS, values[i].ConflictTS)
@@ -83,8 +92,6 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 		}
 		t.changes[string(k.Key)] = c
 	}
-	t.failed = checkSize(t.bytes)
-	return t.failed
 }
 
 // lockKeys sends req until no lock of another transaction blocks it. Between two attempts it
