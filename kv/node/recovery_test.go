@@ -580,3 +580,46 @@ func (l *loss) checkData() {
 	}
 	checks.Wait()
 }
+
+// The scheduler's clock jumps an hour ahead. Later two stores die, and the operator names only one.
+func TestDeadStoreIsNotCalledAliveAfterAJumpOfTheClock(t *testing.T) {
+	for name, jumpsBack := range map[string]bool{"for a moment": true, "for good": false} {
+		t.Run(name, func(t *testing.T) {
+			inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+				s.clockError.Store(int64(time.Hour))
+				time.Sleep(time.Second)
+				if jumpsBack {
+					s.clockError.Store(0)
+				}
+				time.Sleep(2 * heartbeatInterval)
+				s.follower.takeDown(forGood, (*process).kill)
+				s.other.takeDown(forGood, (*process).kill)
+				time.Sleep(45 * time.Second)
+				kv, network := s.connectAdministrator()
+				r := admin.Recovery{Scheduler: kv.Scheduler(), Transport: network, Out: new(bytes.Buffer)}
+				err := r.RemoveFailedStores(s.ctx, []uint64{s.other.id()})
+				require.Error(s.t, err)
+				assert.Regexp(s.t, `last heartbeat was 1m\d+s ago: start it, or add it to the failed`, err.Error())
+			})
+		})
+	}
+}
+
+// The scheduler begins a new cluster at the same address, as a second "make play" does.
+func TestClientOfAnEarlierClusterIsToldToRestart(t *testing.T) {
+	inVirtualTime(t, 1, func(c *virtualCluster) {
+		c.start(1, Config{}, balance.Options{Replicas: 1})
+		kv, _ := c.connect("10.0.2.1", client.Options{})
+		require.NoError(c.t, setKey(c.ctx, kv, "k"))
+		c.machines[0].takeDown(forGood, (*process).kill)
+		c.loseSchedulerRecords()
+		c.schedulerOptions.Recover = nil
+		c.startScheduler()
+		c.addMachine(2, Config{})
+		time.Sleep(5 * time.Second)
+		assert.ErrorContains(c.t, setKey(c.ctx, kv, "k"), "to use the new cluster, restart this program")
+
+		restarted, _ := c.connect("10.0.2.1", client.Options{})
+		assert.NoError(c.t, setKey(c.ctx, restarted, "k"))
+	})
+}

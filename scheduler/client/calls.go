@@ -10,6 +10,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -163,12 +164,19 @@ func (c *Client) StoreHeartbeat(ctx context.Context, stats StoreStats) (health H
 	return health, err
 }
 
-// Store returns the store with an id. Errors: ErrNotBootstrapped, ErrUnknownStore.
+// Store returns the store with an id. Its LastMillis is by the caller's clock, so the time since
+// then is the age of the last heartbeat. Errors: ErrNotBootstrapped, ErrUnknownStore.
 func (c *Client) Store(ctx context.Context, id uint64) (info StoreInfo, err error) {
 	what := fmt.Sprintf("look up store %d", id)
 	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
-		res, err := pd.GetStore(ctx, &pdpb.GetStoreRequest{Header: h, StoreId: id})
+		var trailer metadata.MD
+		res, err := pd.GetStore(ctx, &pdpb.GetStoreRequest{Header: h, StoreId: id}, grpc.Trailer(&trailer))
 		info = toStoreInfo(res.GetStore(), res.GetStats())
+		for _, value := range trailer.Get(cluster.HeartbeatAgeKey) {
+			if age, err := time.ParseDuration(value); err == nil { // otherwise the scheduler's time stays
+				info.LastMillis = time.Now().Add(-age).UnixMilli()
+			}
+		}
 		return callError(err, res.GetHeader())
 	})
 	return info, err

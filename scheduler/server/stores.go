@@ -7,6 +7,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"tinykv/kv/region/regionpb"
 	"tinykv/proto/metapb"
@@ -222,7 +226,7 @@ func (l *leader) updateMeta(decide func() (cluster.Change, error)) error {
 }
 
 // GetStore returns a store and its last heartbeat.
-func (s *Server) GetStore(_ context.Context, req *pdpb.GetStoreRequest) (*pdpb.GetStoreResponse, error) {
+func (s *Server) GetStore(ctx context.Context, req *pdpb.GetStoreRequest) (*pdpb.GetStoreResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {
 		return nil, err
@@ -236,6 +240,11 @@ func (s *Server) GetStore(_ context.Context, req *pdpb.GetStoreRequest) (*pdpb.G
 	}
 	if h.GetError() != nil {
 		return &pdpb.GetStoreResponse{Header: h}, nil
+	}
+	if info.LastMillis != 0 {
+		age := l.now().Sub(time.UnixMilli(info.LastMillis))
+		// SetTrailer fails if ctx doesn't belong to a gRPC call.
+		_ = grpc.SetTrailer(ctx, metadata.Pairs(cluster.HeartbeatAgeKey, age.String()))
 	}
 	return &pdpb.GetStoreResponse{Header: h, Store: fromStore(info), Stats: fromStats(info.Stats)}, nil
 }

@@ -225,7 +225,7 @@ func (r Recovery) survivorState(ctx context.Context, store scheduler.Store) (sta
 	state, err := r.state(ctx, id)
 	if err != nil {
 		// The store may be restarting after an interrupted run, so keep asking for a while. If it
-		// has just failed instead, its last heartbeat is too old for sendsHeartbeats by then.
+		// has just failed instead, its last heartbeat is older than silentAfter by then.
 		limit, cancel := context.WithTimeout(ctx, silentAfter)
 		defer cancel()
 		err = retry(limit, func() (err error) {
@@ -238,11 +238,18 @@ func (r Recovery) survivorState(ctx context.Context, store scheduler.Store) (sta
 		return state, nil
 	case errors.Is(err, errNotFound):
 		return state, standaloneError(id)
-	case r.sendsHeartbeats(ctx, id):
-		return state, fmt.Errorf("store %d still sends heartbeats, but its status address %s does not answer: "+
-			"open that port to this machine (%w)", id, store.StatusAddress, err)
 	}
-	return state, fmt.Errorf("store %d does not answer: start it, or add it to the failed stores (%w)", id, err)
+	const remedy = "start it, or add it to the failed stores"
+	age, known := r.heartbeatAge(ctx, id)
+	switch {
+	case !known:
+		return state, fmt.Errorf("store %d does not answer: %s (%w)", id, remedy, err)
+	case age >= silentAfter:
+		return state, fmt.Errorf("store %d does not answer, and its last heartbeat was %v ago: %s (%w)",
+			id, age, remedy, err)
+	}
+	return state, fmt.Errorf("store %d still sends heartbeats, the last one %v ago, but its status address %s "+
+		"does not answer: open that port to this machine (%w)", id, age, store.StatusAddress, err)
 }
 
 // checkStoresKnown returns an error if a store has replicas but is neither listed by the scheduler
@@ -271,10 +278,13 @@ func checkStoresKnown(states map[uint64]statusapi.RecoveryState, listed map[uint
 	return nil
 }
 
-// sendsHeartbeats reports whether the scheduler has heard from a store recently.
-func (r Recovery) sendsHeartbeats(ctx context.Context, id uint64) bool {
+// heartbeatAge returns the age of a store's last heartbeat, if the scheduler knows of one.
+func (r Recovery) heartbeatAge(ctx context.Context, id uint64) (age time.Duration, known bool) {
 	info, err := r.Scheduler.Store(ctx, id)
-	return err == nil && time.Since(time.UnixMilli(info.LastMillis)) < silentAfter
+	if err != nil || info.LastMillis == 0 {
+		return 0, false
+	}
+	return time.Since(time.UnixMilli(info.LastMillis)).Round(time.Second), true
 }
 
 // plan makes a plan and shows it.
