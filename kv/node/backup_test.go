@@ -300,8 +300,9 @@ func TestBadBackupOrClusterIsRefusedBeforeAnyWrite(t *testing.T) {
 	})
 }
 
-// The backup has 4 MiB of random bytes, and 4 MiB of zeros that compress to almost nothing. So it
-// doesn't fit into 2 MiB, but it fits into 6 MiB.
+// The backup has 4 MiB of random bytes, and 4 MiB of zeros that compress to almost nothing. The
+// log and the memtables take 16 MiB, the tables 4, and their copy in a compaction 4 more. So it
+// doesn't fit into 22 MiB, but it fits into 27 MiB.
 func TestBackupThatDoesNotFitIsRefusedBeforeAnyWrite(t *testing.T) {
 	withBackupCluster(t, 1, func(c *backupCluster) {
 		noise := make([]byte, 4<<20)
@@ -323,12 +324,12 @@ func TestBackupThatDoesNotFitIsRefusedBeforeAnyWrite(t *testing.T) {
 			c.machines[0].setFree(neededMiB + reserveMiB + mib)
 			time.Sleep(5 * time.Second)
 		}
-		leaveRoom(2)
+		leaveRoom(22)
 		c.assertRestoreIsRefused("make room, or add stores; nothing was written")
 		assert.False(c.t, c.health().Has(cluster.UnfinishedRestore))
 
 		// Now the restore begins, and runs until the test interrupts it.
-		leaveRoom(6)
+		leaveRoom(27)
 		err := c.interrupted(20, c.job.Restore)
 		assert.ErrorIs(c.t, err, context.Canceled, "zeros take no room")
 	})

@@ -119,7 +119,9 @@ func (v *healthView) checkStore(s *cluster.StoreInfo) {
 	}
 
 	needed := 2 * stats.Reserve() // with fewer free bytes, the store is low on space
-	free := fmt.Sprintf("its disk has %d MiB free, and it needs %d", stats.Available>>20, needed>>20)
+	// The store has subtracted what it has yet to write, so df shows more.
+	free := fmt.Sprintf("its disk has %d MiB left after the room for flushes, compactions and snapshots, "+
+		"and it needs %d", stats.Available>>20, needed>>20)
 	switch {
 	case stats.IsOutOfSpace():
 		add(cluster.OutOfSpace, critical, free, "make room, delete data, or add a store; "+

@@ -24,6 +24,7 @@ import (
 	"tinykv/internal/prerequisite"
 	"tinykv/kv/client"
 	"tinykv/kv/region"
+	"tinykv/kv/tools/backup"
 	"tinykv/kv/tools/play"
 	"tinykv/kv/txn/mvcc/memcomparable"
 )
@@ -397,7 +398,16 @@ func TestMachinesWithFullDisksSurviveTheDeletionOfData(t *testing.T) {
 
 // While a store is down, the test overwrites 20 MB in 64 regions, with 800 MB in all.
 func TestMachinesLimitTheirLogsWhileAStoreIsDown(t *testing.T) {
-	c, disks := newClusterOnDisks(t, 700, 700, 700)
+	overwriteWhileAStoreIsDown(t, 700, 700, 700)
+}
+
+// The leader has room for long logs, but the follower that it needs for a majority has not.
+func TestMachinesLimitTheirLogsForAFollowerWithASmallDisk(t *testing.T) {
+	overwriteWhileAStoreIsDown(t, 2000, 400, 400)
+}
+
+func overwriteWhileAStoreIsDown(t *testing.T, sizesMiB ...int) {
+	c, disks := newClusterOnDisks(t, sizesMiB...)
 	cluster, err := client.New(client.Options{Scheduler: []string{c.SchedulerAddr()}})
 	require.NoError(t, err)
 	defer cluster.Close()
@@ -479,4 +489,31 @@ func TestMachinesFollowerWithNoByteLeftStartsWithMoreRoom(t *testing.T) {
 	}
 	resize(t, disks[2], 2*256)
 	deleteMostAndRestart(t, c, kv, disks[2])
+}
+
+// On disks of 400 MiB, a restore of 105 MiB can run out of space: its regions have three leaders,
+// and so long logs. It must be refused in advance. A restore that is barely accepted must finish.
+func TestMachinesRefuseARestoreThatTheyCannotFinish(t *testing.T) {
+	target, disks := newClusterOnDisks(t, 400, 400, 400)
+	source := newCluster(t, slowTicks)
+	kv := connect(t, source.SchedulerAddr())
+	pairs := 0
+	backUp := func(mib int) backup.Job {
+		for ; pairs*10_000 < mib<<20; pairs += spreadPairs {
+			require.NoError(t, putSpread(t, kv, pairs))
+		}
+		job := backup.Job{Client: connectClient(t, source), Dir: filepath.Join(t.TempDir(), "backup"), Out: io.Discard}
+		_, err := job.Backup(t.Context())
+		require.NoError(t, err)
+		job.Client = connectClient(t, target)
+		return job
+	}
+	small, large := backUp(82), backUp(105)
+	source.Close()
+
+	_, err := large.Restore(t.Context())
+	require.ErrorContains(t, err, "make room, or add stores; nothing was written")
+	_, err = small.Restore(t.Context())
+	assert.NoError(t, err)
+	t.Logf("%d MiB of data, %d MiB of log", sizeMiB(disks[0], "engine"), sizeMiB(disks[0], "raft"))
 }

@@ -79,7 +79,7 @@ func (j Job) prepare(ctx context.Context, m *Manifest, mark []byte) (resumed boo
 		return false, err
 	}
 	if !resumed { // after an interruption, it is unknown how much is left to write
-		if err := j.checkRoom(ctx, stored); err != nil {
+		if err := j.checkRoom(ctx, m, stored); err != nil {
 			return false, err
 		}
 	}

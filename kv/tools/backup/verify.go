@@ -14,6 +14,7 @@ import (
 
 	"tinykv/internal/sys/atomicfile"
 	backupfile "tinykv/kv/backup"
+	"tinykv/scheduler/cluster"
 )
 
 // Verify reads all files of the backup, and returns an error unless it is complete and intact. It
@@ -71,8 +72,31 @@ func (j Job) checkFiles(ctx context.Context, m *Manifest) (stored uint64, err er
 	return compressed.Load(), err
 }
 
-// checkRoom returns an error unless the stores have room for all replicas of this many bytes.
-func (j Job) checkRoom(ctx context.Context, bytes uint64) error {
+// More than its tables fills the disk of a store: see kv/node/disk_space.go.
+const (
+	// logBytes bounds the files of the raft log: the entries of three leaders, and garbage.
+	logBytes = 256 << 20
+	// memtableBytes is the size of the memtables while one of them is flushed.
+	memtableBytes = 64 << 20
+	// compactedBytes bounds the tables of which a compaction makes a copy.
+	compactedBytes = 256 << 20
+)
+
+// roomForTables returns how many bytes of tables a store can take before it refuses puts. written
+// is the size of the writes without compression.
+func roomForTables(disk *cluster.StoreStats, written uint64) uint64 {
+	recent := min(written, logBytes) + min(written, memtableBytes) // the latest writes are in both
+	free := disk.Available - min(disk.Available, disk.Reserve()+recent)
+	return free - min(free/2, compactedBytes)
+}
+
+// checkRoom returns an error unless the stores have room for all replicas of a backup, whose pairs
+// take this many bytes in a store.
+func (j Job) checkRoom(ctx context.Context, m *Manifest, bytes uint64) error {
+	var written uint64
+	for _, f := range m.Files {
+		written += f.Bytes
+	}
 	pd := j.Client.Scheduler()
 	// The voters of the first region show how many replicas the cluster keeps.
 	first, _, err := pd.Region(ctx, nil)
@@ -92,13 +116,14 @@ func (j Job) checkRoom(ctx context.Context, bytes uint64) error {
 		}
 		free := bytes // assume enough room if the store reports no capacity
 		if disk := &info.Stats; disk.Capacity > 0 {
-			free = disk.Available - min(disk.Available, disk.Reserve())
+			free = roomForTables(disk, written)
 		}
 		room += min(free, bytes) // a store takes at most one replica of each pair
 	}
 	if room < bytes*replicas {
 		return fmt.Errorf(
-			"%d replicas of the backup need %d MiB, and the stores have room for %d: make room, or add stores",
+			"%d replicas of the backup need %d MiB, and the stores have room for %d beside their reserves, "+
+				"logs and compactions: make room, or add stores",
 			replicas, bytes*replicas>>20, room>>20)
 	}
 	return nil

@@ -29,7 +29,12 @@ func clusterCommands() []command {
 			run:   runStatus,
 		},
 		{name: "members", short: "list the schedulers", run: runMembers},
-		{name: "stores", short: "list the stores", run: runStores},
+		{
+			name:  "stores",
+			short: "list the stores",
+			long:  "On a nearly full disk, FREE leaves out the room for flushes, compactions and snapshots.",
+			run:   runStores,
+		},
 		{
 			name:  "drain",
 			args:  "ID",
