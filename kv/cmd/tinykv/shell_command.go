@@ -42,7 +42,7 @@ func newShellCommand() *cobra.Command {
 
 Without a command the shell prompts for commands, with history and completion, or reads them from a
 pipe. From a pipe, it reports each command that fails with the number of its line, and exits with
-status 1.`,
+status 1. A failure in a transaction rolls it back, and skips the rest of it.`,
 		Example: `  tinykv shell
   tinykv shell put a 1
   tinykv shell --json scan a c

@@ -19,7 +19,8 @@
 //  1. For any bytes b, ParseWords(Quote(b)) returns one word whose text is b.
 //  2. An unknown command, or one with wrong arguments, changes nothing. Its error shows the syntax.
 //  3. If the commands come from a pipe, the shell continues after a command that fails. It reports
-//     the failure with its line number, and the exit status is 1.
+//     the failure with its line number, and the exit status is 1. A failure in a transaction rolls
+//     it back, and the shell continues after that transaction's commit or rollback.
 //  4. Ctrl-C stops the running command. At an empty prompt it ends the shell.
 //
 // Between begin and commit, the commands on keys belong to a transaction: see transaction.go.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 )
 
 // maxLineBytes bounds a line: the largest value with each byte escaped, and a key.
@@ -19,10 +20,14 @@ var ErrFailed = errors.New("a command failed")
 // RunPipe runs each line of r until its end or quit. It reports failed commands with their line
 // numbers, continues, and then returns ErrFailed. Empty lines and lines that begin with # are
 // ignored.
+//
+// A failure in a transaction rolls it back, and RunPipe skips the lines up to its commit or
+// rollback. Otherwise a typo would commit half a transaction, or its puts would write raw pairs.
 func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 	defer s.rollback()
 	lines := readLines(ctx, r)
 	failed, lineNumber := 0, 0
+	skipping := false // the lines belong to a transaction that has failed
 	for {
 		var l line
 		select {
@@ -37,6 +42,13 @@ func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 		if l.err != nil {
 			return fmt.Errorf("line %d: %w", lineNumber, l.err)
 		}
+		name := s.commandName(l.text)
+		endsTransaction := name == "commit" || name == "rollback"
+		if skipping && name != "quit" {
+			skipping = !endsTransaction
+			continue
+		}
+		inTransaction := s.txn != nil || name == "begin"
 		err := s.RunLine(ctx, l.text)
 		if errors.Is(err, errQuit) {
 			return summary(failed, lineNumber)
@@ -44,11 +56,49 @@ func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 		if ctx.Err() != nil {
 			return ctx.Err() // the command failed because ctx ended
 		}
-		if err != nil {
-			failed++
-			fmt.Fprintf(s.opts.Err, "line %d: %v\n", lineNumber, err)
+		if err == nil {
+			continue
 		}
+		failed++
+		fmt.Fprintf(s.opts.Err, "line %d: %v\n", lineNumber, err)
+		skipping = inTransaction && !endsTransaction
+		switch {
+		case skipping:
+			fmt.Fprintf(s.opts.Err, "line %d: the transaction is rolled back; skipping to its commit or rollback\n",
+				lineNumber)
+		case s.txn != nil: // the line was a commit or a rollback with wrong arguments
+			fmt.Fprintf(s.opts.Err, "line %d: the transaction is rolled back\n", lineNumber)
+		}
+		s.rollback()
 	}
+}
+
+// commandName returns the name of the shell's command that a line means, or "". The line may have
+// a typo: the puts after "begn" were not meant to write raw pairs either.
+func (s *Shell) commandName(line string) string {
+	if s.opts.Language != nil {
+		// The language has its own begin and commit. The shell's commands follow a backslash.
+		var isCommand bool
+		if line, isCommand = strings.CutPrefix(strings.TrimSpace(line), `\`); !isCommand {
+			return ""
+		}
+		line = strings.TrimSuffix(line, ";")
+	}
+	words, err := ParseWords(line)
+	if err != nil { // the mistake is probably in an argument
+		first, _, _ := strings.Cut(strings.TrimSpace(line), " ")
+		words = []Word{{Text: first}}
+	}
+	if len(words) == 0 {
+		return ""
+	}
+	if c, err := s.table.find(words[0].Text); err == nil {
+		return c.name
+	}
+	if near, ok := s.table.nearest(words[0].Text); ok {
+		return near
+	}
+	return ""
 }
 
 // summary returns the result of a pipe of n lines: ErrFailed with the number of failed lines, or

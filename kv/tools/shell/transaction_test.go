@@ -138,3 +138,36 @@ func TestEndOfASessionReleasesItsLocks(t *testing.T) {
 func TestUndeterminedCommitIsNotExplainedAsAFailure(t *testing.T) {
 	assert.ErrorIs(t, explain(errors.Join(client.ErrUndetermined, &txn.KeyIsLockedError{})), client.ErrUndetermined)
 }
+
+// Each script has one mistake. Nothing of its transaction may be written, in no key space, and the
+// transaction after it must commit.
+func TestFailureInAPipeSkipsTheRestOfItsTransaction(t *testing.T) {
+	var out bytes.Buffer
+	s := newTransactionShells(t, &out, "one")["one"]
+	tooLong := strings.Repeat("k", txn.MaxKeySize+1)
+	for name, script := range map[string]string{
+		"wrong arguments":    "begin; put a 1; put b 1 50; put c 1; commit",
+		"an open quote":      `begin; put a 1; put b "1; put c 1; commit`,
+		"a failed lock":      "begin; put a 1; lock " + tooLong + "; put c 1; commit",
+		"a second begin":     "begin; put a 1; begin; put c 1; commit",
+		"a failed begin":     "begin now; put a 1; commit",
+		"a misspelt begin":   "begn; put a 1; commit",
+		"a misspelt commit":  "begin; put a 1; comit",
+		"a failed commit":    "begin; put a 1; commit --die-after lunch",
+		"up to the rollback": "begin; put a; put c 1; rollback",
+	} {
+		out.Reset()
+		script += "; begin; put next 1; commit; scan; begin; scan; delete next; commit"
+		err := s.RunPipe(t.Context(), strings.NewReader(strings.ReplaceAll(script, "; ", "\n")))
+		assert.ErrorContains(t, err, "a command failed: 1 of", name)
+		assert.Contains(t, out.String(), "the transaction is rolled back", name)
+		assert.Contains(t, withoutTimes(out.String()), "(0 pairs)\ntransaction TIME\nnext 1\n(1 pair)\n", name)
+	}
+}
+
+func TestQuitEndsAPipeThatSkipsATransaction(t *testing.T) {
+	var out bytes.Buffer
+	s := newTransactionShells(t, &out, "one")["one"]
+	err := s.RunPipe(t.Context(), strings.NewReader("begin\nput a\nquit\ncommit\nput b 1\n"))
+	assert.ErrorContains(t, err, "1 of 3 lines")
+}
