@@ -267,7 +267,7 @@ func launchCluster(ctx context.Context, cfg play.Config, t terminal) (*play.Clus
 	// If the replicas don't appear, only warn. A learner whose Raft is unfinished still wants to
 	// see what the stores do.
 	if err := cluster.AwaitReplicas(awaiting); err != nil && ctx.Err() == nil {
-		fmt.Fprintf(t.err, "warning: %v after %v; status shows the stores\n", err, playReplicasLimit)
+		fmt.Fprintf(t.err, "warning: %v (waited %v; status shows the stores)\n", err, playReplicasLimit)
 	}
 	return cluster, nil
 }
