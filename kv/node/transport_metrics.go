@@ -16,6 +16,8 @@ var (
 		"Raft messages to and from other stores, by outcome.", []string{"type"}, nil)
 	trafficBytesDesc = prometheus.NewDesc("tinykv_transport_bytes_total",
 		"Bytes of raft messages and snapshots to and from other stores.", []string{"type"}, nil)
+	framesDesc = prometheus.NewDesc("tinykv_transport_frames_total",
+		"Frames to and from other stores. A frame carries one or more raft messages.", []string{"type"}, nil)
 	streamsDesc = prometheus.NewDesc("tinykv_transport_streams_total",
 		"Streams to other stores: opened, lost, refused_by_peers. Streams from other stores: refused, by reason, "+
 			"and superseded by another stream of the same store.", []string{"type"}, nil)
@@ -31,6 +33,7 @@ var (
 func (transportMetrics) Describe(c chan<- *prometheus.Desc) {
 	c <- trafficDesc
 	c <- trafficBytesDesc
+	c <- framesDesc
 	c <- streamsDesc
 	c <- transfersDesc
 	c <- openDesc
@@ -55,6 +58,7 @@ func (m transportMetrics) Collect(c chan<- prometheus.Metric) {
 		"dropped_too_large":   s.Dropped.TooLarge,
 		"dropped_invalid":     s.Dropped.Invalid + s.Dropped.TooMany,
 	})
+	counts(framesDesc, map[string]uint64{"sent": s.Sent.Frames, "received": s.Received.Frames})
 	counts(trafficBytesDesc, map[string]uint64{
 		"sent":               s.Sent.Bytes,
 		"received":           s.Received.Bytes,
