@@ -103,6 +103,9 @@ func (c *Cluster) sizedValue(n uint32) []byte {
 	if c.meter == nil || c.meter.ValueBytes == 0 {
 		return value(n)
 	}
+	if c.meter.logReads[n] {
+		return value(n)[:numberBytes]
+	}
 	sized := make([]byte, c.meter.ValueBytes)
 	copy(sized, value(n))
 	return sized

@@ -27,6 +27,9 @@ type meter struct {
 	started int // how many operations have started
 	running int // how many coroutines are running: clients, and their background work
 
+	readsByLog []bool          // by client: its present call is a put that stands for a get
+	logReads   map[uint32]bool // the values of such puts
+
 	served []*attempt // with Workload.Record: the puts and gets that have succeeded
 }
 
@@ -43,7 +46,7 @@ func Measure(w Workload) (Measurement, error) {
 		Limits:   w.Limits,
 		NoFaults: true,
 	})
-	m := &meter{Workload: w, c: c}
+	m := &meter{Workload: w, c: c, readsByLog: make([]bool, w.Clients), logReads: map[uint32]bool{}}
 	c.meter = m
 	c.replaying = true // as in a replay, a crashed store stays down until a decision starts it
 	res := c.catch(func() {
@@ -53,6 +56,8 @@ func Measure(w Workload) (Measurement, error) {
 	})
 	m.result.Counts = res.Counts
 	slices.Sort(m.result.Latencies)
+	slices.Sort(m.result.Gets)
+	slices.Sort(m.result.Puts)
 	return m.result, res.Err
 }
 
@@ -142,6 +147,7 @@ func (m *meter) spawn(body func(*transactor)) {
 func (m *meter) runClient(t *transactor, i int) {
 	c := m.c
 	for !t.stopped && m.wantsMore() {
+		isGet := m.Operation == OpGet && !IsWrite(m.started, m.WritePercent)
 		m.started++
 		if m.Starts != nil {
 			t.wait(1 + m.Starts[i]) // never 0, which would wait for a round
@@ -155,14 +161,23 @@ func (m *meter) runClient(t *transactor, i int) {
 		case OpUpdate:
 			m.update(t)
 		default:
-			m.call(t, i)
+			m.call(t, i, isGet)
 		}
 		r := &m.result
 		r.Latencies = append(r.Latencies, c.now-began)
+		if m.WritePercent > 0 && isGet {
+			r.Gets = append(r.Gets, c.now-began)
+		} else if m.WritePercent > 0 {
+			r.Puts = append(r.Puts, c.now-began)
+		}
 		r.LongestPause = max(r.LongestPause, m.sinceLastAnswer())
 		r.Elapsed = c.now - measureFrom
 	}
 }
+
+// IsWrite reports whether the n-th operation of a mixed workload, counted from 0, is a put. The
+// puts are evenly spread, so even a short run has its exact share of them.
+func IsWrite(n, percent int) bool { return n*percent%100 < percent }
 
 // keyIn returns the first key of the i-th region, counted from 0. The formula is the same as in
 // keyspace.boundary.
@@ -170,10 +185,11 @@ func (m *meter) keyIn(i int) int { return i*(measuredKeys+1)/m.Regions + 1 }
 
 // call puts or gets a key for the i-th client. After a timeout it tries the next store, until it
 // succeeds.
-func (m *meter) call(t *transactor, i int) {
+func (m *meter) call(t *transactor, i int, isGet bool) {
 	c := m.c
 	d := Decision{Verb: VerbCall, Client: i, What: "get", Keys: []int{m.keyIn(i % m.Regions)}, For: maxPause}
-	if m.Operation == OpPut {
+	m.readsByLog[i] = isGet && m.LogReads
+	if !isGet || m.LogReads {
 		d.What = "put"
 	}
 	if len(m.Faults) > 0 { // a short timeout, so that the client soon leaves a failed store
@@ -181,8 +197,9 @@ func (m *meter) call(t *transactor, i int) {
 	}
 	known, _ := c.locate(&c.clients[i], c.keyspace.name(d.Keys[0]))
 	d.Store = max(1, known.Peer.StoreID) // the leader's store, or store 1 if no leader is known
-	if m.FollowerReads && m.Operation == OpGet {
-		c.clients[i].followerReads = true
+	leader := d.Store
+	c.clients[i].followerReads = m.FollowerReads && d.What == "get"
+	if c.clients[i].followerReads {
 		d.Store = m.replicaFor(i, d.Store)
 	}
 	for !t.stopped {
@@ -190,6 +207,9 @@ func (m *meter) call(t *transactor, i int) {
 		call := c.startCall(&d)
 		t.wait(0) // until the call ends
 		if call.err == nil {
+			if d.What == "get" && call.attempt.process.id == leader {
+				m.countLeaderGet(call.attempt)
+			}
 			if m.Record {
 				m.served = append(m.served, call.attempt)
 			}
@@ -199,13 +219,24 @@ func (m *meter) call(t *transactor, i int) {
 	}
 }
 
+func (m *meter) countLeaderGet(a *attempt) {
+	m.result.LeaderGets++
+	if a.journey.readInLoop {
+		m.result.LoopGets++
+	}
+}
+
 // storeAfter returns the n-th store after the given one. Store 1 follows the last store.
 func (m *meter) storeAfter(id uint64, n int) uint64 { return (id-1+uint64(n))%uint64(m.Stores) + 1 }
 
 // replicaFor returns the store that gets the follower reads of the i-th client.
 func (m *meter) replicaFor(i int, leader uint64) uint64 {
 	if m.RoundTrips == nil {
-		return m.storeAfter(leader, 1+i%(m.Stores-1))
+		readers := m.Stores - 1 // the followers come first
+		if m.WritePercent > 0 {
+			readers = m.Stores
+		}
+		return m.storeAfter(leader, 1+i%readers)
 	}
 	nearest := leader
 	for _, p := range m.c.processes {

@@ -17,7 +17,7 @@ import (
 // the first of these fields.
 type Breakdown struct {
 	Network time.Duration // a message that the request needs is on its way
-	Sync    time.Duration // the leader or the fastest follower syncs the request's entry
+	Sync    time.Duration // the leader, or the follower that completes the quorum, syncs the request's entry
 	Apply   time.Duration // the leader writes the batch with that entry
 	Queue   time.Duration // the rest: waits behind other work, and the CPU time for requests and messages
 }
@@ -39,6 +39,7 @@ func (m *meter) breakdown() (mean Breakdown) {
 	for _, a := range m.served {
 		j := &a.journey
 		path := requestPath{network: []Interval{j.request, j.reply}, end: j.reply.Start, spans: spans}
+		path.followers = m.Stores / 2
 		if a.call.kind == callPut {
 			path.addWrite(a.process.id, j.admitted, m.c.model.outcome(a.value).Applied.Entry.Index)
 		} else if j.readInLoop {
@@ -60,6 +61,8 @@ func (m *meter) breakdown() (mean Breakdown) {
 type requestPath struct {
 	spans []Span        // all spans, by their start
 	end   time.Duration // when the store has replied
+
+	followers int // how many must respond for a quorum
 
 	network, syncs, applies []Interval
 }
@@ -93,9 +96,21 @@ func (p *requestPath) addMessage(
 	return frame, found
 }
 
+// completing narrows the matching messages to the one with which n stores have sent one.
+func completing(n int, matches func(*Span, *raft.Message) bool) func(*Span, *raft.Message) bool {
+	senders := map[uint64]bool{}
+	return func(s *Span, m *raft.Message) bool {
+		if matches(s, m) {
+			senders[s.From] = true
+		}
+		return len(senders) == n
+	}
+}
+
 // addWrite adds the replication of the entry with this index.
 func (p *requestPath) addWrite(leader uint64, from time.Duration, index uint64) {
-	ack, _ := p.addMessage(from, raft.MsgAppResp, func(_ *Span, m *raft.Message) bool { return m.Index >= index })
+	acknowledges := func(_ *Span, m *raft.Message) bool { return m.Index >= index }
+	ack, _ := p.addMessage(from, raft.MsgAppResp, completing(p.followers, acknowledges))
 	p.addMessage(from, raft.MsgApp, func(s *Span, m *raft.Message) bool {
 		return s.To == ack.From && m.Index+uint64(len(m.Entries)) >= index
 	})
@@ -110,22 +125,24 @@ func (p *requestPath) addWrite(leader uint64, from time.Duration, index uint64) 
 // addRead adds the messages that confirm a read: a follower's question to the leader, and the
 // leader's heartbeat round if it has no lease.
 func (p *requestPath) addRead(store uint64, from time.Duration, mode raft.ReadMode) {
-	if question := p.addExchange(store, from, raft.MsgReadIndex, raft.MsgReadIndexResp); question.Kind != 0 {
+	question := p.addExchange(store, from, raft.MsgReadIndex, raft.MsgReadIndexResp, 1)
+	if question.Kind != 0 {
 		if mode == raft.ReadLease {
 			return
 		}
 		store, from = question.To, question.End
 	}
-	p.addExchange(store, from, raft.MsgHeartbeat, raft.MsgHeartbeatResp)
+	p.addExchange(store, from, raft.MsgHeartbeat, raft.MsgHeartbeatResp, p.followers)
 }
 
-// addExchange adds the next request of a store and the first response, and returns the request.
-func (p *requestPath) addExchange(store uint64, from time.Duration, request, response raft.MessageType) Span {
+// addExchange adds the next request of a store and the response of the n-th store, and returns the
+// request.
+func (p *requestPath) addExchange(store uint64, from time.Duration, request, response raft.MessageType, n int) Span {
 	frame, sent := p.addMessage(from, request, func(s *Span, _ *raft.Message) bool { return s.From == store })
 	if frame.Kind != 0 {
-		p.addMessage(frame.End, response, func(s *Span, m *raft.Message) bool {
+		p.addMessage(frame.End, response, completing(n, func(s *Span, m *raft.Message) bool {
 			return s.To == store && m.Context >= sent.Context
-		})
+		}))
 	}
 	return frame
 }

@@ -73,6 +73,9 @@ func (m *meter) sendRequest(a *attempt) {
 	p := a.process
 	delay := m.oneWay(Clients, p.id)
 	m.result.Requests++
+	if m.readsByLog[m.clientOf(a)] {
+		m.logReads[a.value] = true
+	}
 	m.recordRequest(a, delay)
 	p.arrive(delay, &p.threads.server, m.Request, func() {
 		a.journey.admitted = m.now()
@@ -83,7 +86,7 @@ func (m *meter) sendRequest(a *attempt) {
 // sendReply carries a reply to its client.
 func (m *meter) sendReply(a *attempt) {
 	bytes := 0
-	if a.call.kind == callGet {
+	if a.call.kind == callGet || m.logReads[a.value] {
 		bytes = m.ValueBytes
 	}
 	delay := m.transfer(a.process, Clients, bytes)

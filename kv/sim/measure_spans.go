@@ -56,6 +56,8 @@ func (m *meter) recordRequest(a *attempt, delay time.Duration) {
 	name := a.call.kind.String()
 	if a.call.command != nil {
 		name = a.call.command.Name()
+	} else if m.logReads[a.value] {
+		name = callGet.String()
 	}
 	m.record(Span{Kind: SpanRequest, Interval: m.next(delay), To: a.process.id, Text: name, Client: m.clientOf(a)})
 }

@@ -66,6 +66,14 @@ func TestBreakdownFollowsTheRequest(t *testing.T) {
 			func(w *sim.Workload) { w.SlowDisks = map[uint64]int{2: 7, 3: 4} },
 			sim.Breakdown{Network: 20 * ms, Sync: 4 * ms},
 		},
+		"the second follower of four counts": {
+			func(w *sim.Workload) { w.Stores, w.SlowDisks = 5, map[uint64]int{2: 7, 3: 4, 4: 9} },
+			sim.Breakdown{Network: 20 * ms, Sync: 4 * ms},
+		},
+		"a read through the log": {
+			func(w *sim.Workload) { w.Operation, w.LogReads = sim.OpGet, true },
+			sim.Breakdown{Network: 20 * ms, Sync: ms},
+		},
 		"a follower read without a lease": {
 			func(w *sim.Workload) {
 				w.Operation, w.FollowerReads = sim.OpGet, true
@@ -80,6 +88,17 @@ func TestBreakdownFollowsTheRequest(t *testing.T) {
 		m, err := sim.Measure(w)
 		require.NoError(t, err)
 		assert.Equal(t, c.want, m.Breakdown, name)
+	}
+}
+
+func TestMixedWorkloadHasItsShareOfPuts(t *testing.T) {
+	for _, percent := range []int{1, 10, 33, 99} {
+		w := onePut()
+		w.Operation, w.WritePercent, w.Operations = sim.OpGet, percent, 100
+		m, err := sim.Measure(w)
+		require.NoError(t, err)
+		assert.Len(t, m.Puts, percent)
+		assert.Len(t, m.Gets, 100-percent)
 	}
 }
 

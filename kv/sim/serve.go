@@ -182,7 +182,7 @@ func (p *process) mayServeLeaseRead(a *attempt) bool {
 		return false
 	}
 	if p.c.meter != nil {
-		return true
+		return !p.c.meter.LoopReads
 	}
 	// The 1 makes this number differ from the number that process.read draws.
 	usesLoop := p.c.draw(drawLeaseRead, a.id, 1).oneIn(4)

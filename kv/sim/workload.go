@@ -21,7 +21,10 @@ type Workload struct {
 
 	OneLeader bool // store 1 leads all regions instead
 
-	Operation  Operation
+	Operation Operation
+	// WritePercent is for OpGet: this share of the operations are puts, beginning with the first.
+	WritePercent int
+
 	ValueBytes int             // at least 8; 0: puts write 8 to 95 bytes
 	HotKeys    int             // for OpUpdate: how many keys each region has
 	Commit     percolator.Mode // how transactions commit
@@ -46,10 +49,20 @@ type Workload struct {
 	HibernateTicks     int  // see store.Config
 	AsyncApply         bool // see store.Config
 	AsyncLogWrites     bool // see store.Config
-	FollowerReads      bool // gets are spread over the followers; with RoundTrips they go to the nearest store
 	BriefLockWaits     bool // a read or a prewrite that meets a lock waits in the store
 	OneEventPerTurn    bool // the loop takes a turn after each request and each message
 	OneMessagePerFrame bool // otherwise the messages of one Send to one store share a frame
+
+	// LogReads makes each get an entry of the log. A store has no such get, so the smallest put
+	// stands for it: that takes the same steps.
+	LogReads bool
+	// LoopReads makes the store's loop serve each get, even if the server could use the lease
+	// itself.
+	LoopReads bool
+	// FollowerReads spreads the gets over the followers. With WritePercent the leader gets its
+	// share, because follower reads then change its lease. With RoundTrips, gets go to the nearest
+	// store.
+	FollowerReads bool
 
 	FrameBytes func([]replica.Message) int // returns the size of a frame; nil if bytes are not counted
 	Record     bool                        // fill Measurement.Spans and Measurement.Breakdown
@@ -103,11 +116,14 @@ type Measurement struct {
 	Frames, Bytes int // between stores
 	Requests      int // from clients to stores
 	Aborts        int // the transactions that a conflict has ended
+	LeaderGets    int // the gets that a leader has served
+	LoopGets      int // the LeaderGets that have waited for the loop
 
 	Latencies    []time.Duration // the latencies of the operations that succeeded, ascending
+	Gets, Puts   []time.Duration // with WritePercent: the same by their kind
 	Elapsed      time.Duration   // from the start of the measurement to the last answer
 	LongestPause time.Duration   // the longest time in which no operation succeeded
 
 	Spans     []Span    // what has happened; the spans of one kind and one store are in order
-	Breakdown Breakdown // for puts and gets in one region on three stores, without faults
+	Breakdown Breakdown // for puts and gets in one region, without faults
 }
