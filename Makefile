@@ -252,8 +252,9 @@ stress/shrink: ## seeded failures must shrink, and be drawn | STAGE=2ab
 	$(GO) test -count=1 -timeout 60m -v -run '^TestFailuresShrink' ./labs/internal/mutant -shrink '^$(STAGE)'
 	$(GO) test -count=1 -run '^TestBrowser' ./labs/study
 
-stress/study: ## the tables and charts of doc/optimizations must match the code
+stress/study: ## the pages of doc/optimizations, and a learner's ladder
 	$(GO) test -count=1 ./labs/study/...
+	$(GO) test -count=1 -timeout 60m -v -run '^TestLadder' ./labs/cmd/labs -ladder
 
 # On arm64 Go fuses multiply and add, so a computation with floats can differ in its last bit.
 stress/arm64: ## projects 1 to 4 and the figures on emulated arm64 | SHORT=1

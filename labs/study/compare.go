@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"tinykv/kv/sim"
 	"tinykv/labs/study/request"
 )
 
@@ -94,6 +95,12 @@ func (e *Experiment) check(r *request.Request) error {
 	case e.Workload.Duration == 0: // otherwise it is about faults or idle regions, not about load
 		flags = append(flags, "clients")
 	}
+	if e.Workload.Clients > 0 && len(e.Workload.Faults) == 0 { // the faults name three stores
+		flags = append(flags, "stores")
+	}
+	if e.Workload.Operation == sim.OpGet {
+		flags = append(flags, "writes")
+	}
 	if err := checkFlags(r, flags...); err != nil {
 		return err
 	}
@@ -135,7 +142,7 @@ func (l *lab) compare(ctx context.Context, e *Experiment) (differences []differe
 	if err != nil {
 		return nil, err
 	}
-	metrics := slices.Concat(l.mode.Metrics, e.Better, e.Worse, e.Shown)
+	metrics := slices.Concat(l.mode.Metrics, e.Better, e.Worse, e.Shown, mixedMetrics)
 	for i, m := range metrics {
 		if _, measured := samples[0][0][m]; measured && slices.Index(metrics, m) == i {
 			differences = append(differences, l.differ(m, samples[0], samples[1]))

@@ -64,16 +64,21 @@ func (e *Experiment) draw(s request.Setting) (*chart.Picture, error) {
 	if err != nil {
 		return nil, err
 	}
-	var lanes []string
-	for _, id := range e.Sketch.lanes() {
-		lanes = append(lanes, either(id == sim.Clients, "clients", fmt.Sprint("store ", id)))
-	}
 	caption := fmt.Sprintf("network %v, disk %v%s. There are three stores, and store 1 leads at first.",
 		d.workload.RoundTrip, d.workload.Sync, describeSwitches(s))
 	if !d.differs() {
 		caption += " With this code and these flags, the optimization changes nothing in a small run."
 	}
-	return chart.Sequences(e.Name, caption, lanes, d.off, d.on), nil
+	return chart.Sequences(e.Name, caption, e.Sketch.diagram("without", d.off), e.Sketch.diagram("with", d.on)), nil
+}
+
+// diagram returns the events of a run as a sequence diagram.
+func (k *Sketch) diagram(name string, events []chart.Event) chart.Diagram {
+	d := chart.Diagram{Name: name, Events: events}
+	for _, id := range k.lanes() {
+		d.Lanes = append(d.Lanes, either(id == sim.Clients, "clients", fmt.Sprint("store ", id)))
+	}
+	return d
 }
 
 func (k *Sketch) lanes() []uint64 {
@@ -90,6 +95,7 @@ func (k *Sketch) run(w sim.Workload, starts []time.Duration) (events []chart.Eve
 	w.Starts = starts
 	w.Clients = len(starts)
 	w.Regions = min(w.Regions, 4)
+	w.Stores = 3
 	w.OneLeader = true
 	w.HotKeys = 1
 	w.Record = true

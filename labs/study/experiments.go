@@ -4,6 +4,7 @@ package study
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"tinykv/kv/client/percolator"
@@ -14,9 +15,10 @@ import (
 // Experiment compares a workload without and with an optimization. Its page is
 // doc/optimizations/NAME.md.
 type Experiment struct {
-	Name    string
-	What    string // describes what the clients do, and what happens meanwhile
-	Assumes string // what only the simulator can arrange; may be empty
+	Name       string
+	AlsoCalled []string // its names in the articles of TiKV and of others, which NAME= accepts too
+	What       string   // describes what the clients do, and what happens meanwhile
+	Assumes    string   // what only the simulator can arrange; may be empty
 
 	Workload sim.Workload
 	Switch   string // the optimization's name in the table of switches; default: Name
@@ -31,6 +33,11 @@ type Experiment struct {
 }
 
 func (e *Experiment) switchName() string { return cmp.Or(e.Switch, e.Name) }
+
+// RunsOnRealStores reports whether real processes can run the experiment.
+func (e *Experiment) RunsOnRealStores() bool {
+	return len(e.Workload.Faults) == 0 && !slices.Contains(virtualSwitches, e.switchName())
+}
 
 // The sweeps of the pages.
 const (
@@ -54,6 +61,8 @@ func regions(n int) change { return func(w *sim.Workload) { w.Regions = n } }
 func commit(mode percolator.Mode) change {
 	return func(w *sim.Workload) { w.Commit = mode }
 }
+
+func writes(percent int) change { return func(w *sim.Workload) { w.WritePercent = percent } }
 
 func readIndex(w *sim.Workload) { w.Raft.ReadMode = raft.ReadQuorum }
 
@@ -93,13 +102,17 @@ var heartbeats = Sketch{
 	Only: []raft.MessageType{raft.MsgHeartbeat, raft.MsgHeartbeatResp},
 }
 
+// getAfterPut shows a get that arrives while the leader syncs a put.
+var getAfterPut = Sketch{Starts: at(0, 0.2), Change: writes(50)}
+
 // Experiments are in the order of the guide, doc/optimizations/README.md.
 var Experiments = []Experiment{
 	{
 		Name: "batched-proposals", What: "puts", Switch: "batching",
-		Workload: workload(sim.OpPut, 64, zones),
-		Better:   []Metric{Throughput, P50, Syncs},
-		Sweep:    byClients,
+		AlsoCalled: []string{"batch", "batching", "batch and pipeline"},
+		Workload:   workload(sim.OpPut, 64, zones),
+		Better:     []Metric{Throughput, P50, Syncs},
+		Sweep:      byClients,
 	},
 	{
 		Name: "coalesced-appends", What: "puts",
@@ -109,16 +122,18 @@ var Experiments = []Experiment{
 	},
 	{
 		Name: "pipelining", What: "puts",
-		Workload: workload(sim.OpPut, 64, cities),
-		Better:   []Metric{P50, P99}, Worse: []Metric{Messages, Syncs},
+		AlsoCalled: []string{"pipeline", "batch and pipeline"},
+		Workload:   workload(sim.OpPut, 64, cities),
+		Better:     []Metric{P50, P99}, Worse: []Metric{Messages, Syncs},
 		Sketch: Sketch{Starts: at(0, 2)},
 		Sweep:  byNetwork,
 	},
 	{
 		Name: "parallel-append", What: "puts",
-		Workload: workload(sim.OpPut, 1, zones),
-		Better:   []Metric{Throughput, P50},
-		Sweep:    byDisk,
+		AlsoCalled: []string{"append log in parallel", "append log parallelly"},
+		Workload:   workload(sim.OpPut, 1, zones),
+		Better:     []Metric{Throughput, P50},
+		Sweep:      byDisk,
 	},
 	{
 		// With one client in each region there is nothing to batch within a region.
@@ -141,7 +156,8 @@ var Experiments = []Experiment{
 		Sweep:    byClients,
 	},
 	{
-		Name: "async-apply", What: "puts", Assumes: "the engine takes 1ms for a batch",
+		Name: "async-apply", What: "puts", Assumes: "the engine takes 1ms for a batch, 200 times as long as elsewhere",
+		AlsoCalled: []string{"asynchronous apply"},
 		Workload: workload(sim.OpPut, 64, zones, func(w *sim.Workload) {
 			w.Apply = time.Millisecond
 			w.Sync = 100 * time.Microsecond
@@ -152,8 +168,15 @@ var Experiments = []Experiment{
 	},
 	{
 		Name: "async-log-writes", What: "puts",
-		Workload: workload(sim.OpPut, 64, zones, func(w *sim.Workload) { w.Sync = 5 * time.Millisecond }),
-		Better:   []Metric{Throughput, P50}, Worse: []Metric{Messages},
+		AlsoCalled: []string{"async IO", "async storage writes"},
+		Workload:   workload(sim.OpPut, 64, zones, func(w *sim.Workload) { w.Sync = 5 * time.Millisecond }),
+		Better:     []Metric{Throughput, P50}, Worse: []Metric{Messages},
+		Sweep: byDisk,
+	},
+	{
+		Name: "read-index", What: "gets without leases",
+		Workload: workload(sim.OpGet, 64, zones, readIndex),
+		Better:   []Metric{Throughput, P50, Syncs}, Worse: []Metric{Messages},
 		Sweep: byDisk,
 	},
 	{
@@ -168,21 +191,32 @@ var Experiments = []Experiment{
 	},
 	{
 		Name: "leases", What: "gets",
-		Workload: workload(sim.OpGet, 64, zones),
-		Better:   []Metric{Throughput, P50, Messages},
-		Sweep:    byClients,
+		AlsoCalled: []string{"lease read", "leader lease"},
+		Workload:   workload(sim.OpGet, 64, zones),
+		Better:     []Metric{Throughput, P50, Messages},
+		Sweep:      byClients,
+	},
+	{
+		Name: "local-read", What: "gets and puts",
+		AlsoCalled: []string{"local reader"},
+		Workload:   workload(sim.OpGet, 16, zones, writes(10)),
+		Better:     []Metric{Throughput, GetP50},
+		Sketch:     getAfterPut,
+		Sweep:      byDisk,
 	},
 	{
 		Name: "follower-reads", What: "gets",
-		Workload: workload(sim.OpGet, 64, rack),
-		Better:   []Metric{Throughput, P50}, Worse: []Metric{Messages},
+		AlsoCalled: []string{"follower read", "replica read"},
+		Workload:   workload(sim.OpGet, 64, rack),
+		Better:     []Metric{Throughput, P50}, Worse: []Metric{Messages},
 		Sketch: Sketch{Lanes: []uint64{sim.Clients, 2, 1}},
 		Sweep:  byClients,
 	},
 	{
 		Name: "pre-vote", What: "puts, while a follower is partitioned for 4s and returns",
-		Workload: workload(sim.OpPut, 1, zones, faults(cut(1, 3), cut(3, 1), cut(2, 3), cut(3, 2), heal)),
-		Better:   []Metric{LongestPause},
+		AlsoCalled: []string{"prevote"},
+		Workload:   workload(sim.OpPut, 1, zones, faults(cut(1, 3), cut(3, 1), cut(2, 3), cut(3, 2), heal)),
+		Better:     []Metric{LongestPause},
 		Sketch: Sketch{
 			Starts: at(0), Lanes: []uint64{1, 3}, From: 500 * time.Millisecond, Change: lasting(5 * time.Second),
 			Only: []raft.MessageType{
@@ -201,8 +235,9 @@ var Experiments = []Experiment{
 	},
 	{
 		Name: "rejection-hints", What: "puts, while a new leader needs a follower that has missed 4s",
-		Workload: workload(sim.OpPut, 1, cities, faults(cut(1, 3), cut(2, 3), transfer, heal, stopLeader)),
-		Better:   []Metric{LongestPause, Messages},
+		AlsoCalled: []string{"fast backup"},
+		Workload:   workload(sim.OpPut, 1, cities, faults(cut(1, 3), cut(2, 3), transfer, heal, stopLeader)),
+		Better:     []Metric{LongestPause, Messages},
 		Sketch: Sketch{
 			Starts: at(600, 700, 800), Lanes: []uint64{2, 3}, From: heal.At,
 			Only: []raft.MessageType{raft.MsgApp, raft.MsgAppResp},
@@ -211,9 +246,10 @@ var Experiments = []Experiment{
 	},
 	{
 		Name: "leadership-transfer", What: "puts, while the leader's store restarts",
-		Workload: workload(sim.OpPut, 1, zones, faults(transfer, stopLeader, restartLeader)),
-		Off:      faults(stopLeader, restartLeader),
-		Better:   []Metric{LongestPause},
+		AlsoCalled: []string{"transfer leader"},
+		Workload:   workload(sim.OpPut, 1, zones, faults(transfer, stopLeader, restartLeader)),
+		Off:        faults(stopLeader, restartLeader),
+		Better:     []Metric{LongestPause},
 		Sketch: Sketch{
 			Starts: at(0), Lanes: []uint64{1, 2, 3}, Change: lasting(7 * time.Second),
 			Only: []raft.MessageType{raft.MsgTimeoutNow, raft.MsgVote, raft.MsgVoteResp},
@@ -221,9 +257,10 @@ var Experiments = []Experiment{
 	},
 	{
 		Name: "hibernation", What: "ten puts a second, and 50 regions",
-		Workload: workload(sim.OpPut, 1, zones, quiet),
-		Better:   []Metric{Messages, Bytes},
-		Sketch:   heartbeats,
+		AlsoCalled: []string{"hibernate region", "quiescence"},
+		Workload:   workload(sim.OpPut, 1, zones, quiet),
+		Better:     []Metric{Messages, Bytes},
+		Sketch:     heartbeats,
 	},
 	{
 		Name: "coalesced-heartbeats", What: "ten puts a second, and 50 regions that stay awake",
@@ -233,9 +270,9 @@ var Experiments = []Experiment{
 	},
 	{
 		Name: "async-commit", What: "transactions that write two keys in two regions",
-		Workload: workload(sim.OpTransaction, 1, zones, regions(2), commit(percolator.AsyncCommit)),
-		Off:      commit(percolator.TwoPhase),
-		Better:   []Metric{Throughput, P50},
+		AlsoCalled: []string{"parallel commits"},
+		Workload:   workload(sim.OpTransaction, 1, zones, regions(2), commit(percolator.AsyncCommit)),
+		Better:     []Metric{Throughput, P50},
 		Sketch: Sketch{
 			Lanes: []uint64{1, sim.Clients, 2}, Only: []raft.MessageType{},
 			Change: func(w *sim.Workload) { w.OneLeader = false },
@@ -244,10 +281,10 @@ var Experiments = []Experiment{
 	},
 	{
 		Name: "one-phase-commit", What: "transactions that write one key",
-		Workload: workload(sim.OpTransaction, 1, zones, commit(percolator.OnePhase)),
-		Off:      commit(percolator.TwoPhase),
-		Better:   []Metric{P50, Messages, Syncs, Entries},
-		Sweep:    byDisk,
+		AlsoCalled: []string{"1PC"},
+		Workload:   workload(sim.OpTransaction, 1, zones, commit(percolator.OnePhase)),
+		Better:     []Metric{P50, Messages, Syncs, Entries},
+		Sweep:      byDisk,
 	},
 	{
 		Name: "brief-lock-waits", What: "transactions that update a hot key in each of two regions",

@@ -4,8 +4,12 @@ package study
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"math"
+	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"tinykv/kv/sim"
@@ -21,9 +25,6 @@ type ladder struct {
 	extras    []string // further rungs, which are off by default
 }
 
-// readIndexRung is the only rung that is no switch. Below it, a read is an entry of the log.
-const readIndexRung = "read-index"
-
 var (
 	writeLadder = ladder{
 		what: "puts", operation: sim.OpPut,
@@ -34,25 +35,28 @@ var (
 	}
 	readLadder = ladder{
 		what: "gets", operation: sim.OpGet,
-		rungs:  []string{readIndexRung, "batching", "leases"},
+		rungs:  []string{"read-index", "batching", "leases"},
 		extras: []string{"follower-reads"},
 	}
 )
 
 const ladderClients = 64
 
+const meanColumn = "mean ms"
+
+// stageOf names the stage of project 5 in which a learner writes a rung.
+var stageOf = map[string]string{
+	"pipelining": "5a", "coalesced-appends": "5a", "lazy-commit": "5a",
+	"parallel-append": "5b", "follower-reads": "5c", "async-apply": "5d",
+}
+
 // climb leaves a workload with these optimizations of the ladders, and without the others. What the
 // user has fixed stays as it is.
 func climb(w *sim.Workload, s request.Setting, reached []string) {
 	for _, name := range slices.Concat(writeLadder.rungs, writeLadder.extras, readLadder.rungs, readLadder.extras) {
-		if name != readIndexRung && !isFixed(s, name) {
+		if !isFixed(s, name) {
 			turn(w, slices.Contains(reached, name), name)
 		}
-	}
-	if w.Operation == sim.OpGet && !slices.Contains(reached, readIndexRung) {
-		// A store has no read through the log. The smallest put takes the same steps.
-		w.Operation = sim.OpPut
-		w.ValueBytes = 8
 	}
 }
 
@@ -114,7 +118,7 @@ func (l *lab) measureRungs(ctx context.Context, d ladder, w sim.Workload) (repor
 	t := table{
 		Name:    title,
 		Setting: fmt.Sprintf("%s; %s", describe(&w, l.Request), l.medians()),
-		Columns: slices.Concat([]string{string(Throughput), "mean ms"}, parts, []string{string(Messages)}),
+		Columns: slices.Concat([]string{string(Throughput), meanColumn}, parts, []string{string(Messages)}),
 	}
 	var bars []chart.Rung
 	for i, s := range samples {
@@ -132,5 +136,44 @@ func (l *lab) measureRungs(ctx context.Context, d ladder, w sim.Workload) (repor
 		t.add(bar.Name, "", values...)
 	}
 	t.Setting += "; * off by default"
+	if l.Reference != "" {
+		if t, err = l.besideReference(t); err != nil {
+			return report{}, err
+		}
+	}
 	return report{tables: []table{t}, pictures: []*chart.Picture{chart.Ladder(title, t.Setting, parts, bars)}}, nil
+}
+
+// besideReference returns the main columns of a learner's ladder, each beside the reference's.
+func (l *lab) besideReference(yours table) (table, error) {
+	text, err := os.ReadFile(l.Reference)
+	if err != nil {
+		return table{}, err
+	}
+	var records []record
+	if err := json.Unmarshal(text, &records); err != nil {
+		return table{}, fmt.Errorf("%s is corrupt: delete it: %w", l.Reference, err)
+	}
+	reference := func(row, column string) float64 {
+		for _, r := range records {
+			if r.Name == yours.Name && r.Row == row && r.Column == column {
+				return r.Value
+			}
+		}
+		return math.NaN()
+	}
+
+	both := table{Name: yours.Name, Setting: yours.Setting}
+	shown := []string{string(Throughput), meanColumn, string(Messages)}
+	for _, column := range shown {
+		both.Columns = append(both.Columns, column+" yours", column+" reference")
+	}
+	for _, r := range yours.Rows {
+		var values []float64
+		for _, column := range shown {
+			values = append(values, r.Values[slices.Index(yours.Columns, column)], reference(r.Label, column))
+		}
+		both.add(r.Label, stageOf[strings.Trim(r.Label, "+ *")], values...)
+	}
+	return both, nil
 }

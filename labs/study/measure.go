@@ -26,16 +26,23 @@ const (
 	Throughput   Metric = "ops/s"
 	P50          Metric = "p50 ms"
 	P99          Metric = "p99 ms"
-	LongestPause Metric = "longest pause ms" // between two successful operations
-	Messages     Metric = "messages/op"      // between stores
-	Frames       Metric = "frames/op"        // the network frames that carry these messages
-	Bytes        Metric = "bytes/op"         // the size of these frames
-	Syncs        Metric = "syncs/op"         // the syncs of the raft log
-	Entries      Metric = "entries sent/op"  // each log entry is sent to two followers
+	GetP50       Metric = "get p50 ms" // if gets and puts are mixed
+	GetP99       Metric = "get p99 ms"
+	PutP50       Metric = "put p50 ms"
+	InLoop       Metric = "% leader's gets in loop" // they had no lease, or didn't use it
+	LongestPause Metric = "longest pause ms"        // between two successful operations
+	Messages     Metric = "messages/op"             // between stores
+	Frames       Metric = "frames/op"               // the network frames that carry these messages
+	Bytes        Metric = "bytes/op"                // the size of these frames
+	Syncs        Metric = "syncs/op"                // the syncs of the raft log
+	Entries      Metric = "entries sent/op"         // each log entry is sent to two followers
 	DataWrites   Metric = "data batches/op"
 	Requests     Metric = "requests/op" // from clients to stores
 	Aborts       Metric = "aborts/op"   // the attempts of a transaction that a conflict has ended
 )
+
+// mixedMetrics exist only if gets and puts are mixed. A table then has them all.
+var mixedMetrics = []Metric{GetP50, GetP99, PutP50, InLoop}
 
 // The parts of the mean latency, in milliseconds: see sim.Breakdown.
 const (
@@ -75,6 +82,12 @@ func simulate(_ context.Context, _ *request.Request, v Variant) (Figures, error)
 		return nil, fmt.Errorf("seed %d: %w", v.Seed, err)
 	}
 	f := Timings(m.Latencies, m.Elapsed)
+	if len(m.Gets) > 0 && len(m.Puts) > 0 {
+		gets := Timings(m.Gets, m.Elapsed)
+		f[GetP50], f[GetP99] = gets[P50], gets[P99]
+		f[PutP50] = Timings(m.Puts, m.Elapsed)[P50]
+		f[InLoop] = 100 * float64(m.LoopGets) / float64(max(1, m.LeaderGets))
+	}
 	f[LongestPause] = millis(m.LongestPause)
 	f[inQueue] = millis(m.Breakdown.Queue)
 	f[inNetwork] = millis(m.Breakdown.Network)

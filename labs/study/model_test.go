@@ -50,8 +50,8 @@ func TestPageExplainsEachDifferenceFromRealCounts(t *testing.T) {
 	_, explanations, _ := strings.Cut(readPage(t, "model.md"), "<!-- end -->")
 	cells := [][]string{{"simulated / real", "", string(Messages), string(Syncs), string(DataWrites)}}
 	for _, e := range Experiments {
-		if len(e.Workload.Faults) > 0 {
-			continue // real processes don't run it
+		if !e.RunsOnRealStores() {
+			continue
 		}
 		e.Workload.Apply = costs.Apply // real stores have no slow engine
 		off, on := e.Variants(oneMachine)

@@ -67,7 +67,7 @@ func TestPagesShowTheCurrentDrawings(t *testing.T) {
 		require.NoError(t, err)
 		checkFile(t, "drawings/"+e.Name+".svg", chart.SVG(picture))
 		assert.Contains(t, readPage(t, e.Name+".md"), "](drawings/"+e.Name+".svg)")
-		assert.Contains(t, readPage(t, "README.md"), "]("+e.Name+".md)")
+		assert.Contains(t, readPage(t, "README.md"), "]("+e.Name+".md) | "+strings.Join(e.AlsoCalled, ", "))
 	}
 }
 
@@ -135,7 +135,7 @@ func checkPrediction(t *testing.T, e *Experiment, differences []difference) {
 			assert.Equal(t, worse, d.verdict, "%s: %+v", e.Name, d)
 		}
 	}
-	assert.LessOrEqual(t, len([]rune(terminal{}.line(e, differences))), terminalColumns, e.Name)
+	assert.LessOrEqual(t, len([]rune(terminal{}.line(e, false, differences))), terminalColumns, e.Name)
 }
 
 // prediction returns the sentence with which a page states the experiment's prediction.

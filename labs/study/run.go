@@ -38,13 +38,18 @@ var Virtual = Mode{
 	Workers:     min(runtime.GOMAXPROCS(0), 4), // the limit bounds the memory
 }
 
-// largeStudies compare more than two variants. They need virtual time.
-var largeStudies = []struct {
+// largeStudy compares more than two variants. It needs virtual time.
+type largeStudy struct {
 	name  string
 	run   runner
 	flags []string
-}{
-	{"ladder", (*lab).ladders, []string{"network", "disk", "clients", "value", "with", "without", "sweep", "runs"}},
+}
+
+var largeStudies = []largeStudy{
+	{"ladder", (*lab).ladders, []string{
+		"network", "disk", "clients", "value", "writes", "stores", "with", "without", "sweep", "runs",
+	}},
+	{"reads", (*lab).reads, []string{"network", "disk", "clients", "value", "writes", "stores", "runs"}},
 	{"geo", (*lab).geo, []string{"replicas", "network", "disk", "with", "without", "runs"}},
 	{"election-timeout", (*lab).electionTimeouts, []string{"network", "disk"}},
 }
@@ -100,10 +105,10 @@ func (l *lab) save(file, content string) error {
 
 // run runs the requested studies, and writes each result as text when it is known.
 func (l *lab) run(ctx context.Context, w io.Writer) (all report, err error) {
-	if err := checkSwitches(l.Request); err != nil {
+	if err := resolveSwitches(l.Request); err != nil {
 		return all, err
 	}
-	names := l.Names
+	names := ourNames(l.Names)
 	switch {
 	case len(names) > 0:
 	case len(l.Replicas) > 0:
@@ -152,8 +157,14 @@ func (l *lab) find(name string) (runner, error) {
 		}
 		known = append(known, e.Name)
 	}
-	return nil, fmt.Errorf("there is no such experiment %s --real: use one of\n  %s",
-		either(l.Real, "with", "without"), strings.Join(known, "\n  "))
+	isLarge := slices.ContainsFunc(largeStudies, func(s largeStudy) bool { return s.name == name })
+	switch {
+	case slices.Contains(RealOnly, name):
+		return nil, errors.New("the simulator has no model of it: add FLAGS=--real")
+	case isLarge || called(name) != nil:
+		return nil, errors.New("it runs only in virtual time: leave out --real")
+	}
+	return nil, fmt.Errorf("there is no such experiment: use one of\n  %s", strings.Join(known, "\n  "))
 }
 
 // checkFlags returns an error if the request has a flag that is not among the valid ones.

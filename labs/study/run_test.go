@@ -10,6 +10,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +21,8 @@ import (
 
 	"tinykv/internal/sys/virtualtime"
 	"tinykv/kv/sim"
+	"tinykv/labs/study/chart"
+	"tinykv/labs/study/election"
 	"tinykv/labs/study/request"
 )
 
@@ -84,7 +88,8 @@ func TestSweepPrintsATableAndDrawsCurves(t *testing.T) {
 		Dots []struct{} `xml:"g>circle"`
 	}
 	require.NoError(t, xml.Unmarshal(content, &svg))
-	assert.Len(t, svg.Dots, 16, "four plots, two sides, two points")
+	assert.Len(t, svg.Dots, 16, "four plots, two curves, two points")
+	assert.Contains(t, string(content), "gain in throughput, factor")
 }
 
 func TestLadderHasNoRungForAFixedOptimization(t *testing.T) {
@@ -183,8 +188,8 @@ func TestWrongRequestGetsTheValidChoices(t *testing.T) {
 		setting request.Setting
 		want    string
 	}{
-		{"pipeline", request.Setting{}, "\n  pipelining\n"},
-		{"ladder", request.Setting{With: []string{"lease"}}, "\n  leases\n"},
+		{"pipelines", request.Setting{}, "\n  pipelining\n"},
+		{"ladder", request.Setting{With: []string{"leasing"}}, "\n  leases\n"},
 		{"group-commit", request.Setting{Without: []string{"batching"}}, "switches batching itself"},
 		{"pipelining", request.Setting{Without: []string{"check-quorum"}}, "--without leases"},
 		{"pre-vote", request.Setting{Clients: 4}, "--clients doesn't apply: use --network, --disk"},
@@ -192,11 +197,79 @@ func TestWrongRequestGetsTheValidChoices(t *testing.T) {
 		{"async-commit", request.Setting{Clients: 1024}, "at most 64 clients"},
 		{"ladder", request.Setting{Clients: 1024, ValueBytes: 64 << 10}, "at most 64 clients"},
 		{"ladder", request.Setting{Clients: 1024, Disk: 10 * time.Millisecond}, "at most 130 clients"},
+		{"pipelining", request.Setting{Writes: 10}, "--writes doesn't apply"},
+		{"pre-vote", request.Setting{Stores: 5}, "--stores doesn't apply"},
+		{"segmented-log", request.Setting{}, "add FLAGS=--real"},
+		{"leases", request.Setting{With: []string{"pipeline"}, Without: []string{"pipelining"}}, "use either --with"},
 		{"geo", request.Setting{Network: rack}, "at least 1ms"},
 	} {
 		l := newLab(request.Request{Names: []string{c.name}, Setting: c.setting})
 		assert.ErrorContains(t, l.serve(t.Context(), io.Discard), c.want)
 	}
+}
+
+func TestNamesOfOtherSystemsAreAccepted(t *testing.T) {
+	for typed, want := range map[string]string{
+		"lease-read read-index local-read": "leases read-index local-read",
+		"Lease Read ladder":                "leases ladder",
+		"append log in parallel":           "parallel-append",
+		"batch and pipeline":               "batched-proposals pipelining",
+		"batch async apply":                "batched-proposals async-apply",
+	} {
+		assert.Equal(t, strings.Fields(want), ourNames(strings.Fields(typed)), typed)
+	}
+}
+
+func TestEachNameIsASwitchOrSaysWhatToUse(t *testing.T) {
+	names := slices.Clone(RealOnly)
+	for _, e := range Experiments {
+		names = append(append(names, e.Name), e.AlsoCalled...)
+	}
+	for _, name := range names {
+		r := request.Request{Setting: request.Setting{Without: []string{name}}}
+		if err := resolveSwitches(&r); err != nil {
+			assert.Regexp(t, `the switch batching covers|see make study NAME=`, err.Error(), name)
+		} else {
+			assert.NotNil(t, switches[r.Without[0]], name)
+		}
+	}
+}
+
+func TestFollowerReadsBesideWritesSuspendTheLease(t *testing.T) {
+	for _, followerReads := range []bool{false, true} {
+		w := adjust(workload(sim.OpGet, 16, rack), request.Setting{Writes: 10})
+		w.FollowerReads = followerReads
+		m, err := sim.Measure(w)
+		require.NoError(t, err)
+		assert.Equal(t, followerReads, m.LoopGets > 0, "%d of %d gets had no lease", m.LoopGets, m.LeaderGets)
+	}
+}
+
+func TestMoreStoresNeedMoreMessages(t *testing.T) {
+	r := request.Request{Names: []string{"lazy-commit"}, Setting: request.Setting{Stores: 5}, Runs: 1}
+	assert.Regexp(t, `(?s)stores 5.*messages/op +16\.\d+ +8\.\d+ `, output(t, r))
+}
+
+func TestRowOfHopelessElectionsEndsEarly(t *testing.T) {
+	s := election.Setting{Min: 12 * time.Millisecond, Max: 24 * time.Millisecond, RoundTrip: 200 * time.Millisecond}
+	skipIfShort(t)
+	downtimes, err := newLab(request.Request{}).downtimes(t.Context(), "12-24", s)
+	require.NoError(t, err)
+	assert.Len(t, downtimes, int(rowLimit/election.Limit))
+}
+
+func TestLadderHasOneScaleAndBreaksAnOutlier(t *testing.T) {
+	svg := chart.SVG(chart.Ladder("", "", []string{"queue", "sync"}, []chart.Rung{
+		{Throughput: 1, Millis: []float64{60, 1}},
+		{Throughput: 1, Millis: []float64{2, 1}},
+		{Throughput: 1, Millis: []float64{1, 1}},
+	}))
+	var widths []string
+	for _, bar := range regexp.MustCompile(`width="(\d+)" height="12" class="c[01]"`).FindAllStringSubmatch(svg, -1) {
+		widths = append(widths, bar[1])
+	}
+	assert.Equal(t, []string{"126", "42", "84", "42", "42", "42"}, widths, "a millisecond has 42 pixels")
+	assert.Equal(t, 2, strings.Count(svg, `class="page thick"`), "the two strokes of one break")
 }
 
 func TestWrongLayoutIsRefused(t *testing.T) {

@@ -43,10 +43,15 @@ func (l *lab) summarize(ctx context.Context, w io.Writer) (all report, err error
 			continue
 		}
 		all.append(one)
-		fmt.Fprintln(w, term.line(e, differences))
+		fmt.Fprintln(w, term.line(e, l.Real, differences))
 	}
 	for _, refusal := range refusals {
 		fmt.Fprintln(l.progress, "Left out", refusal)
+	}
+	for _, e := range chosen {
+		if e.Assumes != "" && !l.Real {
+			fmt.Fprintf(w, "* %s: %s.\n", e.Name, e.Assumes)
+		}
 	}
 	fmt.Fprintf(w, conclusion, l.medians())
 	return all, errors.Join(errs...)
@@ -57,6 +62,7 @@ The figures are from %s. A dash means no clear difference.
 Each line has a workload that suits it, so the gains don't add up. Go on with:
   make study NAME=ladder            how they add up on one workload
   make study NAME=pipelining        all figures of one line
+  make study NAME=reads             the five ways of a read, beside writes
   make study NAME=geo               replicas in several cities
   make study NAME=election-timeout  figure 16 of the Raft paper
   make study FLAGS=--help           other networks and disks, sweeps, pictures
@@ -66,15 +72,21 @@ Each line has a workload that suits it, so the gains don't add up. Go on with:
 var plainNames = map[Metric]string{
 	Throughput:   "throughput",
 	P50:          "latency",
+	GetP50:       "get latency",
 	LongestPause: "pause",
 	Entries:      "entries",
 }
 
-// change describes a figure that has changed: "syncs -98%", "messages +35%" or "throughput ×9.1".
-func (d difference) change() string {
+// name returns the word for the metric: "syncs", or "throughput".
+func (d difference) name() string {
 	name := strings.TrimSuffix(string(d.metric), "/op")
 	name = strings.TrimSuffix(name, " ms")
-	name = cmp.Or(plainNames[d.metric], name)
+	return cmp.Or(plainNames[d.metric], name)
+}
+
+// change describes a figure that has changed: "syncs -98%", "messages +35%" or "throughput ×9.1".
+func (d difference) change() string {
+	name := d.name()
 	switch f := factor(d.off, d.on); {
 	case d.off == 0:
 		return name + " from 0"
@@ -104,12 +116,14 @@ func (t terminal) columns(name, gains, costs string) string {
 	return fmt.Sprintf("%-21s %s %s", name, t.paint(blue, fmt.Sprintf("%-36s", gains)), t.paint(orange, costs))
 }
 
-// line returns the two main gains of an optimization and its main cost, as measured.
-func (t terminal) line(e *Experiment, all []difference) string {
+// line returns the two main gains of an optimization and its main cost, as measured. A star
+// refers to what the experiment assumes in virtual time.
+func (t terminal) line(e *Experiment, isReal bool, all []difference) string {
+	name := e.Name + either(e.Assumes != "" && !isReal, "*", "")
 	if all[0].verdict == tooFew {
-		return t.columns(e.Name, string(tooFew), "")
+		return t.columns(name, string(tooFew), "")
 	}
-	return t.columns(e.Name, mainChanges(all, 2, better, e.Better), mainChanges(all, 1, worse, e.Worse))
+	return t.columns(name, mainChanges(all, 2, better, e.Better), mainChanges(all, 1, worse, e.Worse))
 }
 
 // mainChanges describes at most n of the differences with this verdict. The predicted metrics come

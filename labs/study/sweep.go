@@ -30,15 +30,18 @@ func (l *lab) sweep(ctx context.Context, e *Experiment) (report, error) {
 	if len(e.Better) > 0 && slices.Contains(metrics, e.Better[0]) {
 		judged = e.Better[0]
 	}
+	var judgements []difference
 	for i, point := range l.Sweep.Points {
 		off, on := samples[2*i], samples[2*i+1]
 		var values []float64
 		for _, m := range metrics {
 			values = append(values, off.median(m), on.median(m))
 		}
-		t.add(point.Text, l.differ(judged, off, on).sentence(), values...)
+		d := l.differ(judged, off, on)
+		judgements = append(judgements, d)
+		t.add(point.Text, d.sentence(), values...)
 	}
-	return report{tables: []table{t}, pictures: []*chart.Picture{l.curves(&t, metrics)}}, nil
+	return report{tables: []table{t}, pictures: []*chart.Picture{l.curves(&t, metrics, judgements)}}, nil
 }
 
 // thirdMetric returns what a sweep shows besides throughput and latency: the first other metric of
@@ -52,9 +55,10 @@ func (e *Experiment) thirdMetric(measured Figures) Metric {
 	return P99
 }
 
-// curves draws the table of a sweep: each metric against the parameter, and then latency against
-// throughput.
-func (l *lab) curves(t *table, metrics []Metric) *chart.Picture {
+// curves draws the table of a sweep: each metric against the parameter, and then the gain at each
+// point. A sweep over clients ends with latency against throughput instead: only there does the
+// load change, and with a fixed load that plot is always the same hyperbola.
+func (l *lab) curves(t *table, metrics []Metric, judgements []difference) *chart.Picture {
 	axis := chart.Axis{Name: l.Sweep.Name, Log: true}
 	var xs []float64
 	for _, point := range l.Sweep.Points {
@@ -66,10 +70,28 @@ func (l *lab) curves(t *table, metrics []Metric) *chart.Picture {
 		curves := []chart.Curve{{X: xs, Y: t.column(2 * i)}, {X: xs, Y: t.column(2*i + 1)}}
 		plots = append(plots, chart.Plot{X: axis, Y: chart.Axis{Name: string(m)}, Curves: curves})
 	}
+	if l.Sweep.Name != "clients" {
+		return chart.Plots(t.Name, t.Setting, []string{"off", "on", "gain"}, append(plots, gains(axis, judgements))...)
+	}
 	throughput, latency := plots[0], plots[1]
 	both := chart.Plot{X: throughput.Y, Y: latency.Y}
 	for side := range 2 {
 		both.Curves = append(both.Curves, chart.Curve{X: throughput.Curves[side].Y, Y: latency.Curves[side].Y})
 	}
 	return chart.Plots(t.Name, t.Setting, []string{"off", "on"}, append(plots, both)...)
+}
+
+// gains plots the factor by which the optimization improves the judged metric, as the third series.
+func gains(axis chart.Axis, judgements []difference) chart.Plot {
+	var curve chart.Curve
+	for i, d := range judgements {
+		if !isMissing(d.gain()) { // a figure that falls to zero has no factor
+			curve.X = append(curve.X, axis.Ticks[i].Value)
+			curve.Y = append(curve.Y, d.gain())
+		}
+	}
+	// The first series marks the factor 1, which means no gain.
+	none := chart.Curve{X: []float64{axis.Ticks[0].Value, axis.Ticks[len(axis.Ticks)-1].Value}, Y: []float64{1, 1}}
+	name := "gain in " + judgements[0].name() + ", factor"
+	return chart.Plot{X: axis, Y: chart.Axis{Name: name}, Curves: []chart.Curve{none, {}, curve}}
 }

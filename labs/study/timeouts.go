@@ -34,7 +34,7 @@ var graphs = []struct {
 		{150, 300, ""},
 	}},
 	{"election-timeout, shorter timeouts", []timeout{
-		{12, 24, "paper: mean 35, max 152"},
+		{12, 24, "paper: max 152"},
 		{25, 50, ""},
 		{50, 100, ""},
 		{100, 200, ""},
@@ -49,8 +49,13 @@ const (
 	paperDisk    = 10 * time.Millisecond
 )
 
-// The numbers of trials are the paper's.
-const trials, trialsWithoutRandomness = 1000, 100
+const (
+	trials = 1000 // as in the paper
+	// A trial takes as long to simulate as it is without a leader. So a row ends early when its
+	// trials have lasted rowLimit together. It checks that after each batch.
+	rowLimit      = 500 * time.Second
+	trialsInBatch = 10
+)
 
 // electionTimeouts returns a table and the distribution functions for each half of the figure.
 func (l *lab) electionTimeouts(ctx context.Context) (all report, err error) {
@@ -64,13 +69,14 @@ func (l *lab) electionTimeouts(ctx context.Context) (all report, err error) {
 	return all, nil
 }
 
-// measureTimeouts measures each timeout with the timer of the paper's figure 2, and with ours.
+// measureTimeouts measures each timeout with the timer of the paper's figure 2, with ours, and with
+// ours and pre-vote.
 func (l *lab) measureTimeouts(ctx context.Context, title string, timeouts []timeout) (report, error) {
 	s := election.Setting{RoundTrip: cmp.Or(l.Network, paperNetwork), Sync: cmp.Or(l.Disk, paperDisk)}
 	t := table{
 		Name: title,
-		Setting: fmt.Sprintf("ms without a leader, with the timer of the paper's figure 2 and with ours; "+
-			"5 nodes, network %v, disk %v; trials end after %v", s.RoundTrip, s.Sync, election.Limit),
+		Setting: fmt.Sprintf("ms without a leader, with the timer of the paper's figure 2, with ours, and with ours "+
+			"and pre-vote; 5 nodes, network %v, disk %v; trials end after %v", s.RoundTrip, s.Sync, election.Limit),
 		Heading: "timeout",
 	}
 	var names []string
@@ -80,9 +86,10 @@ func (l *lab) measureTimeouts(ctx context.Context, title string, timeouts []time
 		t.add(name, timeout.paper)
 	}
 	var plots []chart.Plot
-	for _, timer := range []string{"fig. 2", "ours"} {
-		s.PaperTimer = timer != "ours"
-		t.Columns = append(t.Columns, timer+": median", timer+": mean", timer+": max")
+	began := time.Now()
+	for _, timer := range []string{"fig. 2", "ours", "pre-vote"} {
+		s.PaperTimer, s.PreVote = timer == "fig. 2", timer == "pre-vote"
+		t.Columns = append(t.Columns, timer+": median", timer+": max")
 		plot := chart.Plot{X: downtimeAxis(timeouts[0]), Y: percentAxis(timer + ": trials with a leader")}
 		for i, timeout := range timeouts {
 			s.Min = time.Duration(timeout.min) * time.Millisecond
@@ -95,30 +102,38 @@ func (l *lab) measureTimeouts(ctx context.Context, title string, timeouts []time
 			plot.Curves = append(plot.Curves, distribution(downtimes, s.Min))
 		}
 		plots = append(plots, plot)
+		if time.Since(began) >= progressInterval {
+			fmt.Fprintf(l.progress, "%s: %s is done\n", title, timer)
+		}
 	}
 	return report{tables: []table{t}, pictures: []*chart.Picture{chart.Plots(title, t.Setting, names, plots...)}}, nil
 }
 
-// downtimes returns the results of all trials, ascending.
-func (l *lab) downtimes(ctx context.Context, name string, s election.Setting) ([]time.Duration, error) {
-	results := make([]time.Duration, either(s.Min == s.Max, trialsWithoutRandomness, trials))
-	err := l.each(ctx, name, len(results), func(trial int) (err error) {
-		results[trial], err = election.Downtime(s, uint64(trial))
-		return err
-	})
+// downtimes returns the results of the trials, ascending.
+func (l *lab) downtimes(ctx context.Context, name string, s election.Setting) (results []time.Duration, err error) {
+	for total := time.Duration(0); len(results) < trials && total < rowLimit; {
+		batch := make([]time.Duration, trialsInBatch)
+		err := l.each(ctx, name, len(batch), func(i int) (err error) {
+			batch[i], err = election.Downtime(s, uint64(len(results)+i))
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, downtime := range batch {
+			total += downtime
+		}
+		results = append(results, batch...)
+	}
 	slices.Sort(results)
-	return results, err
+	return results, nil
 }
 
-// statistics returns the median, the mean and the maximum. A trial without a leader is infinite.
+// statistics returns the median and the maximum. A trial without a leader is infinite.
 func statistics(downtimes []time.Duration) []float64 {
 	value := func(d time.Duration) float64 { return either(d < election.Limit, millis(d), math.Inf(1)) }
-	total := 0.0
-	for _, d := range downtimes {
-		total += value(d)
-	}
 	n := len(downtimes)
-	return []float64{value(downtimes[n/2]), total / float64(n), value(downtimes[n-1])}
+	return []float64{value(downtimes[n/2]), value(downtimes[n-1])}
 }
 
 // distribution returns the percentage of trials that have ended by each time. No trial is shorter
@@ -127,7 +142,7 @@ func distribution(downtimes []time.Duration, shortest time.Duration) chart.Curve
 	c := chart.Curve{X: []float64{millis(shortest / 2)}, Y: []float64{0}}
 	reached := 0.0
 	for percent := 1; percent <= 100; percent++ {
-		d := downtimes[len(downtimes)*percent/100-1]
+		d := downtimes[(len(downtimes)*percent-1)/100]
 		if d < election.Limit {
 			reached = float64(percent)
 		}

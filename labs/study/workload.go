@@ -6,11 +6,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"tinykv/kv/client/percolator"
 	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/sim"
 	"tinykv/labs/study/request"
@@ -76,12 +76,27 @@ var switches = map[string]func(w *sim.Workload, on bool){
 	"hibernation":          func(w *sim.Workload, on bool) { w.HibernateTicks = either(on, 30, 0) },
 	"coalesced-heartbeats": func(w *sim.Workload, on bool) { w.OneMessagePerFrame = !on },
 	"brief-lock-waits":     func(w *sim.Workload, on bool) { w.BriefLockWaits = on },
+	"read-index":           func(w *sim.Workload, on bool) { w.LogReads = !on },
+	"local-read":           func(w *sim.Workload, on bool) { w.LoopReads = !on },
+	"async-commit":         commitSwitch(percolator.AsyncCommit),
+	"one-phase-commit":     commitSwitch(percolator.OnePhase),
 
 	"leases": func(w *sim.Workload, on bool) { w.Raft.ReadMode = either(on, raft.ReadLease, raft.ReadQuorum) },
 }
 
-// faultSwitches matter only during faults. Real stores don't have them.
-var faultSwitches = []string{"pre-vote", "check-quorum", "rejection-hints"}
+// commitSwitch returns the switch between a fast way to commit and two phases.
+func commitSwitch(fast percolator.Mode) func(*sim.Workload, bool) {
+	return func(w *sim.Workload, on bool) {
+		if on {
+			w.Commit = fast
+		} else if w.Commit == fast {
+			w.Commit = percolator.TwoPhase
+		}
+	}
+}
+
+// virtualSwitches are the switches that real stores don't have.
+var virtualSwitches = []string{"pre-vote", "check-quorum", "rejection-hints", "local-read"}
 
 func either[T any](first bool, a, b T) T {
 	if first {
@@ -97,21 +112,6 @@ func turn(w *sim.Workload, on bool, names ...string) {
 	}
 }
 
-// checkSwitches returns an error if --with or --without has an unknown name.
-func checkSwitches(r *request.Request) error {
-	known := slices.Sorted(maps.Keys(switches))
-	if r.Real {
-		known = slices.DeleteFunc(known, func(name string) bool { return slices.Contains(faultSwitches, name) })
-	}
-	for _, name := range slices.Concat(r.With, r.Without) {
-		if !slices.Contains(known, name) {
-			return fmt.Errorf("--with and --without have no switch %q here: use some of\n  %s",
-				name, strings.Join(known, "\n  "))
-		}
-	}
-	return nil
-}
-
 // isFixed reports whether the user has turned an optimization on or off for all runs.
 func isFixed(s request.Setting, name string) bool {
 	return slices.Contains(s.With, name) || slices.Contains(s.Without, name)
@@ -123,6 +123,10 @@ func adjust(w sim.Workload, s request.Setting) sim.Workload {
 	w.Sync = cmp.Or(s.Disk, w.Sync)
 	w.Clients = cmp.Or(s.Clients, w.Clients)
 	w.ValueBytes = cmp.Or(s.ValueBytes, w.ValueBytes)
+	w.Stores = cmp.Or(s.Stores, w.Stores)
+	if w.Operation == sim.OpGet {
+		w.WritePercent = cmp.Or(s.Writes, w.WritePercent)
+	}
 	turn(&w, true, s.With...)
 	turn(&w, false, s.Without...)
 
@@ -152,12 +156,13 @@ const maxBacklog = 1300 * time.Millisecond
 // checkWorkload returns an error if the user's setting has led to a workload that can't run.
 func checkWorkload(w *sim.Workload) error {
 	transacts := w.Operation == sim.OpTransaction || w.Operation == sim.OpUpdate
+	syncs := w.Operation != sim.OpGet || w.LogReads || w.WritePercent > 0
 	switch {
 	case w.Raft.DisableCheckQuorum && w.Raft.ReadMode == raft.ReadLease:
 		return errors.New("leases need check-quorum: use both, or --without leases")
 	case transacts && w.Clients > maxTransactors:
 		return fmt.Errorf("use at most %d clients for transactions", maxTransactors)
-	case w.OneEventPerTurn && w.Operation != sim.OpGet && time.Duration(w.Clients)*w.Sync > maxBacklog:
+	case w.OneEventPerTurn && syncs && time.Duration(w.Clients)*w.Sync > maxBacklog:
 		return fmt.Errorf("without batching, the queue would outlast the election timeout and no leader would stay: "+
 			"use at most %d clients with a disk of %v", maxBacklog/w.Sync, w.Sync)
 	case w.Clients*w.ValueBytes > maxBytesInFlight:
@@ -176,7 +181,13 @@ func describe(w *sim.Workload, r *request.Request) string {
 		}
 	}
 	add("clients", w.Clients)
+	if w.WritePercent > 0 {
+		add("writes", fmt.Sprint(w.WritePercent, "%"))
+	}
 	add("value", w.ValueBytes)
+	if w.Stores > 0 {
+		add("stores", w.Stores)
+	}
 	if r.Real {
 		parts = append(parts, "real processes")
 	} else {

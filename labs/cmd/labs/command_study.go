@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/workspace"
 	"tinykv/labs/study/request"
@@ -30,15 +32,17 @@ func studyCommand() *cobra.Command {
 		Short: "Compare a cluster without and with each optimization",
 		Long: `Run a workload without and with an optimization, and print both results. Without a NAME, print one
 line for each optimization: what it gains and what it costs. doc/optimizations has a page for each.
-Three more names are larger studies:
+Four more names are larger studies:
 
   ladder            from the paper's Raft to ours, one optimization at a time
+  reads             the five ways of a read, beside writes
   geo               replicas in several data centres and cities
   election-timeout  figure 16 of the Raft paper
 
 The cluster runs in virtual time, so the figures are equal on every machine. Each experiment has a
 network, a disk and a number of clients that suit it; the flags replace them. In a workspace the
-cluster runs the stages that you have completed.`,
+cluster runs the stages that you have completed. The ladder also runs your project 5 while it is
+slow, beside the reference.`,
 		Example: `  labs study ladder --html ladder.html
   labs study pipelining --network 200us --disk 100us
   labs study pipelining --with async-log-writes --sweep clients=1,4,16,64,256
@@ -46,9 +50,6 @@ cluster runs the stages that you have completed.`,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			r.Names = names
 			if err := r.Check(); err != nil {
-				return err
-			}
-			if err := sayWhoseCode(cmd.ErrOrStderr()); err != nil {
 				return err
 			}
 			program, err := buildStudy(cmd, &r)
@@ -71,7 +72,7 @@ cluster runs the stages that you have completed.`,
 	for _, p := range request.Parameters {
 		flags.Func(p.Name, p.Usage, func(text string) error { return p.Set(&r.Setting, text) })
 	}
-	flags.Func("sweep", "draw curves over one of these four flags: `name=values`, such as clients=1,4,16", r.Sweep.Set)
+	flags.Func("sweep", "draw curves over one of these six flags: `name=values`, such as clients=1,4,16", r.Sweep.Set)
 	flags.StringSliceVar(&r.With, "with", nil, "turn these `optimizations` on in all runs")
 	flags.StringSliceVar(&r.Without, "without", nil, "turn these `optimizations` off in all runs")
 	flags.StringSliceVar(&r.Replicas, "replicas", nil,
@@ -93,18 +94,50 @@ cluster runs the stages that you have completed.`,
 	return command
 }
 
-// sayWhoseCode tells a learner which of the measured code is the learner's own.
-func sayWhoseCode(w io.Writer) error {
+// buildStudy builds the program that runs the study r, and returns its path. It completes r with
+// the paths of what that program needs: the program tinykv for real stores, or the reference's
+// ladder.
+func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err error) {
+	ctx, stderr := cmd.Context(), cmd.ErrOrStderr()
 	here, err := workspace.Find(".")
+	if err != nil {
+		return "", err
+	}
+	changes, err := here.Overlay("")
+	if err != nil {
+		return "", err
+	}
+	if here.Learner && r.HasLadder() && !r.Real {
+		keepSlowStages(changes)
+		fmt.Fprintln(stderr, "This measures your project 5, slow or fast, and the other stages that you have completed.")
+		if r.Reference, err = referenceLadder(ctx, stderr, here, *r); err != nil {
+			return "", err
+		}
+	} else if err := sayWhoseCode(stderr, here); err != nil {
+		return "", err
+	}
+
+	if !r.Real {
+		return buildWith(ctx, stderr, here.Root, changes, virtualStudy, "study")
+	}
+	fmt.Fprintln(stderr, "The first build takes a few minutes. Then each comparison takes about a minute.")
+	if r.Server, err = buildWith(ctx, stderr, here.Root, changes, "./kv/cmd/tinykv", "tinykv"); err != nil {
+		return "", err
+	}
+	return buildWith(ctx, stderr, here.Root, changes, "./labs/study/real", "study-real")
+}
+
+// virtualStudy is the program that runs studies in virtual time.
+const virtualStudy = "./labs/study/virtual"
+
+// sayWhoseCode tells a learner which of the measured code is the learner's own.
+func sayWhoseCode(w io.Writer, here *workspace.Tree) error {
+	own, err := here.Own("")
 	if err != nil || !here.Learner {
 		return err
 	}
-	own, err := here.Own("")
-	if err != nil {
-		return err
-	}
 	if len(own) == 0 {
-		fmt.Fprintln(w, "This measures the reference. A stage of project 5 runs your code once you have changed it.")
+		fmt.Fprintln(w, "This measures the reference. make study NAME=ladder measures your project 5 beside it.")
 		return nil
 	}
 	var ids []string
@@ -115,19 +148,61 @@ func sayWhoseCode(w io.Writer) error {
 	return nil
 }
 
-// buildStudy builds the program that runs the study r, and returns its path. If r.Real asks for
-// real stores, it also builds the program tinykv, and sets r.Server to its path.
-func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err error) {
-	const noStage = ""
-	if !r.Real {
-		return buildProgram(cmd.Context(), cmd.ErrOrStderr(), noStage, "./labs/study/virtual", "study")
+// keepSlowStages removes the files of project 5 from an overlay, so that the learner's are built.
+func keepSlowStages(changes overlay.Files) {
+	for _, s := range course.Stages() {
+		if s.IsOptimization() {
+			for _, file := range s.Files() {
+				delete(changes, file)
+			}
+		}
 	}
-	fmt.Fprintln(cmd.ErrOrStderr(), "The first build takes a few minutes. Then each comparison takes about a minute.")
-	r.Server, err = buildProgram(cmd.Context(), cmd.ErrOrStderr(), noStage, "./kv/cmd/tinykv", "tinykv")
+}
+
+// referenceLadder returns the path of a file with the reference's figures for the ladder of r, or
+// "" for a sweep, which has no room for them. Equal code and equal flags give equal figures, so the
+// file is measured only once.
+func referenceLadder(ctx context.Context, stderr io.Writer, here *workspace.Tree, r request.Request) (string, error) {
+	if r.Sweep.Name != "" {
+		return "", nil
+	}
+	reference, err := here.Reference()
 	if err != nil {
 		return "", err
 	}
-	return buildProgram(cmd.Context(), cmd.ErrOrStderr(), noStage, "./labs/study/real", "study-real")
+	ladder := request.Request{Names: []string{"ladder"}, Setting: r.Setting, Runs: r.Runs, JSON: true}
+	sum := sha256.New()
+	fmt.Fprintln(sum, ladder.Encode())
+	for _, name := range reference.Paths() {
+		fmt.Fprintf(sum, "%s %d %s", name, len(reference[name]), reference[name])
+	}
+	name := fmt.Sprintf("%s/ladder/%x.json", workspace.Dir, sum.Sum(nil)[:8])
+	file := filepath.Join(here.Root, name)
+	if _, err := os.Stat(file); err == nil {
+		return file, nil
+	}
+
+	// An overlay would not hide the files that the learner has added, so build in a copy.
+	fmt.Fprintln(stderr, "The reference is measured first, once for these flags.")
+	dir, err := os.MkdirTemp("", "tinykv-study-")
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(dir)
+	if err := reference.WriteTo(dir); err != nil {
+		return "", err
+	}
+	program, err := buildWith(ctx, stderr, dir, nil, virtualStudy, "study")
+	if err != nil {
+		return "", err
+	}
+	run := exec.CommandContext(ctx, program, ladder.Encode())
+	run.Stderr = stderr
+	figures, err := run.Output()
+	if err != nil {
+		return "", silentIfExited(err)
+	}
+	return file, overlay.Files{name: figures}.WriteTo(here.Root)
 }
 
 // buildProgram builds a package as bin/NAME, and returns the path. Stages that a learner has not
@@ -142,15 +217,22 @@ func buildProgram(ctx context.Context, stderr io.Writer, stage, pkg, name string
 	if err != nil {
 		return "", err
 	}
-	mounted, err := overlay.Mount(here.Root, changes)
+	return buildWith(ctx, stderr, here.Root, changes, pkg, name)
+}
+
+// buildWith builds a package of the tree at root as bin/NAME, with changes laid over the tree.
+func buildWith(
+	ctx context.Context, stderr io.Writer, root string, changes overlay.Files, pkg, name string,
+) (string, error) {
+	mounted, err := overlay.Mount(root, changes)
 	if err != nil {
 		return "", err
 	}
 	defer mounted.Close()
-	program := filepath.Join(here.Root, "bin", name)
+	program := filepath.Join(root, "bin", name)
 	build := exec.CommandContext(ctx, "go", "build", "-trimpath",
 		"-buildvcs=false", mounted.Flag(), "-o", program, pkg)
-	build.Dir = here.Root
+	build.Dir = root
 	build.Stderr = stderr
 	if err := build.Run(); err != nil {
 		return "", fmt.Errorf("build %s: %w", pkg, err)

@@ -1,5 +1,5 @@
 // Package chart draws the pictures of package study as SVG: curves ([Plots]), bars ([Ladder],
-// [Bars]), and two sequence diagrams side by side ([Sequences]).
+// [Bars]), and sequence diagrams side by side ([Sequences]).
 //
 // # Invariants
 //

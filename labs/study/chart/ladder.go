@@ -2,7 +2,10 @@
 
 package chart
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Rung is a line of a ladder.
 type Rung struct {
@@ -18,9 +21,17 @@ const (
 	barHeight             = 12
 )
 
-// Ladder draws two bars for each rung: its throughput, and the shares of the named parts in its
-// latency. The latencies of a ladder differ too much for one scale, so they are given as numbers.
+// outlier is the factor above the median latency from which a bar is broken. With such a bar to
+// scale, the others would be too short to compare.
+const outlier = 3
+
+// Ladder draws two bars for each rung: its throughput, and the named parts of its latency. Each
+// kind of bar has one scale.
 func Ladder(title, caption string, parts []string, rungs []Rung) *Picture {
+	pixelsPerMilli, breaks := scaleOf(rungs)
+	if breaks {
+		caption += "; a bar with // is too long for the scale"
+	}
 	p := newPicture(title, caption)
 	p.legend(partsLeft, parts...)
 	p.text(rateLeft, p.height, "", "operations a second")
@@ -36,15 +47,49 @@ func Ladder(title, caption string, parts []string, rungs []Rung) *Picture {
 		p.rect(rateLeft, top, length, barHeight, colour(4))
 		p.text(rateLeft+length+4, p.height, "", Number(r.Throughput))
 
-		total := sum(r.Millis)
-		for i := range r.Millis {
-			from := round(sum(r.Millis[:i]) / total * partsWidth)
-			to := round(sum(r.Millis[:i+1]) / total * partsWidth)
-			p.rect(partsLeft+from, top, to-from, barHeight, colour(i))
-		}
-		p.text(width-margin, p.height, "end", Number(total)+" ms")
+		p.stack(top, r.Millis, pixelsPerMilli)
+		p.text(width-margin, p.height, "end", Number(sum(r.Millis))+" ms")
 	}
 	return p
+}
+
+// scaleOf returns the pixels of a millisecond, and reports whether some bars will be broken. Then
+// the scale leaves room for these to be the longest.
+func scaleOf(rungs []Rung) (pixelsPerMilli float64, breaks bool) {
+	var totals []float64
+	for _, r := range rungs {
+		totals = append(totals, sum(r.Millis))
+	}
+	slices.Sort(totals)
+	median := totals[(len(totals)-1)/2]
+	whole := slices.DeleteFunc(slices.Clone(totals), func(total float64) bool { return total > outlier*median })
+	if len(whole) < len(totals) {
+		return 0.75 * partsWidth / slices.Max(whole), true
+	}
+	return partsWidth / slices.Max(whole), false
+}
+
+// stack draws the parts of a latency in a row. If they don't fit, it shortens the longest ones, and
+// marks each of these with a break.
+func (p *Picture) stack(top int, millis []float64, pixelsPerMilli float64) {
+	lengths := make([]float64, len(millis))
+	longest := partsWidth + 1
+	for tooLong := true; tooLong; tooLong = round(sum(lengths)) > partsWidth {
+		longest--
+		for i := range millis {
+			lengths[i] = min(millis[i]*pixelsPerMilli, float64(longest))
+		}
+	}
+	for i := range millis {
+		from, to := partsLeft+round(sum(lengths[:i])), partsLeft+round(sum(lengths[:i+1]))
+		p.rect(from, top, to-from, barHeight, colour(i))
+		if round(millis[i]*pixelsPerMilli) > longest {
+			middle := (from + to) / 2
+			for _, x := range []int{middle - 3, middle + 3} {
+				p.line("page thick", x-3, top+barHeight+1, x+3, top-1)
+			}
+		}
+	}
 }
 
 func sum(values []float64) (total float64) {

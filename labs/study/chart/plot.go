@@ -80,6 +80,9 @@ func (p *Picture) plot(plot Plot, left, top, w int) {
 	}
 
 	for series, c := range plot.Curves {
+		if len(c.X) == 0 {
+			continue // this plot lacks the series
+		}
 		var points []int
 		for i := range c.X {
 			points = append(points, x(c.X[i]), y(c.Y[i]))

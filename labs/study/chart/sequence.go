@@ -1,5 +1,6 @@
-// Sequence diagrams. Time runs down. Two diagrams share their time axis, so what is lower happens
-// later, in either one. The axis is not linear: each moment gets the room that its labels need.
+// Sequence diagrams. Time runs down. The diagrams of a row share their time axis, so what is lower
+// happens later, in either one. The axis is not linear: each moment gets the room that its labels
+// need.
 
 package chart
 
@@ -41,22 +42,32 @@ const (
 	momentGap   = 7
 )
 
-// Sequences draws the events without and with an optimization, side by side. It needs two or more
-// lanes.
-func Sequences(title, caption string, lanes []string, without, with []Event) *Picture {
+// Diagram is a sequence diagram. It needs two or more lanes.
+type Diagram struct {
+	Name   string
+	Lanes  []string
+	Events []Event
+}
+
+// Sequences draws diagrams in rows of two.
+func Sequences(title, caption string, diagrams ...Diagram) *Picture {
 	p := newPicture(title, caption)
-	if slices.ContainsFunc(slices.Concat(without, with), func(e Event) bool { return e.Shape == Sync }) {
+	hasSync := func(d Diagram) bool {
+		return slices.ContainsFunc(d.Events, func(e Event) bool { return e.Shape == Sync })
+	}
+	if slices.ContainsFunc(diagrams, hasSync) {
 		p.legend(margin, "client", "between stores", "sync", "apply")
 	}
-	top := p.height + 3*lineHeight
-	p.text(timesWidth-2, top-6, "faint end", "ms")
-	moments := p.timeAxis(top, without, with)
-	p.height += momentGap
-
-	left := panel{Picture: p, left: timesWidth, lanes: lanes, moments: moments}
-	left.draw("without", top, without)
-	right := panel{Picture: p, left: timesWidth + panelWidth, lanes: lanes, moments: moments}
-	right.draw("with", top, with)
+	for row := range slices.Chunk(diagrams, 2) {
+		top := p.height + 3*lineHeight
+		p.text(timesWidth-2, top-6, "faint end", "ms")
+		moments := p.timeAxis(top, row)
+		p.height += momentGap
+		for i, d := range row {
+			side := panel{Picture: p, left: timesWidth + i*panelWidth, lanes: d.Lanes, moments: moments}
+			side.draw(d.Name, top, d.Events)
+		}
+	}
 	return p
 }
 
@@ -65,11 +76,11 @@ func Sequences(title, caption string, lanes []string, without, with []Event) *Pi
 type moment struct{ top, bottom int }
 
 // timeAxis gives each time of the events its room from the position top on, and labels the times.
-func (p *Picture) timeAxis(top int, sides ...[]Event) map[time.Duration]moment {
+func (p *Picture) timeAxis(top int, row []Diagram) map[time.Duration]moment {
 	lines := map[time.Duration]int{}
-	for _, events := range sides {
+	for _, d := range row {
 		own := map[time.Duration]int{}
-		for _, e := range events {
+		for _, e := range d.Events {
 			own[e.Start] += len(e.Labels)
 			lines[e.Start] = max(lines[e.Start], own[e.Start])
 			lines[e.End] = max(lines[e.End], 0)

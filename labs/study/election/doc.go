@@ -11,7 +11,7 @@
 //  2. The leader crashes at a random time within its heartbeat interval, which is half of the
 //     shortest election timeout.
 //  3. The logs have different lengths. So two of the followers can't get three votes.
-//  4. There is no pre-vote and no quorum check.
+//  4. There is no quorum check, and no pre-vote unless the setting asks for it.
 //
 // doc/optimizations/election-timeout.md says what differs from the paper.
 package election

@@ -29,6 +29,8 @@ type Setting struct {
 	// which restarts only when its node campaigns or grants a vote. The timer of package raft also
 	// restarts when the node sees a higher term, and when a majority rejects it.
 	PaperTimer bool
+	// PreVote lets a node campaign only if a majority would vote for it, as on our stores.
+	PreVote bool
 }
 
 // trial is a run in progress. Its times count from the last heartbeat.
@@ -113,7 +115,7 @@ func (t *trial) start(i int) (err error) {
 		Storage:            storage,
 		Rand:               rand.New(lowChoices{rnd: t.rnd, first: choices, all: minTicks}),
 		ElectionTicks:      int(minTicks),
-		DisablePreVote:     true,
+		DisablePreVote:     !t.PreVote,
 		DisableCheckQuorum: true,
 	})
 	return err
@@ -138,7 +140,7 @@ func (t *trial) takeReady(i int) error {
 			t.restartPaperTimer(i)
 		}
 		leaves := max(t.now, t.durable[i])
-		if m.Type == raft.MsgVote {
+		if m.Type == raft.MsgVote || m.Type == raft.MsgPreVote {
 			leaves = t.now
 		}
 		if m.To <= followers {

@@ -104,6 +104,7 @@ type load struct {
 	*sim.Workload
 	client *client.Client
 	aborts atomic.Int64
+	begun  atomic.Int64 // counts the operations of a workload with gets
 }
 
 // key returns the n-th key of the i-th region, such as "03/0000000000000007". Transactions encode
@@ -206,8 +207,7 @@ func (l *load) operate(ctx context.Context, i int) error {
 	case sim.OpPut:
 		return l.client.Raw().Put(ctx, key(i%l.Regions, uint64(i)), l.value())
 	case sim.OpGet:
-		_, _, err := l.client.Raw().Get(ctx, key(i%l.Regions, 0))
-		return err
+		return l.getOrPut(ctx, key(i%l.Regions, 0))
 	case sim.OpUpdate:
 		return l.update(ctx)
 	}
@@ -221,6 +221,19 @@ func (l *load) operate(ctx context.Context, i int) error {
 		}
 		return nil
 	})
+}
+
+// getOrPut runs the next operation of a workload with gets.
+func (l *load) getOrPut(ctx context.Context, key []byte) error {
+	n := int(l.begun.Add(1)) - 1
+	switch {
+	case sim.IsWrite(n, l.WritePercent):
+		return l.client.Raw().Put(ctx, key, l.value())
+	case l.LogReads:
+		return l.client.Raw().Put(ctx, key, []byte("a get"))
+	}
+	_, _, err := l.client.Raw().Get(ctx, key)
+	return err
 }
 
 // update reads and writes one hot key in each region, until a transaction commits. It repeats the
@@ -274,6 +287,7 @@ var series = map[string]study.Metric{
 	`process_cpu_seconds_total`:                    storeCPU,
 	`tinykv_transport_messages_total{type="sent"}`: study.Messages,
 	`tinykv_transport_bytes_total{type="sent"}`:    study.Bytes,
+	`tinykv_transport_frames_total{type="sent"}`:   study.Frames,
 	`tinykv_store_log_syncs_total`:                 study.Syncs,
 	`tinykv_store_data_writes_total`:               study.DataWrites,
 }

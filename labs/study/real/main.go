@@ -19,7 +19,7 @@ func main() { realMode().Main() }
 const pairs = 6
 
 // realMode returns the experiments that need no simulator: the experiments of package study that
-// have no faults, and two that exist only here.
+// real stores can run, and two that exist only here.
 func realMode() study.Mode {
 	mode := study.Mode{
 		Measure: measure,
@@ -32,7 +32,7 @@ func realMode() study.Mode {
 		Workers:        1,
 	}
 	for _, e := range study.Experiments {
-		if len(e.Workload.Faults) == 0 {
+		if e.RunsOnRealStores() {
 			mode.Experiments = append(mode.Experiments, e)
 		}
 	}

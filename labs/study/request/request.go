@@ -23,9 +23,19 @@ type Request struct {
 	Real   bool   // processes instead of virtual time
 	Server string // for Real: the path of the program tinykv
 
+	// Reference is a file with the result of the same ladder on the reference's code, as --json
+	// prints it. If it is set, the ladder shows those figures beside its own.
+	Reference string
+
 	JSON, CSV bool   // instead of tables
 	SVG       string // a file for the pictures
 	HTML      string // a file for the pictures and the tables
+}
+
+// HasLadder reports whether the request measures the rungs of the ladder, or sweeps over its ends.
+func (r *Request) HasLadder() bool {
+	isDefault := len(r.Names) == 0 && len(r.Replicas) == 0 && r.Sweep.Name != ""
+	return isDefault || slices.Contains(r.Names, "ladder")
 }
 
 // SetRuns parses the flag --runs.
@@ -47,6 +57,8 @@ func (r *Request) Flags() (names []string) {
 	add("disk", r.Disk != 0)
 	add("clients", r.Clients != 0)
 	add("value", r.ValueBytes != 0)
+	add("writes", r.Writes != 0)
+	add("stores", r.Stores != 0)
 	add("with", len(r.With) > 0)
 	add("without", len(r.Without) > 0)
 	add("replicas", len(r.Replicas) > 0)
@@ -63,6 +75,8 @@ func (r *Request) Check() error {
 		return fmt.Errorf("use either --%s or a sweep of %[1]s", r.Sweep.Name)
 	case r.Real && (slices.Contains(flags, "network") || slices.Contains(flags, "disk")):
 		return errors.New("only virtual time can change the network and the disk: with --real, use clients or value")
+	case r.Real && slices.Contains(flags, "stores"):
+		return errors.New("a real region has three replicas: use either --real or another number of stores")
 	case r.Real && r.SVG != "" && r.Sweep.Name == "":
 		return errors.New("with --real, only a sweep has a picture: add --sweep clients=1,16,64, or leave out --svg")
 	case r.Real && r.Sweep.Name != "" && len(r.Names) == 0:
@@ -71,11 +85,6 @@ func (r *Request) Check() error {
 		return errors.New("use either --json or --csv")
 	case r.SVG != "" && r.SVG == r.HTML:
 		return errors.New("--svg and --html need two different files")
-	}
-	for _, name := range r.With {
-		if slices.Contains(r.Without, name) {
-			return fmt.Errorf("use either --with %s or --without %[1]s", name)
-		}
 	}
 	return errors.Join(checkOutput(r.SVG), checkOutput(r.HTML))
 }

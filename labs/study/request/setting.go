@@ -18,6 +18,8 @@ type Setting struct {
 	Disk       time.Duration // a sync
 	Clients    int
 	ValueBytes int
+	Writes     int // the percentage of puts among gets
+	Stores     int // each has a replica of every region
 
 	With, Without []string // the names of optimizations
 }
@@ -29,6 +31,8 @@ const (
 	maxClients    = 1024
 	minValueBytes = 8
 	maxValueBytes = 64 << 10
+	minStores     = 3
+	maxStores     = 7
 	maxRuns       = 99
 	maxPoints     = 12 // in a sweep
 )
@@ -67,6 +71,18 @@ var Parameters = []Parameter{
 		parse: parseSize,
 		store: func(s *Setting, n int) { s.ValueBytes = n },
 	},
+	{
+		Name:  "writes",
+		Usage: "the `share` of puts in an experiment with gets, such as 10%",
+		parse: parsePercent,
+		store: func(s *Setting, n int) { s.Writes = n },
+	},
+	{
+		Name:  "stores",
+		Usage: "the `number` of stores, each with a replica of every region",
+		parse: parseStores,
+		store: func(s *Setting, n int) { s.Stores = n },
+	},
 }
 
 // Set parses a value of the parameter into s. The error says which values are valid.
@@ -90,6 +106,23 @@ func parseCount(text string, most int) (int, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 || n > most {
 		return 0, fmt.Errorf("use a number from 1 to %d", most)
+	}
+	return n, nil
+}
+
+func parsePercent(text string) (int, error) {
+	digits, hasSign := strings.CutSuffix(text, "%")
+	n, err := parseCount(digits, 99)
+	if err != nil || !hasSign {
+		return 0, errors.New("use a share from 1% to 99%")
+	}
+	return n, nil
+}
+
+func parseStores(text string) (int, error) {
+	n, err := parseCount(text, maxStores)
+	if err != nil || n < minStores {
+		return 0, fmt.Errorf("use a number from %d to %d", minStores, maxStores)
 	}
 	return n, nil
 }
@@ -126,7 +159,7 @@ func (w *Sweep) Set(text string) error {
 	name, list, _ := strings.Cut(text, "=")
 	p, known := parameter(name)
 	if !known {
-		return errors.New("sweep network, disk, clients or value, as in clients=1,4,16")
+		return errors.New("sweep network, disk, clients, value, writes or stores, as in clients=1,4,16")
 	}
 	var points []Point
 	for word := range strings.SplitSeq(list, ",") {

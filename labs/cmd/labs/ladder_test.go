@@ -1,0 +1,86 @@
+// The ladder of a workspace, while its learner solves project 5. It builds the study five times:
+//
+//	make stress NAME=study
+
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"flag"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/workspace"
+)
+
+var climbs = flag.Bool("ladder", false, "measure the ladder of a workspace after each stage of project 5")
+
+// figure identifies a number of the ladder.
+type figure struct{ Name, Row, Column string }
+
+// measureLadder returns the ladders in one rack, of the workspace in the working directory.
+func measureLadder(t *testing.T) map[figure]float64 {
+	var out, messages bytes.Buffer
+	command := studyCommand()
+	command.SetArgs([]string{"ladder", "--network", "200us", "--json"})
+	command.SetOut(&out)
+	command.SetErr(&messages)
+	require.NoError(t, command.ExecuteContext(t.Context()), messages.String())
+	var records []struct {
+		figure
+		Value float64
+	}
+	require.NoError(t, json.Unmarshal(out.Bytes(), &records))
+	figures := map[figure]float64{}
+	for _, r := range records {
+		figures[r.figure] = r.Value
+	}
+	return figures
+}
+
+func TestLadderRisesWithTheLearnersWork(t *testing.T) {
+	if !*climbs {
+		t.Skip("long: make stress NAME=study")
+	}
+	clone, err := workspace.Find(".")
+	require.NoError(t, err)
+	dir := filepath.Join(t.TempDir(), "mine")
+	require.NoError(t, clone.Create(t.Context(), dir, workspace.Setup{From: "1a"}, t.Logf))
+	t.Chdir(dir)
+	here, err := workspace.Find(".")
+	require.NoError(t, err)
+
+	const puts, gets = "ladder of puts in one rack", "ladder of gets in one rack"
+	before := measureLadder(t)
+	for _, step := range []struct{ stage, ladder, rung string }{
+		{"5a", puts, "+ lazy-commit"},
+		{"5b", puts, "+ parallel-append"},
+		{"5c", gets, "+ follower-reads*"},
+		{"5d", puts, "+ async-apply*"},
+	} {
+		s, _ := course.ByID(step.stage)
+		solution, err := here.Solution(s)
+		require.NoError(t, err)
+		require.NoError(t, solution.Changes.WriteTo(dir))
+		after := measureLadder(t)
+
+		yours := figure{step.ladder, step.rung, "ops/s yours"}
+		reference := before[figure{step.ladder, step.rung, "ops/s reference"}]
+		t.Logf("%s: %s rises from %.0f to %.0f of %.0f", s.ID, step.rung, before[yours], after[yours], reference)
+		assert.Less(t, before[yours], reference, "before %s", s.ID)
+		assert.Greater(t, after[yours], before[yours], "after %s", s.ID)
+		before = after
+	}
+
+	for f, value := range before {
+		if column, isYours := strings.CutSuffix(f.Column, " yours"); isYours {
+			assert.Equal(t, before[figure{f.Name, f.Row, column + " reference"}], value, "at the end: %v", f)
+		}
+	}
+}

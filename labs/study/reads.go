@@ -1,0 +1,64 @@
+// The way of a read: five ways to serve a linearizable get, on one workload with some puts.
+
+package study
+
+import (
+	"context"
+	"fmt"
+
+	"tinykv/kv/sim"
+	"tinykv/labs/study/chart"
+)
+
+// ways are the ways of a read. Each has the switches of the ways before it, and turns on one more.
+var ways = []struct{ name, adds string }{
+	{"through the log", ""},
+	{"read index", "read-index"},
+	{"lease read", "leases"},
+	{"local read", "local-read"},
+	{"follower read", "follower-reads"},
+}
+
+// reads measures and draws each way.
+func (l *lab) reads(ctx context.Context) (report, error) {
+	const title = "the way of a read"
+	w := adjust(workload(sim.OpGet, 16, zones, writes(10)), l.Setting)
+	variants := make([]Variant, len(ways))
+	for i := range variants {
+		variants[i].Workload = w
+		for j := 1; j < len(ways); j++ {
+			turn(&variants[i].Workload, j <= i, ways[j].adds)
+		}
+	}
+	samples, err := l.measure(ctx, title, variants)
+	if err != nil {
+		return report{}, err
+	}
+
+	t := table{Name: title, Setting: describe(&w, l.Request) + "; " + l.medians()}
+	metrics := []Metric{Throughput, GetP50, GetP99, PutP50, Messages, Syncs}
+	for _, m := range metrics {
+		t.Columns = append(t.Columns, string(m))
+	}
+	var diagrams []chart.Diagram
+	for i, way := range ways {
+		var values []float64
+		for _, m := range metrics {
+			values = append(values, samples[i].median(m))
+		}
+		t.add(way.name, "", values...)
+
+		sketch := getAfterPut
+		if variants[i].FollowerReads {
+			sketch.Lanes = []uint64{sim.Clients, 3, 1} // the store of client B, and the leader
+		}
+		events, err := sketch.run(variants[i].Workload, sketch.Starts)
+		if err != nil {
+			return report{}, err
+		}
+		diagrams = append(diagrams, sketch.diagram(way.name, events))
+	}
+	caption := fmt.Sprintf("Client A puts, and client B gets while the leader syncs that put. "+
+		"Network %v, disk %v. Store 1 leads.", w.RoundTrip, w.Sync)
+	return report{tables: []table{t}, pictures: []*chart.Picture{chart.Sequences(title, caption, diagrams...)}}, nil
+}
