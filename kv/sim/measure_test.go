@@ -94,7 +94,8 @@ func TestBreakdownFollowsTheRequest(t *testing.T) {
 func TestMixedWorkloadHasItsShareOfPuts(t *testing.T) {
 	for _, percent := range []int{1, 10, 33, 99} {
 		w := onePut()
-		w.Operation, w.WritePercent, w.Operations = sim.OpGet, percent, 100
+		w.Operation, w.WritePercent = sim.OpGet, percent
+		w.Operations = 100
 		m, err := sim.Measure(w)
 		require.NoError(t, err)
 		assert.Len(t, m.Puts, percent)

@@ -109,7 +109,7 @@ func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err err
 	}
 	if here.Learner && r.HasLadder() && !r.Real {
 		keepSlowStages(changes)
-		fmt.Fprintln(stderr, "This measures your project 5, slow or fast, and the other stages that you have completed.")
+		fmt.Fprintln(stderr, "This measures your project 5, slow or fast, and your other completed stages.")
 		if r.Reference, err = referenceLadder(ctx, stderr, here, *r); err != nil {
 			return "", err
 		}
