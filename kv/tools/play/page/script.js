@@ -272,8 +272,8 @@ function drawCommands() {
   }
   if (r) {
     setText($("region-title"), `Region ${r.id}`);
-    setText($("region-about"), `${r.start || "start"} to ${r.end || "end"}, ${size(r.size)}` +
-      (r.leader ? "" : ", no leader"));
+    setText($("region-about"), `${r.start || "start"} to ${r.end || "end"}, ` +
+      (r.leader ? size(r.size) : "no leader")); // only a leader reports the size
   }
   for (const [group, commands] of Object.entries(groups)) {
     list($(`${group}-commands`), commands.map((c, id) => ({ ...c, id })), () => {
