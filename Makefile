@@ -244,9 +244,9 @@ stress/snapshot: ## the memory that a large snapshot takes | MIB=256
 stress/learner: ## projects 1 to 4 in one workspace, with variants and mistakes
 	$(unstaged) $(GO) test -count=1 -vet=off -timeout 90m -v -run '^TestLearner' ./labs/cmd/labs -learner
 
-stress/scenes: ## random moves in all scenes; the challenges in a browser | RUNS=1000
+stress/scenes: ## random moves in all scenes; the challenges in a browser | RUNS=1000 AXE=axe.min.js
 	$(GO) test -count=1 -timeout 60m -v -run '^TestRandomMoves' ./labs/scene/play -runs $(or $(RUNS),1000)
-	$(GO) test -count=1 -timeout 60m -v -run '^TestBoard' ./labs/internal/book -wasm
+	$(GO) test -count=1 -timeout 60m -v -run '^TestBoard' ./labs/internal/book -wasm -axe '$(abspath $(AXE))'
 
 stress/shrink: ## seeded failures must shrink, and be drawn | STAGE=2ab
 	$(GO) test -count=1 -timeout 60m -v -run '^TestFailuresShrink' ./labs/internal/mutant -shrink '^$(STAGE)'

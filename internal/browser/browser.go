@@ -12,6 +12,7 @@ import (
 	"context"
 	"encoding/json"
 	"flag"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -130,6 +131,19 @@ func (b *Browser) Click(selector string) {
 	run(b, selector, chromedp.Click(chromedp.CSS(selector)))
 }
 
+// Follow clicks a link, and returns when the browser has arrived at its target.
+func (b *Browser) Follow(selector string) {
+	b.t.Helper()
+	var target string
+	b.Eval(fmt.Sprintf(`document.querySelector(%q).href`, selector), &target)
+	b.Click(selector)
+	hasArrived := fmt.Sprintf(`location.href === %q && document.readyState === "complete"`, target)
+	require.Eventually(b.t, func() bool {
+		arrived, err := chromedp.Run(b.tab, chromedp.Evaluate[bool](hasArrived))
+		return err == nil && arrived // an error means that the page has changed during the question
+	}, waitLimit, 20*time.Millisecond, "the link %s doesn't lead to %s", selector, target)
+}
+
 // Press types characters, or the special keys of chromedp's package kb.
 func (b *Browser) Press(keys string) {
 	b.t.Helper()
@@ -145,17 +159,23 @@ func (b *Browser) Screenshot(name string) {
 	}
 }
 
+// Prefer makes the browser ask for a colour scheme, "light" or "dark", and for reduced motion.
+func (b *Browser) Prefer(scheme string) {
+	b.t.Helper()
+	media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{
+		{Name: "prefers-color-scheme", Value: scheme},
+		{Name: "prefers-reduced-motion", Value: "reduce"},
+	}}
+	run(b, scheme, func(ctx context.Context, _ *chromedp.Target) (any, error) {
+		return chromedp.Call(ctx, emulation.SetEmulatedMedia, media)
+	})
+}
+
 // Save saves the window as PREFIX-light.png and PREFIX-dark.png.
 func (b *Browser) Save(prefix string) {
 	b.t.Helper()
 	for _, scheme := range []string{"dark", "light"} {
-		media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{
-			{Name: "prefers-color-scheme", Value: scheme},
-			{Name: "prefers-reduced-motion", Value: "reduce"},
-		}}
-		run(b, scheme, func(ctx context.Context, _ *chromedp.Target) (any, error) {
-			return chromedp.Call(ctx, emulation.SetEmulatedMedia, media)
-		})
+		b.Prefer(scheme)
 		picture := run(b, prefix, chromedp.CaptureScreenshot())
 		require.NoError(b.t, os.WriteFile(prefix+"-"+scheme+".png", picture, 0o644))
 	}

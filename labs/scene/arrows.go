@@ -77,8 +77,13 @@ func (l *layout) messages(c *canvas, i int, height float64) {
 		if fate != "" && !fatesDiffer {
 			text += " (" + fate + ")"
 		}
-		text = clip(text, panelWidth-14)
-		half := widthOf(text)/2 + 5
+		const room = panelWidth - 14
+		class, scale := "middle", 1.0
+		if widthOf(text) > room {
+			class, scale = "middle small", smallScale
+		}
+		text = clip(text, room/scale)
+		half := scale*widthOf(text)/2 + 5
 		middle := min(max((low+high)/2, half+1), panelWidth-half-1)
 		if low == high { // an event within one lane has no arrow
 			c.rect("event", middle-half, y-16, 2*half, 19)
@@ -86,7 +91,7 @@ func (l *layout) messages(c *canvas, i int, height float64) {
 		} else {
 			c.rect("behind", middle-half+3, y-18, 2*half-6, 13)
 		}
-		c.text("middle", middle, y-7.5, text)
+		c.text(class, middle, y-7.5, text)
 		c.add(`</g>`)
 	}
 }

@@ -1,82 +1,202 @@
 // The board: the figure of a run in which the reader moves. board.js puts it into the page. All
 // texts pass through canvas.add, which escapes them.
+//
+//	bar        [Let everything settle]        [Undo] [Redo] [Reset]
+//	cards      ┌ node 1 ┐   ┌ node 2 ┐   ┌ node 3 ┐    a row of the state, with its moves
+//	network        │            │◄─ [Vote request] ─┤    a lane below each card: see network.go
+//	outcome    Node 2 votes for node 3.
 
 package scene
 
-import "slices"
-
-// recentArrows is the number of arrows up to which the message panel includes earlier steps.
-const recentArrows = 5
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
 
 // board shows the end of a run.
 type board struct {
 	*Run
-	script Script
-	moves  int  // how many of the steps the reader has made
-	wrong  bool // the run is on the script's wrong program
+	legend    []Box
+	challenge Challenge // zero in a scene that the reader has taken over
+	mistake   string    // what the program does wrong, unless a challenge says it
+	moves     int       // how many of the steps the reader has made
 }
 
 func (b board) html() string {
-	l := b.layout()
-	last := len(l.Steps) - 1
+	violation, won := b.reached(b.challenge)
+	if won || b.moves == MaxMoves {
+		ended := *b.Run
+		ended.Offered, ended.slots = nil, nil
+		b.Run = &ended
+	}
 	var c canvas
-	c.WriteString(`<div class="panels"><div class="state">` + l.statePanel(last) + `</div>`)
-	if len(l.Steps[last].Messages) > 0 {
-		c.WriteString(`<div class="recent"><h4>The last messages of your run</h4>` + l.messagePanel(last) + `</div>`)
+	c.add(`<div class="board" style="--lanes:%v;--boxes:%v">`, len(b.Last().Rows), b.boxesToReserve())
+	b.addMilestones(&c)
+	b.addBar(&c)
+	c.add(`<div class="cards">`)
+	for _, r := range b.Last().Rows {
+		b.addCard(&c, r)
 	}
-	c.WriteString(`</div><div class="choices">`)
-	b.addOutcome(&c)
-	if _, won := b.reached(b.script.Challenge); !won && b.moves < MaxMoves {
-		b.addMoves(&c)
+	c.add(`</div>`)
+	b.addNetwork(&c)
+
+	c.add(`<div class="outcome" tabindex="-1">`)
+	b.addLastMove(&c)
+	if won {
+		b.addWin(&c, violation)
+	} else {
+		b.addProblems(&c)
 	}
-	c.WriteString(`</div>`)
+	c.add(`</div>`)
+	b.addFoot(&c)
+	c.add(`</div>`)
 	return c.String()
 }
 
-// layout returns the layout of the last two steps. The first of them only decides what is marked as
-// changed. The second also gets the messages of some steps before it.
-func (b board) layout() *layout {
-	steps := slices.Clone(b.Steps[max(0, len(b.Steps)-2):])
-	last := &steps[len(steps)-1]
-	for _, earlier := range slices.Backward(b.Steps[:len(b.Steps)-1]) {
-		more := slices.Concat(earlier.Messages, last.Messages)
-		if len(arrowsOf(more)) > recentArrows {
-			break
-		}
-		last.Messages = more
+// boxesToReserve returns for how many boxes each card has room: one more than any had at the start.
+func (b board) boxesToReserve() (n int) {
+	for _, r := range b.Steps[len(b.Steps)-1-b.moves].Rows {
+		n = max(n, len(r.Boxes)+1)
 	}
-	l := newLayout(Figure{Legend: b.game.Legend(), Steps: steps})
-	l.arrowsHeight = heightOfArrows(last.Messages)
-	return l
+	return n
 }
 
-// addOutcome adds the last move, and what the run has broken or reached.
-func (b board) addOutcome(c *canvas) {
-	challenge := b.script.Challenge
-	c.add(`<div class="outcome" tabindex="-1">`)
-	if b.wrong && !b.script.IsChallenge() {
-		c.add(`<p class="wrong"><b>A wrong program: %v</b></p>`, b.script.Mistake)
+func (b board) addMilestones(c *canvas) {
+	if len(b.challenge.Milestones) == 0 {
+		return
 	}
-	if b.moves > 0 {
-		c.add(`<p class="last"><b>Move %v.</b> %v</p>`, b.moves, b.Last().Sentence)
-	} else if len(b.Offered) > 0 {
-		c.add(`<p class="last"><b>Your move.</b> No message arrives and no time passes until you say so.</p>`)
-	}
-
-	if v, won := b.reached(challenge); won {
-		c.add(`<p class="won"><b>You have reached the goal:</b> %v.</p>`, v.Text)
-		if !b.wrong { // otherwise the lesson follows with the correct program's run
-			c.add(`<p>%v</p>`, challenge.Lesson)
+	passed := b.challenge.milestonesPassed(b.Steps)
+	c.add(`<ol class="milestones" aria-label="Milestones">`)
+	for i, m := range b.challenge.Milestones {
+		if i < passed {
+			c.add(`<li class="passed">%v<span class="spoken"> Done.</span></li>`, m.Text)
+		} else {
+			c.add(`<li>%v</li>`, m.Text)
 		}
-	} else {
-		b.addProblems(c)
 	}
-	c.add(`</div>`)
+	c.add(`</ol>`)
+}
+
+// addBar adds the moves that belong to no card and to no message, and the buttons of the history.
+// board.js enables Redo, because only the page knows the moves that were undone.
+func (b board) addBar(c *canvas) {
+	c.add(`<div class="bar"><div>`)
+	b.addMovesOn(c, "")
+	c.add(`</div><div class="tools"><button class="back" aria-disabled="%[1]v">Undo</button>`+
+		`<button class="next" aria-disabled="true">Redo</button>`+
+		`<button class="reset" aria-disabled="%[1]v">Reset</button></div></div>`, b.moves == 0)
+}
+
+func (b board) addMovesOn(c *canvas, row string) {
+	for _, m := range b.Offered {
+		if m.Row == row && m.Flight == (Flight{}) {
+			b.addButton(c, m)
+		}
+	}
+}
+
+func (b board) addButton(c *canvas, m Move) {
+	c.add(`<button class="%v" data-move="%v" title="%v">%v</button>`, b.rank(m), MoveID(m.Command), m.Sentence, m.Label)
+}
+
+// rank returns the CSS class of a move. An "extra" move is hidden until the reader asks for it.
+func (b board) rank(m Move) string {
+	if regexp.MustCompile(b.challenge.Offer).MatchString(m.Label) { // Parse has checked the pattern
+		return "main"
+	}
+	return "extra"
+}
+
+// addCard adds a row of the state. Its moves are above its boxes, so a growing log can't push them
+// away from the pointer.
+func (b board) addCard(c *canvas, r Row) {
+	old := b.Steps[len(b.Steps)-1-min(1, b.moves)].row(r.Name)
+	c.add(`<div class="card" role="group" aria-label="%v" data-role="%v" data-fault="%v">`, r.Name, r.Role, r.Fault)
+	c.add(`<div class="title"><b>%v</b> <span class="fault">%v</span></div><div class="moves">`, r.Name, r.Fault)
+	b.addMovesOn(c, r.Name)
+	c.add(`</div><div class="state"><div class="status">`)
+	if r.Role != "" {
+		c.add(`<span class="role %v">%v</span> `, changedIf(r.Role != old.Role), r.Role)
+	}
+	if r.Term > 0 {
+		c.add(`<span class="term %v">term %v</span> `, changedIf(r.Term != old.Term), r.Term)
+	}
+	addVotes(c, r, old)
+	c.add(`</div><div class="boxes">`)
+	for _, box := range r.Boxes {
+		b.addBox(c, box, !slices.ContainsFunc(old.Boxes, box.equal))
+	}
+	c.add(`</div><p class="remark"><span class="%v">`, changedIf(r.Note != old.Note && r.Note != ""))
+	for _, part := range strings.SplitAfter(r.Note, ": ") { // a line breaks there, and not within a list
+		c.add(`<span>%v</span> `, part)
+	}
+	c.add(`</span></p></div></div>`)
+}
+
+// changedIf returns the CSS class that marks a part of a card.
+func changedIf(changed bool) string {
+	if changed {
+		return "changed"
+	}
+	return ""
+}
+
+// addVotes adds a circle for each vote that a node has got, and an empty one for each that it
+// lacks.
+func addVotes(c *canvas, r, old Row) {
+	if len(r.Votes) == 0 {
+		return
+	}
+	label := fmt.Sprintf("%s; a leader needs %d", votesInWords(r.Votes), r.Quorum)
+	c.add(`<span class="votes" role="img" aria-label="%[1]v" title="%[1]v"><small>votes</small>`, label)
+	for _, voter := range r.Votes {
+		isNew := r.Term != old.Term || !slices.Contains(old.Votes, voter)
+		c.add(`<i class="granted %v">%v</i>`, changedIf(isNew), voter)
+	}
+	c.WriteString(strings.Repeat(`<i></i>`, max(0, r.Quorum-len(r.Votes))) + `</span>`)
+}
+
+func (b board) addBox(c *canvas, box Box, changed bool) {
+	c.add(`<div class="box %v colour%v %v">`, box.Look, box.Colour%colours, changedIf(changed))
+	for _, line := range slices.Insert(slices.Clone(box.Lines), 1, box.Place) {
+		if line != "" {
+			c.add(`<span>%v</span> `, line)
+		}
+	}
+	c.add(`<span class="spoken">%v</span></div>`, meaning(b.legend, box.Look))
+}
+
+// addLastMove says what the reader has done, and what came of it.
+func (b board) addLastMove(c *canvas) {
+	switch {
+	case b.moves > 0:
+		c.add(`<p class="last"><small><b>Move %v.</b> %v</small> <span class="result">%v</span></p>`,
+			b.moves, b.Last().Sentence, b.Last().Outcome)
+	case len(b.Offered) > 0:
+		c.add(`<p class="last"><small><b>Your move.</b> Nothing happens until you say so.</small> ` +
+			`<span class="result">Press a button, or click a message to deliver it.</span></p>`)
+	}
+	if b.mistake != "" {
+		c.add(`<p class="wrong"><b>A wrong program: %v</b></p>`, b.mistake)
+	}
+}
+
+// addWin adds the banner of a won challenge. board.js shows the link if the page knows its target.
+func (b board) addWin(c *canvas, v Violation) {
+	harm := b.challenge.Harm
+	if harm == "" {
+		harm = sentence(v.Text)
+	}
+	c.add(`<div class="won"><p class="harm">%v</p> <p>You have won with move %v. <b>The rule:</b> %v</p>`,
+		harm, b.moves, b.challenge.Lesson)
+	c.add(`<a class="onward" hidden>Next challenge</a> <button class="share">Copy link</button></div>`)
 }
 
 func (b board) addProblems(c *canvas) {
 	suffix := ""
-	if b.script.IsChallenge() {
+	if b.challenge.Goal != "" {
 		suffix = " That is not yet the goal."
 	}
 	for _, v := range b.Violations {
@@ -92,20 +212,23 @@ func (b board) addProblems(c *canvas) {
 	}
 }
 
-// addMoves adds a line of buttons for each subject.
-func (b board) addMoves(c *canvas) {
-	var previous Subject
-	for i, m := range b.Offered {
-		if m.Group != previous.Group {
-			c.add(`<h4>%v</h4>`, m.Group)
+// addFoot adds the legend, and the buttons that a reader seldom needs.
+func (b board) addFoot(c *canvas) {
+	c.add(`<div class="foot"><p class="legend">`)
+	for _, sample := range b.legend {
+		c.add(`<span>`)
+		if sample.Look != "" {
+			c.add(`<i class="box %v colour%v"></i>`, sample.Look, sample.Colour)
 		}
-		if m.Subject != previous {
-			c.add(`<div class="subject"><span><b>%v</b> <small>%v</small></span><div>`, m.Name, m.Detail)
-		}
-		c.add(`<button data-move="%v" title="%v">%v</button>`, MoveID(m.Command), m.Sentence, m.Label)
-		if i == len(b.Offered)-1 || b.Offered[i+1].Subject != m.Subject {
-			c.add(`</div></div>`)
-		}
-		previous = m.Subject
+		c.add(`%v</span> `, sample.Lines[0])
 	}
+	c.add(`<span><i class="box changed"></i>changed</span></p>`)
+	if b.challenge.Offer != "" {
+		c.add(`<button class="more" aria-pressed="false">All moves</button>`)
+	}
+	c.add(`<button class="save" title="Save the run as a script that make scenes replays">Save script</button>`)
+	if b.challenge.Goal == "" {
+		c.add(`<button class="leave">Close</button>`)
+	}
+	c.add(`</div>`)
 }

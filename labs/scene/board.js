@@ -1,117 +1,190 @@
-// Lets the reader take over a figure. The Go program knows the moves and draws the board; this file only keeps the list of moves.
+// Lets the reader move in a figure. The Go program knows the moves and draws the board; this file only keeps the list of moves.
 // The address of the page holds that list: #play/SCENE/START/MOVE,MOVE. No part of an address ever becomes markup.
 
 const runAddress = /^#play\/([^/]+)\/(\d+w?)\/([\w+~=?,-]*)$/;
 const maxAddressLength = 16000;
 
-const boardFrame = `<div class="tools">
-  <button class="back">Undo</button><button class="next">Redo</button><button class="reset">Reset</button>
-  <button class="save" title="Save the run as a script that make scenes replays">Save script</button><button class="leave">Close</button>
-</div><div class="board"></div><div class="correct"></div><p class="spoken" aria-live="polite"></p>`;
+// Only the board of the last move keeps its programs running. A request describes a whole run, so the others can start again.
+let activeBoard;
 
-// An address holds one run, so a page has at most one board.
-let openBoard;
-
+// Board belongs to a figure. A challenge comes with its first board; a scene gets one when the reader takes over.
 class Board {
   moves = []; // the moves that are made, and then the moves that Redo makes
   made = 0;
 
-  constructor(figure, start, module) {
-    const scene = module.scenes[figure.dataset.name];
-    if (!scene) throw new Error("the module is older than this page, and lacks the scene");
+  constructor(figure) {
     this.figure = figure;
-    this.scene = { Script: scene.Script, Start: start };
-    this.correct = new Program(module);
-    this.program = start.endsWith("w") ? new Program(module, scene.Wrong) : this.correct;
-
-    this.element = document.createElement("div");
-    this.element.innerHTML = boardFrame;
-    const tools = {
-      ".back": () => this.made > 0 && this.show(this.moves, this.made - 1),
-      ".next": () => this.made < this.moves.length && this.show(this.moves, this.made + 1),
-      ".reset": () => this.show(this.moves, 0),
+    this.name = figure.dataset.name;
+    this.start = figure.dataset.start;
+    const actions = {
+      "[data-move]": (button) => this.make(button.dataset.move),
+      ".tools .back": () => this.made > 0 && this.show(this.moves, this.made - 1),
+      ".tools .next": () => this.made < this.moves.length && this.show(this.moves, this.made + 1),
+      ".reset": () => this.made > 0 && this.show(this.moves, 0),
+      ".more": () => this.toggleMoves(),
       ".save": () => this.save(),
+      ".share": (button) => this.share(button),
       ".leave": () => this.leave(),
+      ".take": () => this.open(this.part(".frame.shown").dataset.start, []),
+      ".solve": (button) => this.solve(button.dataset.moves.split(",")),
     };
-    for (const [button, action] of Object.entries(tools)) this.part(button).onclick = () => perform(figure, action);
-    this.part(".board").onclick = (event) => {
-      const { move } = event.target.dataset;
-      // While a click waits for its turn, an earlier one may replace the button.
-      if (move) perform(figure, () => event.target.isConnected && this.make(move));
+    figure.onclick = (event) => {
+      // The envelope of a message stands for the button that delivers it.
+      const button = event.target.closest("button") ?? event.target.closest(".flight > .envelope")?.parentNode.querySelector("button.letter");
+      const [, action] = Object.entries(actions).find(([selector]) => button?.matches(selector)) ?? [];
+      // While a click waits for its turn, an earlier one may replace its move.
+      if (action) perform(figure, () => (button.isConnected || !button.dataset.move) && action(button));
     };
   }
 
   part(selector) {
-    return this.element.querySelector(selector);
+    return this.figure.querySelector(selector);
+  }
+
+  parts(selector) {
+    return [...this.figure.querySelectorAll(selector)];
+  }
+
+  // load prepares the correct program and the wrong one.
+  async load() {
+    if (activeBoard !== this) activeBoard?.stop();
+    activeBoard = this;
+    if (this.script) return;
+    tell(this.figure, "Loading the real code, a few megabytes…");
+    const module = await loadModule();
+    const scene = module.scenes[this.name];
+    if (!scene) throw new Error("the module is older than this page, and lacks the scene");
+    this.correct = new Program(module);
+    this.wrong = new Program(module, scene.Wrong);
+    this.script = scene.Script;
+    tell(this.figure, "");
+  }
+
+  stop() {
+    this.correct?.stop();
+    this.wrong?.stop();
+  }
+
+  // open shows a run that begins at a step. If that fails, the figure stays as it is.
+  async open(start, moves, made = moves.length) {
+    await this.show(moves, made, start);
+    this.figure.classList.add("playing");
+    this.part(".outcome").focus({ preventScroll: true });
+    this.figure.scrollIntoView();
+  }
+
+  async solve(moves) {
+    this.solution = moves;
+    await this.open(this.start, moves, 0);
+    this.part(".tools .next").focus();
   }
 
   // make makes a move. The later moves stay only if Redo would have made the same one.
-  make(move) {
+  async make(move) {
     const isRedo = move === this.moves[this.made];
-    return this.show(isRedo ? this.moves : [...this.moves.slice(0, this.made), move], this.made + 1);
+    await this.show(isRedo ? this.moves : [...this.moves.slice(0, this.made), move], this.made + 1);
+    if (this.part(".won")) rememberWin(this.figure);
   }
 
   // show shows the run after the first moves of a list.
-  async show(moves, made = moves.length) {
-    const request = { ...this.scene, Moves: moves.slice(0, made) };
-    let response = await this.program.ask(request);
-    if (response.Crash && made > 0) response = await this.program.ask({ ...request, Crash: response.Crash });
-    this.draw(htmlOf(response));
-    this.moves = moves;
-    this.made = made;
-    this.saved = response.Saved;
-
-    this.part(".back").ariaDisabled = this.part(".reset").ariaDisabled = made === 0;
-    this.part(".next").ariaDisabled = made === moves.length;
-    this.part(".next").textContent = moves === this.solution ? "Next move" : "Redo";
-    for (const button of this.moveButtons()) button.classList.toggle("upcoming", moves === this.solution && button.dataset.move === moves[made]);
-    history.replaceState(null, "", `#play/${encodeURIComponent(this.figure.dataset.name)}/${request.Start}/${request.Moves.join(",")}`);
+  async show(moves, made, start = this.start) {
+    await this.load();
+    const program = start.endsWith("w") ? this.wrong : this.correct;
+    const scene = { Script: this.script, Start: start };
+    const request = { ...scene, Moves: moves.slice(0, made) };
+    let response = await program.ask(request);
+    if (response.Crash && made > 0) response = await program.ask({ ...request, Crash: response.Crash });
+    const html = htmlOf(response);
+    this.part(".play").classList.toggle("moved", made === this.made + 1);
+    Object.assign(this, { moves, made, start, saved: response.Saved });
+    this.draw(html);
+    this.address = `#play/${encodeURIComponent(this.name)}/${start}/${request.Moves.join(",")}`;
+    history.replaceState(null, "", this.address);
 
     if (response.Compare) {
-      this.part(".correct").innerHTML = htmlOf(await this.correct.ask({ ...this.scene, Compare: response.Compare }));
+      this.part(".correct").innerHTML = htmlOf(await this.correct.ask({ ...scene, Compare: response.Compare }));
       addSteps(this.part(".correct .scene"));
     }
   }
 
-  moveButtons() {
-    return [...this.element.querySelectorAll("[data-move]")];
-  }
-
-  // draw replaces the board. The keyboard's focus stays on its move, or else on its line.
+  // draw replaces the board, and keeps the reader's place in it.
   draw(html) {
-    const lines = () => [...this.element.querySelectorAll(".subject")];
     const focused = document.activeElement;
-    const line = lines().indexOf(focused.closest(".subject"));
-    this.part(".board").innerHTML = html;
+    const place = placeOf(focused);
+    const scrolled = this.part(".network")?.scrollTop ?? 0;
+    this.keepHeights(this.made > 0);
+    this.part(".play").innerHTML = html;
     this.part(".correct").replaceChildren();
-    this.part(".spoken").textContent = this.part(".outcome").textContent;
+    this.part(".network").scrollTop = scrolled;
+    this.part(".news").textContent = this.parts(".outcome p").map((p) => p.textContent).join(" ");
+    this.updateButtons();
     if (focused.isConnected) return;
-    const sameMove = this.moveButtons().find((button) => button.dataset.move === focused.dataset.move);
-    const sameLine = (lines()[line] ?? lines().at(-1))?.querySelector("button");
-    (sameMove ?? sameLine ?? this.part(".outcome")).focus();
+
+    // The focus stays in its card or its slot, and if possible on an equal button.
+    const visible = this.parts(".play button").filter((button) => button.offsetParent);
+    const nearby = visible.filter((button) => placeOf(button) === place);
+    const same = nearby.find((button) => button.textContent === focused.textContent);
+    (this.part(".won .onward[href]") ?? same ?? nearby[0] ?? this.part(".outcome")).focus({ preventScroll: true });
   }
 
-  save() {
+  // keepHeights stops the bar and the cards from shrinking during a run, so that the messages below them stay where they are.
+  keepHeights(keep) {
+    for (const name of ["bar", "moves", "state"]) {
+      const height = keep ? this.part(`.board .${name}`)?.getBoundingClientRect().height : 0;
+      this.part(".play").style.setProperty(`--${name}-height`, `${height ?? 0}px`);
+    }
+  }
+
+  // updateButtons adds what only the page knows.
+  updateButtons() {
+    const solving = this.moves === this.solution;
+    this.part(".tools .next").ariaDisabled = this.made === this.moves.length;
+    this.part(".tools .next").textContent = solving ? "Next move" : "Redo";
+    for (const button of this.parts("[data-move]")) button.classList.toggle("upcoming", solving && button.dataset.move === this.moves[this.made]);
+    this.part(".more")?.setAttribute("aria-pressed", this.figure.classList.contains("all-moves"));
+    const { next } = this.figure.dataset;
+    if (next && this.part(".onward")) Object.assign(this.part(".onward"), { href: next, hidden: false });
+  }
+
+  toggleMoves() {
+    this.figure.classList.toggle("all-moves");
+    this.keepHeights(false);
+    this.updateButtons();
+  }
+
+  async share(button) {
+    try {
+      await navigator.clipboard.writeText(new URL(this.address, location.href).href);
+      button.textContent = "Copied";
+    } catch {
+      history.replaceState(null, "", this.address);
+      tell(this.figure, "The browser doesn't let this page copy. Copy the address of the page: it holds your run.");
+    }
+  }
+
+  async save() {
+    if (!this.saved) await this.show([], 0);
     const link = document.createElement("a");
     link.href = "data:text/plain;charset=utf-8," + encodeURIComponent(this.saved);
-    link.download = this.figure.dataset.name + "-run.txt";
+    link.download = this.name + "-run.txt";
     link.click();
     tell(this.figure, `Move the download into your workspace. There, make scenes FILE=${link.download} replays it on your code. ` +
       "To share the run, copy the address of this page.");
   }
 
   leave() {
-    this.close();
-    history.replaceState(null, "", location.href.split("#")[0]);
-    this.figure.querySelector(".take").focus();
-  }
-
-  close() {
-    this.program.stop();
-    this.correct.stop();
-    this.element.remove();
+    this.stop();
+    this.part(".play").replaceChildren();
     this.figure.classList.remove("playing");
+    history.replaceState(null, "", location.href.split("#")[0]);
+    this.part(".take").focus();
   }
+}
+
+// placeOf returns a name for the part of a board that holds a button: a card, a slot of the network, or a bar.
+function placeOf(button) {
+  const part = button.closest(".card, .flight, .tools, .bar, .foot");
+  return part?.style.getPropertyValue("--slot") || part?.ariaLabel || part?.className;
 }
 
 function htmlOf(response) {
@@ -138,52 +211,52 @@ function perform(figure, action) {
   });
 }
 
-// takeOver replaces the steps of a figure by a board. If that fails, the figure stays as it is.
-async function takeOver(figure, start, moves) {
-  tell(figure, "Loading the real code, a few megabytes…");
-  const board = new Board(figure, start, await loadModule());
-  try {
-    await board.show(moves);
-  } catch (error) {
-    board.program.stop();
-    throw error;
+// A won challenge gets a tick, and so does each link to the heading above it.
+function tick(figure) {
+  figure.classList.add("solved");
+  const heading = figure.previousElementSibling?.id;
+  for (const link of document.querySelectorAll("a[href^='#']")) {
+    if (heading && link.getAttribute("href") === "#" + heading) link.classList.add("solved");
   }
-  openBoard?.close();
-  openBoard = board;
-  tell(figure, "");
-  figure.classList.add("playing");
-  figure.querySelector(".notice").after(board.element);
-  board.part(".outcome").focus({ preventScroll: true });
-  figure.scrollIntoView();
 }
 
-const playable = [...document.querySelectorAll(".scene")].filter((figure) => figure.dataset.name);
-for (const figure of playable) {
-  const frames = figure.querySelector(".frames");
-  const begin = () => takeOver(figure, frames.querySelector(".frame.shown").dataset.start, []);
-  figure.querySelector(".take").onclick = () => perform(figure, begin);
-  figure.querySelector(".solve")?.addEventListener("click", (event) => perform(figure, async () => {
-    await begin();
-    openBoard.solution = event.target.dataset.moves.split(",");
-    await openBoard.show(openBoard.solution, 0);
-    openBoard.part(".next").focus();
-  }));
+// withStorage calls a function with the browser's storage. If the browser forbids that, a tick lasts only as long as its page.
+function withStorage(use) {
+  try {
+    return use(localStorage);
+  } catch {
+    return undefined;
+  }
+}
+
+const winKey = (figure) => "tinykv won " + figure.dataset.name;
+
+function rememberWin(figure) {
+  tick(figure);
+  withStorage((storage) => storage.setItem(winKey(figure), "yes"));
+}
+
+const boards = [...document.querySelectorAll(".scene")].filter((figure) => figure.dataset.name).map((figure) => new Board(figure));
+for (const figure of document.querySelectorAll(".challenge")) {
+  if (withStorage((storage) => storage.getItem(winKey(figure)))) tick(figure);
+  // The module loads while the reader studies the board. If that fails, the first move tries again, and says why.
+  figure.addEventListener("pointerenter", () => loadModule().catch(() => {}), { once: true });
 }
 
 function followAddress() {
-  if (!location.hash.startsWith("#play/") || playable.length === 0) return;
+  if (!location.hash.startsWith("#play/") || boards.length === 0) return;
   const tooLong = location.hash.length > maxAddressLength;
   const [, name, start, moves] = (!tooLong && location.hash.match(runAddress)) || [];
-  const named = playable.find((figure) => encodeURIComponent(figure.dataset.name) === name);
-  const figure = named ?? playable[0];
-  figure.scrollIntoView();
-  perform(figure, () => {
-    const starts = [...figure.querySelectorAll(":scope > .frames > .frame")].map((frame) => frame.dataset.start);
+  const named = boards.find((board) => encodeURIComponent(board.name) === name);
+  const board = named ?? boards[0];
+  board.figure.scrollIntoView();
+  perform(board.figure, () => {
+    const starts = [board.figure, ...board.parts(":scope > .frames > .frame")].map((element) => element.dataset.start);
     if (tooLong) throw new Error("the address is too long");
     if (!name) throw new Error("the address is malformed. Check that you have copied all of it");
     if (!named) throw new Error("the address names no scene of this page");
     if (!starts.includes(start)) throw new Error("the address names no step of this scene");
-    return takeOver(figure, start, moves ? moves.split(",") : []);
+    return board.open(start, moves ? moves.split(",") : []);
   });
 }
 addEventListener("hashchange", followAddress);

@@ -4,19 +4,39 @@ package scene
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
 
 // Challenge is a goal for the reader. Any run that breaks the invariant wins.
 type Challenge struct {
-	Mistake   string // what the wrong program does; empty if the reader plays on the correct one
-	Invariant string // see Violation
-	Goal      string
-	Hint      string
-	Solution  string   // one way to win, in words
-	Moves     []string // that solution, as in Request.Moves
-	Lesson    string   // how the correct program prevents it
+	Mistake    string // what the wrong program does; empty if the reader plays on the correct one
+	Invariant  string // see Violation
+	Goal       string
+	Harm       string      `json:",omitzero"` // what every win means; if it is empty, the violation says it
+	Offer      string      `json:",omitzero"` // a pattern for the labels of the moves that are shown at first
+	Milestones []Milestone `json:",omitzero"`
+	Hint       string
+	Solution   string   // one way to win, in words
+	Moves      []string // that solution, as in Request.Moves
+	Lesson     string   // how the correct program prevents it
+}
+
+// Milestone is a step on the way to a distant goal. A win doesn't depend on it.
+type Milestone struct {
+	Text    string
+	Pattern string // matches the Outcome of a move that passes the milestone
+}
+
+// milestonesPassed returns how many milestones the steps have passed, one after the other.
+func (c Challenge) milestonesPassed(steps []Step) (passed int) {
+	for _, step := range steps {
+		if passed < len(c.Milestones) && regexp.MustCompile(c.Milestones[passed].Pattern).MatchString(step.Outcome) {
+			passed++
+		}
+	}
+	return passed
 }
 
 // Start returns the value of Request.Start for the challenge.
@@ -31,16 +51,20 @@ func (f Figure) challengeStory() []string {
 	return []string{mistake, "Start: " + f.Steps[0].Sentence, "Goal: " + f.Challenge.Goal}
 }
 
-// challengeHTML returns a challenge as it looks before the reader plays.
+// challengeHTML returns a challenge with the board of its start, ready for the first move.
 func (f Figure) challengeHTML() string {
 	var c canvas
-	c.add(`<figure class="scene challenge" tabindex="-1" aria-label="%v" data-name="%v"><dl>`, f.Title, f.Name)
-	for _, line := range f.challengeStory() {
+	c.add(`<figure class="scene challenge" tabindex="-1" aria-label="%v" id="%v" `, f.Title, f.Name)
+	c.add(`data-name="%v" data-start="%v" data-next="%v">`, f.Name, f.Challenge.Start(), f.Next)
+	c.add(`<p class="goal"><b>%v</b> <small>It can be won in %v moves.</small></p><dl>`,
+		f.Challenge.Goal, len(f.Challenge.Moves))
+	story := f.challengeStory()
+	for _, line := range story[:len(story)-1] { // the goal is above them
 		name, text, _ := strings.Cut(line, ": ")
 		c.add(`<dt>%v</dt><dd>%v</dd>`, name, text)
 	}
-	c.add(`</dl>`+notice+`<div class="frames"><div class="frame shown" data-start="%v">`, f.Challenge.Start())
-	c.WriteString(newLayout(f).statePanel(0) + `<button class="take">Play</button></div></div>`)
+	start := &Run{Steps: f.Steps, Offered: f.Offered, slots: place(nil, -1, f.Offered)}
+	c.WriteString(`</dl>` + playArea(board{Run: start, legend: f.Legend, challenge: f.Challenge}.html()))
 	c.add(`<details><summary>Hint</summary><p>%v</p></details>`, f.Challenge.Hint)
 	c.add(`<details><summary>Solution</summary><p>%v</p>`, f.Challenge.Solution)
 	c.add(`<button class="solve" data-moves="%v">Step through these %v moves</button></details></figure>`,
@@ -70,7 +94,9 @@ func compare(correct *Run, c Challenge, wrong *Recording) Figure {
 			resists = true
 			f.First = i
 			step.Program = fmt.Sprintf("Move %d is the first with a different result", step.Number)
-			step.Sentence += " " + c.Lesson
+			if step.Outcome != other.Outcome {
+				step.Outcome = join([]string{step.Outcome, "In your run: " + other.Outcome}, " ")
+			}
 		}
 		f.Steps = append(f.Steps, step)
 	}

@@ -31,7 +31,9 @@
 //	move: COMMAND          a move after the last step; it is skipped if the game doesn't offer it
 //	goal: INVARIANT WHAT   makes a script of one step a challenge: to break INVARIANT on the program
 //	                       of the line "wrong:". The moves are then a solution
-//	hint: TEXT             the same for "solution:" and "lesson:"; see Challenge
+//	hint: TEXT             the same for "harm:", "solution:" and "lesson:"; see Challenge
+//	offer: Crash|Restart   shows only the buttons that match, until the reader asks for all moves
+//	milestone: TEXT = RE   a step towards the goal; a move passes it if its outcome matches RE
 //
 // # Invariants
 //

@@ -26,6 +26,7 @@ const (
 	lineHeight  = 13.0
 	arrowHeight = 29.0
 	rowGap      = 7.0
+	smallScale  = 9 / 10.5 // the font of the class small, relative to the usual one
 )
 
 const (
@@ -304,8 +305,8 @@ func (l *layout) drawRow(c *canvas, r, old Row, top float64) float64 {
 	}
 
 	// Below the boxes is the note.
-	for _, line := range wrap(r.Note, panelWidth-l.left-8) {
-		c.mark(r.Note != old.Note, l.left+1, y+5, widthOf(line), 9)
+	for _, line := range wrap(r.remark(), panelWidth-l.left-8) {
+		c.mark(r.remark() != old.remark(), l.left+1, y+5, widthOf(line), 9)
 		c.text("remark", l.left+1, y+13, line)
 		y += lineHeight + 2
 	}

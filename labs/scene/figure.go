@@ -16,9 +16,11 @@ type Figure struct {
 	Title     string
 	Name      string    `json:",omitzero"` // the script's file without .txt; empty if the reader can't take over
 	Challenge Challenge `json:",omitzero"`
+	Offered   []Move    `json:",omitzero"` // the moves on a challenge's first board
 	Legend    []Box     // a sample of each look; its first line says what the look means
 	Steps     []Step
-	First     int `json:"-"` // the index of the step at which the figure opens
+	First     int    `json:"-"` // the index of the step at which the figure opens
+	Next      string `json:"-"` // the address of the next challenge, if there is one
 
 	marks string // what a highlight means, unless it is "changed"
 }
@@ -27,6 +29,7 @@ type Figure struct {
 type Step struct {
 	Number   int // counted from 1; both branches of a fork continue the common steps
 	Sentence string
+	Outcome  string    `json:",omitzero"` // what came of a move
 	Program  string    `json:",omitzero"` // which program runs this branch; empty in common steps
 	Wrong    bool      `json:",omitzero"` // that program is not the reference
 	Failure  string    `json:",omitzero"` // why the run has ended here
@@ -56,6 +59,11 @@ type Row struct {
 	Fault string `json:",omitzero"` // such as "down"
 	Boxes []Box  `json:",omitzero"`
 	Note  string `json:",omitzero"`
+
+	// Votes are the nodes that have voted for this one, which needs Quorum of them. They follow
+	// from the messages, so a comparison of states ignores them.
+	Votes  []uint64 `json:",omitzero"`
+	Quorum int      `json:",omitzero"`
 }
 
 // Box is an entry, a region, a version or a lock. It covers the columns from From up to, but not
@@ -95,6 +103,14 @@ func (r Row) equal(other Row) bool {
 	return sameStatus && r.Note == other.Note && slices.EqualFunc(r.Boxes, other.Boxes, Box.equal)
 }
 
+// remark returns the text below the boxes: the note, and the votes of a candidate.
+func (r Row) remark() string {
+	if r.Role != "candidate" || len(r.Votes) < 2 {
+		return r.Note
+	}
+	return join([]string{r.Note, votesInWords(r.Votes)}, "; ")
+}
+
 // row returns the row with this name. If the state has no such row, the result has only the name.
 func (s State) row(name string) Row {
 	if i := slices.IndexFunc(s.Rows, func(r Row) bool { return r.Name == name }); i >= 0 {
@@ -113,14 +129,18 @@ func (f Figure) describe(r, other Row) string {
 		if slices.ContainsFunc(other.Boxes, b.equal) {
 			continue
 		}
-		lines := append(slices.Clone(b.Lines), b.Place)
-		// Words can't show a look, so add the meaning that the legend gives to it.
-		if i := slices.IndexFunc(f.Legend, func(l Box) bool { return l.Look == b.Look }); i >= 0 {
-			lines = append(lines, f.Legend[i].Lines[0])
-		}
+		lines := append(slices.Clone(b.Lines), b.Place, meaning(f.Legend, b.Look))
 		parts = append(parts, "["+join(lines, ", ")+"]")
 	}
 	return join(append(parts, r.Note), "; ")
+}
+
+// meaning returns what a legend says about a look, for texts that can't show the look.
+func meaning(legend []Box, look Look) string {
+	if i := slices.IndexFunc(legend, func(sample Box) bool { return sample.Look == look }); i >= 0 {
+		return legend[i].Lines[0]
+	}
+	return ""
 }
 
 // join joins the parts that are not empty.
@@ -144,13 +164,14 @@ func (f Figure) Compare(run []Step) (Figure, string) {
 
 		// The figure ends with both versions of this step, and each is compared with the other.
 		got.Program = "Your code. The marks show what differs from the reference"
+		got.Sentence = "What was expected: " + want.Sentence // it describes the reference's picture
 		got.Wrong = true
 		got.against = &want.State
 		want.Program = "The reference. The marks show what differs from your code"
 		want.against = &got.State
 		f.Steps = append(f.Steps, got, want)
 		f.First = i
-		return f, fmt.Sprintf("step %d: %s\n%s", got.Number, got.Sentence, difference)
+		return f, fmt.Sprintf("step %d: %s\n%s", got.Number, want.Sentence, difference)
 	}
 	return f, ""
 }

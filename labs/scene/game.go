@@ -16,25 +16,22 @@ type Game interface {
 	Moves() []Move
 	// Violations returns the first violation of each invariant that the run has broken.
 	Violations() []Violation
+	// Changes returns what a move has done to a row, as phrases such as "commits 3/2". The messages
+	// are those of the move.
+	Changes(old, now Row, messages []Message) []string
 	// Close releases the game's goroutines.
 	Close()
 }
 
-// Move is a command that a figure offers as a button. Consecutive moves with the same Subject share
-// a line.
+// Move is a command that a board offers as a button. The button is on a message in flight, on the
+// card of a row, or else above the cards. The first move on a message delivers it, if it can
+// arrive.
 type Move struct {
-	Subject
+	Flight   Flight `json:",omitzero"`
+	Row      string `json:",omitzero"`
 	Label    string // the text of the button
 	Sentence string // what the move does, for the reader
 	Command  string
-}
-
-// Subject is what a move acts on: a node, a client or a message.
-type Subject struct {
-	Group  string // the heading above the line, such as "Messages in flight"
-	Name   string
-	Detail string
-	Serial int // tells equal messages apart
 }
 
 // inAddress removes the characters of a command that an address would have to escape.
@@ -64,12 +61,14 @@ type Run struct {
 	Offered    []Move // the moves that are possible now; none after a panic
 	Violations []Violation
 
-	game Game
+	game   Game
+	slots  []slot // the messages in flight
+	chosen int    // the slot of the message that the last move was about, or -1
 }
 
 // NewRun plays the common steps of a script, and the steps of its branch "right".
 func NewRun(s Script, g Game) *Run {
-	r := &Run{Steps: s.Play(g, "right"), game: g}
+	r := &Run{Steps: s.Play(g, "right"), game: g, chosen: -1}
 	if r.Last().Failure == "" {
 		defer r.catch()
 		r.inspect()
@@ -97,15 +96,19 @@ func (r *Run) addStep(sentence string) {
 // Make makes one of the offered moves. A panic of the code becomes the step's Failure.
 func (r *Run) Make(m Move) {
 	r.addStep(m.Sentence)
+	r.chosen = slices.IndexFunc(r.slots, func(s slot) bool { return !s.isFree() && s.Flight == m.Flight })
 	defer r.catch()
 	sent := r.game.Do(m.Command)
-	if len(sent) > maxArrows {
-		sent = slices.DeleteFunc(sent, func(m Message) bool { return hiddenByDefault.MatchString(m.Text) })
-	}
 	isReady := func(m Message) bool { return strings.HasPrefix(m.Text, "Ready") }
-	r.Last().Messages = slices.DeleteFunc(sent, isReady)
-	r.Last().State = r.game.State()
+	last := r.Last()
+	last.Messages = slices.DeleteFunc(sent, isReady)
+	last.State = r.game.State()
 	r.inspect()
+	last.Outcome = r.outcome(m)
+	if len(last.Messages) > maxArrows {
+		isHidden := func(m Message) bool { return hiddenByDefault.MatchString(m.Text) }
+		last.Messages = slices.DeleteFunc(last.Messages, isHidden)
+	}
 }
 
 // try makes a move that was recorded on another program. If this program doesn't offer the move,
@@ -142,6 +145,7 @@ func (r *Run) Replay(commands []string) (skipped int) {
 func (r *Run) inspect() {
 	r.Violations = r.game.Violations()
 	r.Offered = r.game.Moves()
+	r.slots = place(r.slots, r.chosen, r.Offered)
 }
 
 // catch is deferred. It ends the run if the code has panicked.
@@ -153,7 +157,7 @@ func (r *Run) catch() {
 
 func (r *Run) fail(why string) {
 	r.Last().Failure = strings.TrimSpace(r.Last().Failure + "\n" + why)
-	r.Offered = nil
+	r.Offered, r.slots = nil, nil
 }
 
 // reached returns the violation that is the goal of a challenge, if the run has caused it.

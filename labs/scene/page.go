@@ -48,7 +48,7 @@ func (f Figure) HTML() string {
 
 		branch := step.branch()
 		sentences.add(`<p class="%v"><b>%v</b><span>%v</span><code>%v</code></p>`,
-			branch, step.Program, step.Sentence, step.Failure)
+			branch, step.Program, join([]string{step.Sentence, step.Outcome}, " "), step.Failure)
 		buttons.add(`<button class="%v" style="grid-column:%v" aria-label="Step %v. %v">%v</button>`,
 			branch, step.Number, step.Number, step.Program, step.Number)
 	}
@@ -56,17 +56,26 @@ func (f Figure) HTML() string {
 	c.add(`<figure class="scene" tabindex="0" data-first="%v" data-name="%v">`, f.First, f.Name)
 	c.add(`<figcaption>%v</figcaption>`, f.Title)
 	if f.Name != "" {
-		c.add(`<button class="take" title="Continue from this step with your own moves">Take over</button>` + notice)
+		c.add(`<button class="take" title="Continue from this step with your own moves">Take over</button>`)
 	}
 	c.WriteString(`<div class="frames">` + frames.String() + `</div><div class="controls">` +
 		`<div class="sentences" aria-live="polite">` + sentences.String() + `</div>` +
 		`<button class="back">← Back</button><div class="steps">` + buttons.String() + `</div>` +
-		`<button class="next">Next →</button></div></figure>`)
-	return c.String()
+		`<button class="next">Next →</button></div>`)
+	if f.Name != "" {
+		c.WriteString(playArea(""))
+	}
+	return c.String() + `</figure>`
 }
 
 // notice is the element in which board.js says that it is loading, or why it can't continue.
 const notice = `<p class="notice" role="status"></p>`
+
+// playArea returns the elements that board.js fills. The board may be empty.
+func playArea(board string) string {
+	return `<div class="play">` + board + `</div>` + notice +
+		`<div class="correct"></div><p class="spoken news" aria-live="polite"></p>`
+}
 
 // panelTag begins a panel. The label describes the panel in words, for screen readers.
 const panelTag = `<svg class="panel" viewBox="0 0 %v %v" role="img" aria-label="%v">`

@@ -87,6 +87,15 @@ func Parse(text string) (Script, error) {
 			s.Moves = append(s.Moves, rest)
 		case "goal:":
 			s.Challenge.Invariant, s.Challenge.Goal, _ = strings.Cut(rest, " ")
+		case "harm:":
+			s.Challenge.Harm = rest
+		case "offer:":
+			s.Challenge.Offer = rest
+			_, err = regexp.Compile(rest)
+		case "milestone:":
+			text, pattern, _ := strings.Cut(rest, " = ")
+			s.Challenge.Milestones = append(s.Challenge.Milestones, Milestone{Text: text, Pattern: pattern})
+			_, err = regexp.Compile(pattern)
 		case "hint:":
 			s.Challenge.Hint = rest
 		case "solution:":

@@ -71,10 +71,14 @@ func (s *Session) Answer(req Request) Response {
 		return Response{HTML: figure.HTML(), Won: won}
 	}
 
-	b := board{Run: s.run, script: s.script, moves: len(req.Moves), wrong: strings.HasSuffix(req.Start, wrongSuffix)}
+	b := board{Run: s.run, legend: s.run.game.Legend(), challenge: s.script.Challenge, moves: len(req.Moves)}
+	isWrong := strings.HasSuffix(req.Start, wrongSuffix)
+	if isWrong && !s.script.IsChallenge() {
+		b.mistake = s.script.Mistake
+	}
 	response := Response{HTML: b.html(), Saved: s.script.withMoves(s.commands)}
 	_, response.Won = s.run.reached(s.script.Challenge)
-	if response.Won && b.wrong {
+	if response.Won && isWrong {
 		response.Compare = &Recording{Commands: s.commands, Steps: s.run.Steps[len(s.run.Steps)-b.moves:]}
 	}
 	return response

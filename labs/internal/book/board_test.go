@@ -27,7 +27,10 @@ import (
 	"tinykv/labs/scene"
 )
 
-var withModule = flag.Bool("wasm", false, "run the tests that compile the scenes to WebAssembly")
+var (
+	withModule = flag.Bool("wasm", false, "run the tests that compile the scenes to WebAssembly")
+	axeScript  = flag.String("axe", "", "the file axe.min.js of axe-core, which checks accessibility")
+)
 
 const (
 	treeRoot       = "../../.."
@@ -95,8 +98,10 @@ func (r *reader) text(selector string) (text string) {
 	return text
 }
 
+// click ends all animations, and clicks an element of the figure.
 func (r *reader) click(selector string) {
 	r.t.Helper()
+	r.Await(`document.getAnimations().forEach((animation) => animation.finish()) ?? true`)
 	require.True(r.t, r.has(selector), "%s is missing. %s", r.figure+selector, r.text(".notice"))
 	r.Await(fmt.Sprintf(`document.querySelector(%q).scrollIntoView({block: "center"}) ?? true`, r.figure+selector))
 	r.Click(r.figure + selector)
@@ -135,38 +140,165 @@ func (r *reader) checkFit(name string) {
 	}
 }
 
+// count returns the number of visible elements that a selector finds in the page.
+func (r *reader) count(selector string) (n int) {
+	r.Eval(fmt.Sprintf(`[...document.querySelectorAll(%q)].filter((e) => e.checkVisibility()).length`, selector), &n)
+	return n
+}
+
+// The reader begins at the front page, and goes on only by "Next challenge".
 func TestBoardWinsEachChallengeByClicks(t *testing.T) {
 	r := newReader(t)
-	r.open(challengesPage, firstChallenge)
-	r.checkFit("before")
-	challenges := r.figures("challenges")
-	require.Len(t, challenges, 12)
-	for _, f := range challenges {
-		r.lookAt(f.Name)
-		r.click(".take")
-		if r.has(button("settle")) { // otherwise all has settled already
-			r.move("settle")
+	r.open("/index.html", firstChallenge)
+	unsolved := map[string]scene.Figure{}
+	for _, f := range r.figures("challenges") {
+		unsolved[f.Name] = f
+	}
+	require.Len(t, unsolved, 12)
+	for name := firstChallenge; ; {
+		require.Contains(t, unsolved, name)
+		r.lookAt(name)
+		r.win(unsolved[name])
+		delete(unsolved, name)
+		if !r.has(".onward") {
+			break
 		}
-		assert.False(t, r.has(".won"), "%s: settling alone wins", f.Name)
-		r.click(".reset")
+		r.Follow(r.figure + ".onward")
+		r.Eval(`document.querySelector(":target").dataset.name`, &name)
+	}
+	assert.Empty(t, unsolved)
 
-		moves := f.Challenge.Moves
-		r.move(moves[:len(moves)-1]...)
-		r.checkFit(f.Name)
-		r.move(moves[len(moves)-1])
-		assert.True(t, r.has(".won"), f.Name)
-		if f.Challenge.Mistake != "" {
-			assert.Equal(t, "The correct program resists the same moves", r.text(".correct figcaption"), f.Name)
-			assert.Contains(t, r.text(".correct .sentences .shown"), f.Challenge.Lesson, f.Name)
+	r.open(challengesPage, firstChallenge)
+	assert.Equal(t, 12, r.count(".challenge.solved"))
+	assert.Equal(t, 12, r.count("nav a.solved"))
+}
+
+// win plays the solution of a challenge.
+func (r *reader) win(f scene.Figure) {
+	r.checkFit(f.Name + "-start")
+	if r.has(button("settle")) { // otherwise all has settled already
+		r.move("settle")
+		assert.False(r.t, r.has(".won"), "%s: settling alone wins", f.Name)
+		r.click(".reset")
+	}
+	moves := f.Challenge.Moves
+	r.move(moves[:len(moves)-1]...)
+	r.checkFit(f.Name)
+	r.move(moves[len(moves)-1])
+	assert.Contains(r.t, r.text(".won"), f.Challenge.Lesson, f.Name)
+	if f.Challenge.Mistake != "" {
+		assert.Equal(r.t, "The correct program resists the same moves", r.text(".correct figcaption"), f.Name)
+	}
+	r.checkFit(f.Name + "-won")
+}
+
+func TestBoardOpensWithFewMovesAndShowsAllOnRequest(t *testing.T) {
+	r := newReader(t)
+	r.open("/index.html", firstChallenge)
+	assert.Equal(t, 6, r.count("[data-move]"))
+	r.click(".more")
+	assert.Equal(t, 19, r.count("[data-move]"))
+}
+
+// positions is JavaScript that returns where each visible move is within a figure, by its id.
+const positions = `Object.fromEntries([...document.querySelectorAll(%q)].filter((e) => e.checkVisibility()).map((e) => {
+	const box = e.getBoundingClientRect(), figure = e.closest(".scene").getBoundingClientRect();
+	return [e.dataset.move, Math.round(box.x - figure.x) + " " + Math.round(box.y - figure.y)];
+}))`
+
+func TestBoardKeepsItsButtonsInPlace(t *testing.T) {
+	r := newReader(t)
+	for _, width := range []int{phoneWidth, desktopWidth} {
+		r.open(challengesPage, firstChallenge)
+		r.Resize(width, windowHeight)
+		var before, after map[string]string
+		r.Eval(fmt.Sprintf(positions, r.figure+"[data-move]"), &before)
+		r.move("crash_2", "restart_2", "deliver_3-1_Vote_1")
+		r.Eval(fmt.Sprintf(positions, r.figure+"[data-move]"), &after)
+		for _, move := range []string{"settle", "crash_1", "crash_2", "crash_3", "deliver_3-2_Vote_1"} {
+			require.Contains(t, before, move)
+			assert.Equal(t, before[move], after[move], "%s at %d pixels", move, width)
 		}
-		r.checkFit(f.Name + "-won")
+	}
+}
+
+func TestBoardFitsTheScreenOfAPhoneWithManyMessages(t *testing.T) {
+	const phoneHeight, headerHeight = 844, 54
+	r := newReader(t)
+	r.open(challengesPage+"#play/2ab-earlier-term/1w/campaign_2,campaign_3,campaign_4,campaign_5", "2ab-earlier-term")
+	r.Resize(phoneWidth, phoneHeight)
+	require.Equal(t, 16, r.count(r.figure+".flight"))
+	var height int
+	r.Eval(fmt.Sprintf(`[".cards", ".network", ".outcome"]
+		.reduce((sum, part) => sum + document.querySelector(%q + part).offsetHeight, 0)`, r.figure), &height)
+	assert.LessOrEqual(t, height, phoneHeight-headerHeight)
+}
+
+func TestBoardMovesNothingForAReaderWhoAsksForLessMotion(t *testing.T) {
+	r := newReader(t)
+	r.open(challengesPage, firstChallenge)
+	r.click(".flight .envelope") // it delivers, like the label above it
+	animated := func() (n int) {
+		r.Eval(`[...document.querySelectorAll(".board *")]
+			.filter((e) => getComputedStyle(e).animationName !== "none").length`, &n)
+		return n
+	}
+	assert.Positive(t, animated())
+	r.Prefer("light")
+	assert.Zero(t, animated())
+}
+
+// fakeClipboard is JavaScript that makes a page copy into a global variable.
+const fakeClipboard = `navigator.clipboard.writeText = async (text) => { window.clipboardText = text; }`
+
+func TestBoardCopiesTheLinkOfAWin(t *testing.T) {
+	r := newReader(t)
+	page := challengesPage + "#play/2ac-forgotten-vote/1w/crash_2,restart_2,settle"
+	r.open(page, firstChallenge)
+	r.Await(fakeClipboard)
+	r.click(".share")
+	var copied string
+	r.Eval(`clipboardText`, &copied)
+	assert.Equal(t, r.url+page, copied)
+}
+
+// runAxe is JavaScript that sets window.findings to the serious findings of axe-core.
+const runAxe = `window.findings = (await axe.run({resultTypes: ["violations"]})).violations
+	.filter((v) => ["serious", "critical"].includes(v.impact))
+	.map((v) => v.id + ": " + v.nodes.slice(0, 3).map((node) => node.html + node.failureSummary))`
+
+func TestBoardAndBookPassAxe(t *testing.T) {
+	if *axeScript == "" {
+		t.Skip("needs axe-core: make stress NAME=scenes AXE=axe.min.js")
+	}
+	axe, err := os.ReadFile(*axeScript)
+	require.NoError(t, err)
+	r := newReader(t)
+	for _, page := range []string{
+		"/index.html#play/2ac-forgotten-vote/1w/crash_2,restart_2,settle",
+		"/zh/index.html#play/2ac-forgotten-vote/1w/crash_2",
+		challengesPage + "#play/2ab-earlier-term/1w/campaign_2,campaign_3,campaign_4,deliver_2-5_Vote_1",
+		"/labs/handouts/2ab.html",
+		"/doc/optimizations/README.html",
+	} {
+		for scheme, width := range map[string]int{"light": desktopWidth, "dark": phoneWidth} {
+			r.Prefer(scheme)
+			r.Open("about:blank", width, windowHeight)
+			r.Open(r.url+page, width, windowHeight)
+			r.wait()
+			var findings []string
+			r.Eval(string(axe)+"; []", &findings)
+			r.Await(runAxe)
+			r.Eval(`findings`, &findings)
+			assert.Empty(t, findings, "%s, %s", page, scheme)
+		}
 	}
 }
 
 // The steps of a figure were drawn by the native program, and the board by WebAssembly. The test
 // takes over at the end of both branches, in a book that is opened from disk.
 func TestBoardBeginsWithTheStateOfItsStep(t *testing.T) {
-	const bothStates = `[".frame.shown svg", ".state svg"].map((s) => document.querySelector(%q + s)?.ariaLabel)`
+	const texts = `[...document.querySelectorAll(%q)].map((e) => e.textContent)`
 	r := newReader(t)
 	r.url = "file://" + r.dir
 	for _, f := range r.figures("scenes") {
@@ -176,15 +308,31 @@ func TestBoardBeginsWithTheStateOfItsStep(t *testing.T) {
 		for _, i := range []int{max(0, lastWrong), len(f.Steps) - 1} {
 			r.click(fmt.Sprintf(".steps :nth-child(%d)", i+1))
 			r.click(".take")
-			var states []string
-			r.Eval(fmt.Sprintf(bothStates, r.figure), &states)
-			assert.Equal(t, states[0], states[1], "%s, frame %d", f.Name, i)
+			var want, got []string
+			for _, row := range f.Steps[i].Rows {
+				want = append(want, wordsOf(row)...)
+			}
+			r.Eval(fmt.Sprintf(texts, r.figure+".card :is(b, .fault, .role, .term, .box :not(.spoken), .remark)"), &got)
+			assert.Equal(t, strings.Fields(strings.Join(want, " ")), strings.Fields(strings.Join(got, " ")),
+				"%s, frame %d", f.Name, i)
 			if i == lastWrong {
 				r.checkFit(f.Name)
 			}
 			r.click(".leave")
 		}
 	}
+}
+
+// wordsOf returns what the card of a row must say.
+func wordsOf(row scene.Row) []string {
+	words := []string{row.Name, row.Fault, row.Role}
+	if row.Term > 0 {
+		words = append(words, fmt.Sprint("term ", row.Term))
+	}
+	for _, box := range row.Boxes {
+		words = slices.Concat(words, box.Lines[:1], []string{box.Place}, box.Lines[1:])
+	}
+	return append(words, row.Note)
 }
 
 func TestBoardWorksByKeyboardAlone(t *testing.T) {
@@ -198,20 +346,21 @@ func TestBoardWorksByKeyboardAlone(t *testing.T) {
 		r.Press(kb.Enter)
 		r.wait()
 	}
-	activate(".take", 100)
-	for _, move := range []string{"crash_2", "restart_2", "settle"} {
-		activate(button(move), 10)
-	}
-	assert.True(t, r.has(".won"))
+	activate(button("crash_2"), 100)
+	activate(button("restart_2"), 0) // the focus has stayed in the card
+	activate(button("deliver_3-2_Vote_1"), 5)
+	assert.Contains(t, r.text(".news"), "Node 2 votes for node 3")
+	activate(button("deliver_2-3_VoteResp_1"), 0) // the reply has taken the place of its request
+	assert.True(t, r.has(".onward:focus"))
 	r.Press(kb.ArrowLeft)
 	r.wait()
-	assert.Contains(t, r.text(".last"), "Move 2.")
+	assert.Contains(t, r.text(".last"), "Move 3.")
 }
 
 func TestBoardComesBackFromItsAddress(t *testing.T) {
 	r := newReader(t)
 	r.open(challengesPage, firstChallenge)
-	r.click(".take")
+	r.click(".more")
 	r.move("crash_2", "write_1", "crash_3")
 	r.click(".tools .back")
 	board := r.text(".board")
@@ -255,7 +404,7 @@ func TestBoardRefusesHostileAddresses(t *testing.T) {
 		r.open(challengesPage+"#play/"+c.address, firstChallenge)
 		assert.Contains(t, r.text(".notice"), c.want, "%.80s", c.address)
 		assert.False(t, r.has(".notice *"), "%.80s", c.address)
-		assert.True(t, r.has(".take"), "%.80s", c.address)
+		assert.True(t, r.has(button("crash_2")), "%.80s", c.address)
 	}
 }
 
@@ -327,7 +476,6 @@ func TestBoardIsASmallDownload(t *testing.T) {
 	r.open(challengesPage, firstChallenge)
 	for _, f := range r.figures("challenges") {
 		r.lookAt(f.Name)
-		r.click(".take")
 		for _, move := range f.Challenge.Moves {
 			r.Await(fmt.Sprintf(timeClick, r.figure+button(move)))
 		}

@@ -61,13 +61,18 @@ func (f Files) WriteTo(dir string) error {
 type chapter struct {
 	Source string // path of the Markdown file, without a language
 	URL    string // path of the page below the language's directory
-	Part   string // heading in the menu, in English: empty for the first page
+	Part   string // heading in the menu, in English: empty for the first pages
 
 	// readChapter sets the fields below anew for each language.
 	File     string // Source, or its translation
 	Text     []byte
 	Title    string
 	Outdated bool // Source has changed since it was translated
+}
+
+// root returns the relative path from the chapter's page to the root of the site.
+func (c chapter) root(l language) string {
+	return strings.Repeat("../", strings.Count(l.directory()+c.URL, "/"))
 }
 
 // builder holds the state of Build.
@@ -141,8 +146,8 @@ func (l language) directory() string {
 	return l.Code + "/"
 }
 
-// chapters lists the pages in reading order: the tree's README, the course, and the parts of the
-// guide.
+// chapters lists the pages in reading order: the tree's README, the challenges, the course, and the
+// parts of the guide.
 func (b *builder) chapters() ([]chapter, error) {
 	guide, err := fs.ReadFile(b.tree, "doc/README.md")
 	if err != nil {
@@ -160,6 +165,7 @@ func (b *builder) chapters() ([]chapter, error) {
 		}
 	}
 
+	add("", challengeList)
 	add(partCourse, "labs/handouts/README.md", "labs/handouts/prerequisites.md")
 	for _, s := range course.Stages() {
 		add(partCourse, s.Handout)
@@ -230,6 +236,7 @@ type entry struct {
 	Page    string `json:"p"`
 	Heading string `json:"h"`
 	Text    string `json:"t"`
+	level   int    // of the heading: 2 for ##
 }
 
 // view is the data from which the template page.html makes one page.
@@ -239,6 +246,7 @@ type view struct {
 	Title          string
 	Root           string // relative path to the site's root: "", "../", ...
 	Menu           []menuPart
+	Sections       []menuItem // the table of contents of a long page
 	Previous, Next *menuItem
 	Untranslated   bool
 	NewerOriginal  string // the URL of the English page, if that has changed since this translation
@@ -269,7 +277,7 @@ func (b *builder) addLanguage(l language, all []language, chapters []chapter) er
 	var index []entry
 	for i, c := range chapters {
 		url := l.directory() + c.URL
-		root := strings.Repeat("../", strings.Count(url, "/"))
+		root := c.root(l)
 		content, entries, err := b.render(c, l)
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.File, err)
@@ -281,6 +289,7 @@ func (b *builder) addLanguage(l language, all []language, chapters []chapter) er
 			Title:        c.Title,
 			Root:         root,
 			Menu:         menu(l, chapters, c, root),
+			Sections:     tableOfContents(c, entries),
 			Untranslated: l.Code != english.Code && c.File == c.Source,
 			Content:      template.HTML(content),
 		}
@@ -325,6 +334,7 @@ func (b *builder) readChapter(c *chapter, l language) (err error) {
 	if c.Text, err = fs.ReadFile(b.tree, c.File); err != nil {
 		return err
 	}
+	c.Text = forBook(c.Text)
 	c.Title = title(c.Text)
 	c.Outdated = c.File != c.Source && isOutdated(b.tree, c.Source, c.Text)
 	b.linkGivenCode(c)
@@ -355,8 +365,23 @@ func (b *builder) addPage(url string, v *view) error {
 	return nil
 }
 
+// tableOfContents returns a link to each main section of a page, if the page is long. The front
+// page has none, so that the challenges stay at the top of its menu.
+func tableOfContents(c chapter, entries []entry) (items []menuItem) {
+	const minSections, minBytes = 3, 4000 // about two screens
+	for _, e := range entries {
+		if e.level == 2 {
+			items = append(items, menuItem{Title: e.Heading, URL: strings.TrimPrefix(e.URL, c.URL)})
+		}
+	}
+	if len(items) < minSections || len(c.Text) < minBytes || c.URL == "index.html" {
+		return nil
+	}
+	return items
+}
+
 // menu returns the list of all pages, with the current one marked. The part of the current page is
-// open. The first page is in no part, so its menu opens the part with the course.
+// open. The first pages are in no part, so their menu opens the part with the course.
 func menu(l language, chapters []chapter, current chapter, root string) []menuPart {
 	var parts []menuPart
 	for i, c := range chapters {

@@ -3,7 +3,6 @@
 package book
 
 import (
-	"os"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -44,9 +43,70 @@ func build(t *testing.T, changes map[string]string) Files {
 }
 
 func TestWholeTreeHasNoDeadLinks(t *testing.T) {
-	pages, err := Build(os.DirFS("../../.."))
+	pages, err := builtPages()
 	require.NoError(t, err)
 	assert.Contains(t, pages, "index.html")
+}
+
+// A page's source would be a target that exists, so the check for dead links can't see this
+// mistake.
+func TestNoLinkLeadsToTheSourceOfAPage(t *testing.T) {
+	pages, err := builtPages()
+	require.NoError(t, err)
+	require.Contains(t, pages, "zh/index.html")
+	for name := range pages {
+		if source, ok := strings.CutPrefix(name, "source/"); ok && strings.HasSuffix(source, ".md.html") {
+			_, isAlsoAPage := pages[pageURL(original(strings.TrimSuffix(source, ".html")))]
+			assert.False(t, isAlsoAPage, "a link leads to %s", name)
+		}
+	}
+}
+
+func TestFrontPageHasTheFirstChallengeAndNoAdviceToOpenTheBook(t *testing.T) {
+	pages, err := builtPages()
+	require.NoError(t, err)
+	for name, list := range map[string]string{"index.html": "", "zh/index.html": "../zh/"} {
+		page := string(pages[name])
+		next := `data-next="` + list + `doc/architecture/challenges.html#2aa-counted-twice"`
+		assert.True(t, strings.Contains(page, next), "%s lacks %s", name, next)
+		assert.False(t, strings.Contains(page, "make book"), name)
+	}
+}
+
+func TestLinkToAPageInAFolderOfTheGuideOpensThatPage(t *testing.T) {
+	pages := build(t, map[string]string{
+		"doc/testing/seeds.md": "# Seeds\n",
+		"doc/first.md":         "# First\n\n[seeds](testing/seeds.md#replay) [all](testing)\n",
+	})
+	assert.Contains(t, string(pages["doc/first.html"]), `href="../doc/testing/seeds.html#replay"`)
+	assert.Contains(t, string(pages["source/doc/testing/index.html"]), `href="../../../doc/testing/seeds.html"`)
+}
+
+func TestBookShowsItsOwnVersionOfAPassage(t *testing.T) {
+	pages := build(t, map[string]string{
+		"doc/first.md": "A <!-- book: new -->old<!-- /book --> word.<!-- book: --> Gone.<!-- /book -->\n",
+	})
+	assert.Contains(t, string(pages["doc/first.html"]), "<p>A new word.</p>")
+}
+
+func TestOnlyALongPageHasATableOfContents(t *testing.T) {
+	const short = "# First\n\n## One\n\n### Detail\n\n## Two\n\n## Three\n\n"
+	assert.NotContains(t, menuOf(build(t, map[string]string{"doc/first.md": short})["doc/first.html"]), "One")
+	long := build(t, map[string]string{"doc/first.md": short + strings.Repeat("word ", 1000)})["doc/first.html"]
+	assert.Contains(t, menuOf(long), "First One Two Three")
+	assert.Contains(t, string(long), `<a href="#two">Two</a>`)
+}
+
+func TestChallengesAreAtTheTopOfTheMenu(t *testing.T) {
+	pages := build(t, map[string]string{challengeList: "# Challenges\n"})
+	assert.Regexp(t, `^Home Challenges \* The course`, menuOf(pages["index.html"]))
+}
+
+func TestEachLanguageHasAllLabels(t *testing.T) {
+	for _, l := range append([]language{english}, translations...) {
+		labels := []string{l.Previous, l.Next, l.Search, l.Menu, l.Sections, l.Skip, l.Copy, l.Copied}
+		assert.NotContains(t, labels, "", l.Code)
+	}
 }
 
 func TestDeadLinkIsAnErrorThatNamesThePage(t *testing.T) {

@@ -46,7 +46,7 @@ const measurePage = `(() => {
 
 func TestPagesFitPhoneAndDesktop(t *testing.T) {
 	b := browser.Start(t)
-	site, err := Build(os.DirFS("../../.."))
+	site, err := builtPages()
 	require.NoError(t, err)
 	dir := t.TempDir()
 	require.NoError(t, site.WriteTo(dir))
@@ -109,7 +109,7 @@ const stepThrough = `[...document.querySelectorAll(".scene")].flatMap((figure) =
 // the handout of each scene, and tries the buttons and an arrow key.
 func TestEachSceneStepsToItsEndAndBack(t *testing.T) {
 	b := browser.Start(t)
-	site, err := Build(os.DirFS("../../.."))
+	site, err := builtPages()
 	require.NoError(t, err)
 	dir := t.TempDir()
 	require.NoError(t, site.WriteTo(dir))
@@ -144,6 +144,62 @@ func TestEachSceneStepsToItsEndAndBack(t *testing.T) {
 			b.Await(`figure.querySelector(".steps button").click() ?? true`)
 		}
 	}
+}
+
+// The subtests share a browser and a book, because each costs seconds.
+func TestReader(t *testing.T) {
+	r := newReaderWith(t, nil)
+	t.Run("WalksFromTheFrontPage", func(t *testing.T) { readerWalksFromTheFrontPageToAHandoutAndItsChallenge(t, r) })
+	t.Run("SkipsTheMenu", func(t *testing.T) { skipLinkLeadsPastTheMenu(t, r) })
+	t.Run("ClicksAHeading", func(t *testing.T) { headingLinksToItself(t, r) })
+	t.Run("CopiesCode", func(t *testing.T) { buttonCopiesCodeWithoutLineNumbers(t, r) })
+	t.Run("Searches", func(t *testing.T) { searchShowsAtMostTwoHitsOfOnePage(t, r) })
+}
+
+func readerWalksFromTheFrontPageToAHandoutAndItsChallenge(t *testing.T, r *reader) {
+	for _, language := range []string{"", "/zh"} {
+		r.Open(r.url+language+"/index.html", desktopWidth, windowHeight)
+		r.Follow("main li a[href*=challenges]")
+		assert.Equal(t, 12, r.count(".challenge"), language)
+		r.Follow("main a[href*='handouts/2ac']")
+		r.Follow("main a[href*=challenges]")
+		assert.Equal(t, 1, r.count(":target + .challenge"), language)
+	}
+}
+
+func skipLinkLeadsPastTheMenu(t *testing.T, r *reader) {
+	r.Open(r.url+"/zh/index.html", desktopWidth, windowHeight)
+	r.Press(kb.Tab)
+	assert.Equal(t, "跳到正文", r.text(":focus"))
+	r.Press(kb.Enter)
+	r.Press(kb.Tab)
+	assert.True(t, r.has("main :focus"))
+}
+
+func headingLinksToItself(t *testing.T, r *reader) {
+	r.Open(r.url+"/labs/handouts/2ab.html", desktopWidth, windowHeight)
+	r.Follow("#background a")
+	assert.Equal(t, "Background", r.text(":target"))
+}
+
+func buttonCopiesCodeWithoutLineNumbers(t *testing.T, r *reader) {
+	const file = "labs/scene/doc.go"
+	source, err := os.ReadFile(filepath.Join(treeRoot, file))
+	require.NoError(t, err)
+	r.Open(r.url+"/"+sourceURL(file, false), desktopWidth, windowHeight)
+	r.Await(fakeClipboard)
+	r.click(".code > button")
+	var copied string
+	r.Eval(`clipboardText`, &copied)
+	assert.Equal(t, strings.TrimSpace(string(source)), copied)
+}
+
+func searchShowsAtMostTwoHitsOfOnePage(t *testing.T, r *reader) {
+	r.Open(r.url+"/index.html", desktopWidth, windowHeight)
+	r.Click("#search")
+	r.Press("challenges")
+	r.Await(`await show() ?? true`)
+	assert.Equal(t, 2, r.count("#results a[href*='challenges.html']"))
 }
 
 func TestTranscriptIsNoDrawing(t *testing.T) {

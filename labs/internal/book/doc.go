@@ -18,6 +18,11 @@
 //	pages, err := book.Build(os.DirFS("."))
 //	err = pages.WriteTo("site") // open site/index.html
 //
+// # Passages for the book alone
+//
+// A reader of the book need not be told how to open it. The book replaces a passage between the
+// comments <!-- book: TEXT --> and <!-- /book --> by TEXT, which may be empty.
+//
 // # Languages
 //
 // A translation of doc/reference/glossary.md into Chinese is doc/reference/glossary.zh.md beside

@@ -43,13 +43,14 @@ func (b *builder) addGivenCode(handout chapter, l language, v view) error {
 		return err
 	}
 	c := chapter{Source: s.GivenCode(), File: s.GivenCode(), URL: pageURL(s.GivenCode()), Text: text}
-	content, _, err := b.render(c, l)
+	content, entries, err := b.render(c, l)
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.File, err)
 	}
 
 	// The page is in the handout's directory, so the links of the handout's menu fit.
 	v.Title, v.Content = title(text), template.HTML(content)
+	v.Sections = tableOfContents(c, entries)
 	v.Untranslated, v.NewerOriginal = l.Code != english.Code, ""
 	v.Previous, v.Next = &menuItem{Title: handout.Title, URL: path.Base(handout.URL)}, nil
 	return b.addPage(l.directory()+c.URL, &v)

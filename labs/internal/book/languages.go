@@ -23,6 +23,9 @@ type language struct {
 	Next         string
 	Search       string
 	Menu         string
+	Sections     string // the heading of a page's table of contents
+	Skip         string // the link past the menu
+	Copy, Copied string // the button of a block of code, before and after a click
 	Untranslated string // shown above an English text
 	Outdated     string // shown above a translation whose English page has changed
 	Original     string // the text of the link to that page
@@ -36,6 +39,10 @@ var english = language{
 	Next:     "Next",
 	Search:   "Search",
 	Menu:     "Contents",
+	Sections: "On this page",
+	Skip:     "Skip to the text",
+	Copy:     "Copy",
+	Copied:   "Copied",
 }
 
 // translations lists the other languages. A language appears in the book when one of its pages
@@ -53,6 +60,7 @@ var translations = []language{
 			partReference:     "参考",
 		},
 		Previous: "上一页", Next: "下一页", Search: "搜索", Menu: "目录", Untranslated: "本页暂无中文版，以下为英文原文。",
+		Sections: "本页内容", Skip: "跳到正文", Copy: "复制", Copied: "已复制",
 		Outdated: "英文原文已更新，本页译文可能已过时。", Original: "查看英文原文",
 	},
 }

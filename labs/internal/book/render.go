@@ -68,7 +68,9 @@ func (b *builder) render(c chapter, l language) (string, []entry, error) {
 	if err := markdown.Renderer().Render(&out, text, doc); err != nil {
 		return "", nil, err
 	}
-	content := lonePicture.ReplaceAllStringFunc(out.String(), b.figure)
+	content := lonePicture.ReplaceAllStringFunc(out.String(), func(paragraph string) string {
+		return b.figure(paragraph, c, l)
+	})
 	return content, sections(doc, text, c), nil
 }
 
@@ -78,9 +80,10 @@ var lonePicture = regexp.MustCompile(`<p><img src="(?:\.\./)*([^"]+)"[^>]*></p>`
 
 // figure takes a paragraph that matches lonePicture. If the picture belongs to a scene (see package
 // scene), it returns the HTML of a figure that the reader steps through. Any other paragraph stays.
-func (b *builder) figure(paragraph string) string {
+func (b *builder) figure(paragraph string, c chapter, l language) string {
 	file := lonePicture.FindStringSubmatch(paragraph)[1]
 	if f, ok := scene.Read(b.out[file]); ok {
+		f.Next = b.nextChallenge(f.Name, c, l)
 		return f.HTML()
 	}
 	return paragraph
@@ -97,7 +100,7 @@ func (b *builder) target(link string, c chapter, l language) string {
 		anchor = "#" + anchor
 	}
 	source := path.Join(path.Dir(c.Source), name)
-	root := strings.Repeat("../", strings.Count(l.directory()+c.URL, "/"))
+	root := c.root(l)
 	info, err := fs.Stat(b.tree, source)
 	switch {
 	case err != nil && c.Outdated:
@@ -154,6 +157,7 @@ func sections(doc ast.Node, text []byte, c chapter) []entry {
 				URL:     c.URL + "#" + string(anchor),
 				Page:    c.Title,
 				Heading: plainText(n, text),
+				level:   h.Level,
 			})
 			continue
 		}

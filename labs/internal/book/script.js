@@ -1,10 +1,11 @@
-// Search, keys, the menu and the size of drawings. The index is loaded with the first search, by a script element,
+// Search, keys, the menu, links on headings, copy buttons and the size of drawings.
+// The index is loaded with the first search, by a script element,
 // because browsers don't let a page that was opened from disk fetch files.
 
 const search = document.getElementById("search");
 const results = document.getElementById("results");
-const { root, language } = document.body.dataset;
-const most = 12;
+const { root, language, copy, copied } = document.body.dataset;
+const most = 12, mostOfOnePage = 2; // hits of a search
 
 const menu = document.querySelector(".menu");
 if (matchMedia("(max-width: 60rem)").matches) menu.open = false;
@@ -16,7 +17,46 @@ if (current) nav.scrollTop = current.offsetTop - nav.clientHeight / 2;
 // A drawing shrinks to 70 % of its size at most, so that its text stays readable. Below that it scrolls.
 addEventListener("load", () => {
   for (const image of document.querySelectorAll("main img[src$='.svg']")) image.style.minWidth = `${image.naturalWidth * .7}px`;
+  // The keyboard can scroll only what it can focus.
+  for (const block of document.querySelectorAll("main :is(pre, table, .drawing, p:has(img))")) {
+    if (block.scrollWidth > block.clientWidth) block.tabIndex = 0;
+  }
 });
+
+// The menu marks the section that the reader is in.
+const sectionLinks = [...nav.querySelectorAll(".sections a")];
+addEventListener("scroll", () => {
+  const hasBegun = (link) => document.getElementById(link.getAttribute("href").slice(1))?.getBoundingClientRect().top < innerHeight / 3;
+  const reading = sectionLinks.findLast(hasBegun);
+  for (const link of sectionLinks) link.classList.toggle("reading", link === reading);
+}, { passive: true });
+
+for (const heading of document.querySelectorAll("main :is(h2, h3, h4)[id]:not(:has(a))")) {
+  const link = document.createElement("a");
+  link.className = "anchor";
+  link.href = "#" + heading.id;
+  link.append(...heading.childNodes);
+  heading.append(link);
+}
+
+for (const code of document.querySelectorAll("main pre")) {
+  const frame = document.createElement("div"), button = document.createElement("button");
+  frame.className = "code";
+  button.textContent = copy;
+  button.onclick = async () => {
+    const text = code.cloneNode(true);
+    for (const lineNumber of text.querySelectorAll(".ln")) lineNumber.remove();
+    try {
+      await navigator.clipboard.writeText(text.textContent.trimEnd());
+      button.textContent = copied;
+      setTimeout(() => { button.textContent = copy; }, 2000);
+    } catch {
+      getSelection().selectAllChildren(code); // the browser doesn't let the page copy, but the reader can
+    }
+  };
+  code.replaceWith(frame);
+  frame.append(code, button);
+}
 
 let loading;
 function loadIndex() {
@@ -46,10 +86,16 @@ async function show() {
   results.hidden = words.length === 0;
   if (results.hidden) return;
   await loadIndex();
+  const hits = {}; // by page
   const found = searchIndex
     .map((section) => ({ section, rank: rank(section, words) }))
     .filter((f) => f.rank > 0)
     .sort((a, b) => b.rank - a.rank)
+    .filter(({ section }) => {
+      const [page] = section.u.split("#");
+      hits[page] = (hits[page] ?? 0) + 1;
+      return hits[page] <= mostOfOnePage;
+    })
     .slice(0, most);
   results.replaceChildren(...found.map(({ section }) => {
     const item = document.createElement("li");
@@ -74,6 +120,7 @@ document.addEventListener("keydown", (event) => {
     return;
   }
   if (event.target === search || event.ctrlKey || event.metaKey || event.altKey) return;
+  if (event.key.startsWith("Arrow") && event.target.scrollWidth > event.target.clientWidth) return; // it scrolls
   if (event.key === "/") {
     event.preventDefault();
     search.focus();

@@ -55,7 +55,7 @@ func sourceURL(source string, isDir bool) string {
 }
 
 // addSources adds a page for each linked file and directory. A directory's page lists its files,
-// which get pages, too.
+// which get pages, too, unless they are pages of the book.
 func (b *builder) addSources() {
 	for _, source := range slices.Sorted(maps.Keys(b.sources)) {
 		info, err := fs.Stat(b.tree, source)
@@ -78,8 +78,13 @@ func (b *builder) addSources() {
 				fmt.Fprintf(&list, "<li>%s/</li>\n", html.EscapeString(f.Name()))
 				continue
 			}
-			b.addSourceFile(path.Join(source, f.Name()))
-			fmt.Fprintf(&list, "<li><a href=%q>%s</a></li>\n", f.Name()+".html", html.EscapeString(f.Name()))
+			file, link := path.Join(source, f.Name()), f.Name()+".html"
+			if isPage(file) {
+				link = strings.Repeat("../", strings.Count(sourceURL(file, false), "/")) + pageURL(original(file))
+			} else {
+				b.addSourceFile(file)
+			}
+			fmt.Fprintf(&list, "<li><a href=%q>%s</a></li>\n", link, html.EscapeString(f.Name()))
 		}
 		b.addSourcePage(source, sourceURL(source, info.IsDir()), "<ul>"+list.String()+"</ul>")
 	}

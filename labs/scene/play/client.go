@@ -72,6 +72,11 @@ func (p *clientPlayer) Do(line string) []scene.Message {
 	case verb == "drop":
 		p.takeCopy(int(number(argument))-1, "lost")
 	case verb == "expire":
+		for _, key := range p.Keys() {
+			if p.hasLiveLock(key) {
+				p.event("key "+key, "the lock has expired")
+			}
+		}
 		p.clock += scripttest.Hour
 	case verb == "settle":
 		p.settle()

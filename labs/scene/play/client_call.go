@@ -21,6 +21,9 @@ import (
 // anyCommand is the value of the option --until that pauses a call before its next request.
 const anyCommand = "any"
 
+// inCommit is the note of a client whose Commit has not returned yet.
+const inCommit = "in Commit"
+
 // errStopped is the panic that unwinds a paused call when its player is closed.
 var errStopped = errors.New("the scene has ended")
 
@@ -157,7 +160,7 @@ func (c *call) read(get batchGet, startTS uint64, names []string) (values map[st
 }
 
 func (c *call) commit(t *percolator.Transaction) {
-	c.Tell(c.name, "in Commit")
+	c.Tell(c.name, inCommit)
 	result := committed
 	if _, err := t.Commit(context.Background(), percolator.TwoPhase); errors.Is(err, percolator.ErrUndetermined) {
 		result = "ErrUndetermined"

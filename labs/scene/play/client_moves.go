@@ -24,33 +24,33 @@ func (p *clientPlayer) Moves() []scene.Move {
 		if p.IsDead(name) {
 			continue
 		}
-		switch t := p.newestOf(name); {
-		case p.calls[name] != nil:
-			offerCall(&m, p.calls[name])
-		case p.IsWaiting(name):
-			m.about("Clients", name, "waits for a lock")
-		case t != nil && t.scripted && (!t.ended || len(t.locked) > 0):
-			m.about("Clients", name, "began at "+scripttest.FormatTS(t.startTS))
-			p.offerCommands(&m, t)
-		default:
+		m.about(name)
+		t := p.newestOf(name)
+		isScripted := t != nil && t.scripted && (!t.ended || len(t.locked) > 0)
+		if p.calls[name] == nil && !p.IsWaiting(name) && !isScripted {
 			continue
 		}
 		m.offer("Kill", name+": dies", "%s dies. Its locks stay.", name)
+		switch {
+		case p.calls[name] != nil:
+			offerCall(&m, p.calls[name])
+		case !p.IsWaiting(name):
+			p.offerCommands(&m, t)
+		}
 	}
-	p.offerNewClient(&m)
 
-	m.about("Clients", "all clients", "")
+	m.about("")
 	if len(p.runnable())+len(p.copies) > 0 {
 		m.offer("Let everything settle", "settle", "The clients run to their ends, one after the other.")
 	}
 	if slices.ContainsFunc(p.Keys(), p.hasLiveLock) {
 		m.offer("Let locks expire", "expire", "An hour passes, so all locks outlive their time to live.")
 	}
+	p.offerNewClient(&m)
 	for i, c := range p.copies {
-		request := requestInWords(c.Request)
-		m.about(inFlight, c.client+" → key "+c.Key, "a copy of: "+request)
-		m.offer("Deliver", line("deliver", i+1), "The copy of “%s” from %s arrives.", request, c.client)
-		m.offer("Drop", line("drop", i+1), "The network loses the copy of “%s” from %s.", request, c.client)
+		m.aboutMessage(flightOf(c.client, c.Request))
+		m.offer("Deliver", line("deliver", i+1), "The network delivers a copy of %s.", m.message())
+		m.offer("Drop", line("drop", i+1), "The network loses a copy of %s.", m.message())
 	}
 	return m.moves
 }
@@ -60,37 +60,39 @@ func (p *clientPlayer) hasLiveLock(key string) bool {
 	return lock != nil && p.clock < lock.StartTS+scripttest.Hour
 }
 
+// offerCall offers the moves on a paused call. Its next request is shown as a message in flight.
 func offerCall(m *menu, c *call) {
 	step := c.name + ": Step"
 	if c.next == nil {
-		m.about("Clients", c.name, "next: begin")
-		m.offer("Next step", step, "%s begins, and gets its start timestamp.", c.name)
+		m.offer("Begin", step, "%s begins, and gets its start timestamp.", c.name)
 		return
 	}
-	request := requestInWords(*c.next)
-	m.about("Clients", c.name, "next: "+request)
-	m.offer("Next step", step, "%s sends “%s”, and gets the reply.", c.name, request)
-	m.offer("Drop", step+" --lose=request", "%s sends “%s”, and the network loses it.", c.name, request)
-	m.offer("Drop reply", step+" --lose=reply", "%s sends “%s”, and the network loses the reply.", c.name, request)
-	m.offer("Duplicate", c.name+": Duplicate", "The network keeps a copy of “%s” from %s.", request, c.name)
+	m.aboutMessage(flightOf(c.name, *c.next))
+	request := m.message()
+	m.offer("Deliver", step, "The network delivers %s, and the reply.", request)
+	m.offer("Drop", step+" --lose=request", "The network loses %s.", request)
+	m.offer("Drop reply", step+" --lose=reply", "The network delivers %s, but loses the reply.", request)
+	m.offer("Duplicate", c.name+": Duplicate", "The network duplicates %s.", request)
 }
 
-// requestInWords returns what a request asks for, for a reader who doesn't know the notation.
-func requestInWords(r smallworld.Request) string {
-	switch words := strings.Fields(r.Text); words[0] {
-	case "get":
-		return "read " + r.Key
-	case "prewrite":
-		return "prewrite " + words[2]
-	case "status":
-		return "check the primary " + r.Key
-	case "resolve":
-		return "resolve the lock of " + r.Key
-	case "rollback":
-		return "roll back " + r.Key
-	default:
-		return words[0] + " " + r.Key
+// flightOf returns a client's request as a message in flight. Its name is its command. Its
+// timestamps get the words that they have in the boxes of a key.
+func flightOf(client string, r smallworld.Request) scene.Flight {
+	words := strings.Fields(textOf(r))
+	var keys, timestamps []string
+	for i, word := range words[1:] {
+		_, err := scripttest.ParseTS(word)
+		switch {
+		case err == nil && i == 0:
+			timestamps = append(timestamps, "start "+word)
+		case err == nil:
+			timestamps = append(timestamps, "commit "+word)
+		default:
+			keys = append(keys, word)
+		}
 	}
+	detail := strings.Join(slices.Insert(timestamps, 0, strings.Join(keys, " ")), ", ")
+	return scene.Flight{From: client, To: "key " + r.Key, Name: words[0], Detail: detail}
 }
 
 // offerNewClient offers transactions of the real client.
@@ -103,9 +105,8 @@ func (p *clientPlayer) offerNewClient(m *menu) {
 		name = fmt.Sprint("T", n)
 	}
 	keys := strings.Join(p.Keys(), " ")
-	m.about("Clients", "a new client", "")
-	m.offer("Read all keys", line(name+": Read", keys, "--until=begin"), "%s is about to read all keys.", name)
-	m.offer("Write all keys", line(name+": Commit", name, keys, "--until=begin"),
+	m.offer("New reader", line(name+": Read", keys, "--until=begin"), "%s is about to read all keys.", name)
+	m.offer("New writer", line(name+": Commit", name, keys, "--until=begin"),
 		"%s is about to write its name to all keys.", name)
 }
 

@@ -13,5 +13,5 @@
 //	6a, 6b         textbookRaft and textbookPercolator: any design of project 6, through its interface
 //
 // All but 6a and 6b implement scene.Game: a file such as store_moves.go has the moves of a player,
-// and store_check.go its invariants.
+// and store_check.go its invariants. changes.go says in words what a move has done.
 package main

@@ -123,6 +123,11 @@ func TestFiguresMatchTheCode(t *testing.T) {
 			figure := play(script, "right")
 			figure.Name = nameToTakeOver(file, script)
 			figure.Challenge = script.Challenge
+			if script.IsChallenge() {
+				game := newGame(script.Player)
+				defer game.Close()
+				figure.Offered = scene.NewRun(script, game).Offered
+			}
 			require.Empty(t, figure.Steps[len(figure.Steps)-1].Failure)
 			if script.Mutant != "" && !script.IsChallenge() {
 				wrong := wrongSteps(t, file, script)
@@ -178,6 +183,7 @@ func TestScenesShowTheStepAtWhichAMistakeDiffers(t *testing.T) {
 			html, err := os.ReadFile(page)
 			require.NoError(t, err)
 			assert.True(t, strings.Contains(string(html), "Your code. "))
+			assert.True(t, strings.Contains(string(html), "from the reference</b><span>What was expected: "))
 		})
 	}
 }

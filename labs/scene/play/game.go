@@ -43,19 +43,30 @@ func nameToTakeOver(file string, script scene.Script) string {
 
 // menu collects the moves that a player offers.
 type menu struct {
-	moves   []scene.Move
-	subject scene.Subject
+	moves  []scene.Move
+	row    string
+	flight scene.Flight
 }
 
-// about begins the moves of a subject.
-func (m *menu) about(group, name, detail string) {
-	m.subject = scene.Subject{Group: group, Name: name, Detail: detail, Serial: len(m.moves)}
+// about begins the moves on a row. With an empty name it begins the moves on the whole scene.
+func (m *menu) about(row string) { m.row, m.flight = row, scene.Flight{} }
+
+// aboutMessage begins the moves on a message in flight.
+func (m *menu) aboutMessage(f scene.Flight) {
+	f.Serial = len(m.moves)
+	m.row, m.flight = "", f
 }
 
 // offer adds a move. The format and its arguments give the move's sentence.
 func (m *menu) offer(label, command, format string, args ...any) {
 	sentence := fmt.Sprintf(format, args...)
-	m.moves = append(m.moves, scene.Move{Subject: m.subject, Label: label, Sentence: sentence, Command: command})
+	move := scene.Move{Flight: m.flight, Row: m.row, Label: label, Sentence: sentence, Command: command}
+	m.moves = append(m.moves, move)
+}
+
+// message returns the words for the present message in a sentence.
+func (m *menu) message() string {
+	return fmt.Sprintf("“%s” from %s to %s", m.flight.Name, m.flight.From, m.flight.To)
 }
 
 // line returns a command with these words.

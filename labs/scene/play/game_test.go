@@ -163,6 +163,8 @@ func TestSolutionWinsWithItsLastMove(t *testing.T) {
 			require.Equal(t, n == len(solution), response.Won, "after %d moves", n)
 			if !response.Won {
 				require.Contains(t, offeredBy(response), solution[n], "after %d moves", n)
+				hidden := fmt.Sprintf(`class="extra" data-move="%s"`, solution[n])
+				assert.NotContains(t, response.HTML, hidden, "the line offer: hides a move of the solution")
 			}
 		}
 	})
@@ -175,7 +177,8 @@ func TestCorrectProgramResistsTheSolution(t *testing.T) {
 		if recording != nil {
 			response := answer(scene.Request{Script: req.Script, Start: req.Start, Compare: recording})
 			assert.False(t, response.Won)
-			assert.Contains(t, response.HTML, html.EscapeString(script.Challenge.Lesson))
+			assert.Contains(t, response.HTML, "is the first with a different result")
+			assert.Contains(t, response.HTML, "In your run: ")
 		}
 	})
 }
@@ -190,13 +193,14 @@ func TestComparisonFindsADifferenceThatOnlyAnAnswerShows(t *testing.T) {
 	assert.Contains(t, answer(req).HTML, "Move 7 is the first with a different result")
 }
 
-// The picture of a challenge is drawn with the correct program.
-func TestChallengeBeginsAlikeOnBothPrograms(t *testing.T) {
+// The first board of a challenge is drawn with the correct program, from the data in its picture.
+func TestChallengeBeginsWithTheBoardThatItsPageShows(t *testing.T) {
 	eachChallenge(t, func(t *testing.T, script scene.Script, req scene.Request) {
 		req.Moves = nil
-		want, _, _ := strings.Cut(answer(req).HTML, "</svg>") // the state is the first panel
-		got, _, _ := strings.Cut(answerOn(t, script.Mutant, req).HTML, "</svg>")
-		assert.Equal(t, want, got)
+		_, name, _ := strings.Cut(t.Name(), "/")
+		figure, ok := scene.Read([]byte(textOfFile(t, filepath.Join(root, "labs/handouts/challenges", name+".svg"))))
+		require.True(t, ok)
+		assert.Contains(t, figure.HTML(), answerOn(t, script.Mutant, req).HTML)
 	})
 }
 

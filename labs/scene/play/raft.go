@@ -22,11 +22,12 @@ import (
 type raftPlayer struct {
 	violations
 	script        rafttest.Script
+	votes         ballotBox
 	writes, reads int // count these commands
 }
 
 func newRaftPlayer() scene.Player {
-	p := new(raftPlayer)
+	p := &raftPlayer{votes: ballotBox{}}
 	p.script.Check(func(f simkit.Failure) { p.violate(f.Invariant, "%s", f.Text) })
 	return p
 }
@@ -90,12 +91,15 @@ func (p *raftPlayer) Do(command string) []scene.Message {
 func (p *raftPlayer) showMessage(n *network, match []string) {
 	fate := match[1]
 	from, to := match[2], match[3]
-	text := match[4]
+	message := parseMessage(match[4])
 	isDown := func(node rafttest.ScriptNode) bool { return node.ID == number(to) && node.Node == nil }
 	if slices.ContainsFunc(p.script.Nodes(), isDown) {
 		fate = "lost"
 	}
-	n.send("node "+from, "node "+to, text, fate)
+	if fate == "" {
+		p.votes.arrive(number(from), number(to), message)
+	}
+	n.send("node "+from, "node "+to, message.String(), fate)
 }
 
 // State implements scene.Player. For a node that is down, it shows the state on the disk.
@@ -112,6 +116,7 @@ func (p *raftPlayer) State() (s scene.State) {
 			hard = status.HardState
 		}
 		row.Term = hard.Term
+		p.votes.show(&row, n.ID, len(status.ConfState.Voters))
 		row.Note = noteOf(status, hard.Vote, len(p.script.Nodes()))
 		first, _ := n.Disk.FirstIndex()
 		last, _ := n.Disk.LastIndex()
@@ -122,6 +127,12 @@ func (p *raftPlayer) State() (s scene.State) {
 	}
 	return s
 }
+
+// The beginnings of a node's note.
+const (
+	matchByNode = "match, by node: "
+	votedFor    = "voted for "
+)
 
 // noteOf returns the note in a node's row. If not all nodes are voters, the note lists the voters.
 // Otherwise it has a leader's match indexes, or another node's vote.
@@ -135,9 +146,9 @@ func noteOf(status raft.Status, vote uint64, nodes int) string {
 	}
 	switch {
 	case len(parts) > 0:
-		return "match, by node: " + strings.Join(parts, " ")
+		return matchByNode + strings.Join(parts, " ")
 	case vote != raft.None:
-		return fmt.Sprint("voted for ", vote)
+		return fmt.Sprint(votedFor, vote)
 	}
 	return ""
 }

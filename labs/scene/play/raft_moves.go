@@ -18,11 +18,10 @@ func (p *raftPlayer) Moves() []scene.Move {
 	nodes := map[uint64]rafttest.ScriptNode{}
 	for _, n := range p.script.Nodes() {
 		nodes[n.ID] = n
-		m.about("Nodes", nodeName(n.ID), "")
+		m.about(nodeName(n.ID))
 		if n.Node == nil {
 			m.offer("Restart", line("restart", n.ID), "Node %d restarts from its disk.", n.ID)
 		} else {
-			offerRole(&m, n.Node.Status())
 			m.offer("Crash", line("crash", n.ID), "Node %d crashes. Only its disk remains.", n.ID)
 		}
 		if n.Cut {
@@ -30,21 +29,25 @@ func (p *raftPlayer) Moves() []scene.Move {
 		} else {
 			m.offer("Cut off", line("cut", n.ID), "A partition cuts node %d off from all others.", n.ID)
 		}
+		if n.Node != nil { // these moves come and go, so they are the last
+			offerRole(&m, n.Node.Status())
+		}
 	}
 
 	var packets []packet
 	messages := p.script.InTransit()
-	for _, message := range messages[:min(len(messages), maxPackets)] {
+	for _, message := range messages[:min(len(messages), scene.MaxFlights)] {
 		from, to := nodes[message.From], nodes[message.To]
+		_, text, _ := strings.Cut(rafttest.FormatMessage(&message), " ")
 		packets = append(packets, packet{
 			from:     nodeName(message.From),
 			to:       nodeName(message.To),
-			content:  inWords(&message),
+			content:  parseMessage(text),
 			filter:   rafttest.FilterWords(&message),
 			obstacle: obstacle(to.Node == nil, from.Cut || to.Cut),
 		})
 	}
-	offerPackets(&m, packets, len(messages))
+	offerPackets(&m, packets)
 	return m.moves
 }
 
@@ -73,42 +76,32 @@ func offerRole(m *menu, status raft.Status) {
 	}
 }
 
-// inFlight is the heading of the moves on messages.
-const inFlight = "Messages in flight"
-
-// maxPackets is the number of messages that have buttons. Newer messages wait for their turn.
-const maxPackets = 30
-
 // packet is a message in flight.
 type packet struct {
-	from, to, content string
-	filter            []string // the words that select it: see rafttest.Select
-	obstacle          string   // why it can't arrive now; empty if it can
+	from, to string
+	content  raftMessage
+	filter   []string // the words that select it: see rafttest.Select
+	obstacle string   // why it can't arrive now; empty if it can
 }
 
 // obstacle returns the value for packet.obstacle.
 func obstacle(down, cut bool) string {
 	switch {
 	case down:
-		return " (its receiver is down)"
+		return "its receiver is down"
 	case cut:
-		return " (blocked by the partition)"
+		return "blocked by the partition"
 	}
 	return ""
 }
 
-// offerPackets offers the moves on the oldest messages; total counts all that are in flight. A
-// command names a message by link, type and rank, not by its content. So the same move delivers a
-// wrong program's yes, and the correct program's no.
-func offerPackets(m *menu, packets []packet, total int) {
+// offerPackets offers the moves on messages. A command names a message by link, type and rank, not
+// by its content. So the same move delivers a wrong program's yes, and the correct program's no.
+func offerPackets(m *menu, packets []packet) {
 	if len(packets) == 0 {
 		return
 	}
-	detail := ""
-	if total > len(packets) {
-		detail = fmt.Sprintf("the oldest %d of %d are listed", len(packets), total)
-	}
-	m.about(inFlight, "all messages", detail)
+	m.about("")
 	m.offer("Let everything settle", "settle", "All messages that can arrive do so, and so do their replies.")
 	m.offer("Drop all", "drop", "The network loses all messages in flight.")
 
@@ -117,57 +110,14 @@ func offerPackets(m *menu, packets []packet, total int) {
 		filter := strings.Join(p.filter, " ")
 		ranks[filter]++
 		which := fmt.Sprintf("%s #%d", filter, ranks[filter])
-		message := fmt.Sprintf("“%s” from %s to %s", p.content, p.from, p.to)
-		m.about(inFlight, p.from+" → "+p.to, p.content+p.obstacle)
+		m.aboutMessage(scene.Flight{
+			From: p.from, To: p.to, Name: p.content.name, Detail: p.content.detail(), Obstacle: p.obstacle,
+		})
+		message := m.message()
 		if p.obstacle == "" {
 			m.offer("Deliver", line("deliver", which), "The network delivers %s.", message)
 		}
 		m.offer("Drop", line("drop", which), "The network loses %s.", message)
 		m.offer("Duplicate", line("duplicate", which), "The network duplicates %s.", message)
 	}
-}
-
-// inWords returns what a message says, for a reader who doesn't know the notation.
-func inWords(m *raft.Message) string {
-	answer := "granted"
-	if m.Reject {
-		answer = "refused"
-	}
-	switch m.Type {
-	case raft.MsgVote:
-		return fmt.Sprint("vote request, term ", m.Term)
-	case raft.MsgPreVote:
-		return fmt.Sprint("pre-vote request, term ", m.Term)
-	case raft.MsgVoteResp:
-		return fmt.Sprintf("vote %s, term %d", answer, m.Term)
-	case raft.MsgPreVoteResp:
-		return "pre-vote " + answer
-	case raft.MsgApp:
-		return appendInWords(m)
-	case raft.MsgAppResp:
-		if m.Reject {
-			return "append rejected"
-		}
-		return fmt.Sprint("acknowledged up to index ", m.Index)
-	case raft.MsgHeartbeat:
-		return fmt.Sprint("heartbeat, term ", m.Term)
-	case raft.MsgHeartbeatResp:
-		return "heartbeat reply"
-	case raft.MsgSnap:
-		return "snapshot"
-	case raft.MsgTimeoutNow:
-		return "campaign now"
-	}
-	return m.Type.String()
-}
-
-func appendInWords(m *raft.Message) string {
-	if len(m.Entries) == 0 {
-		return fmt.Sprintf("empty append after %d/%d", m.Index, m.LogTerm)
-	}
-	first, last := m.Entries[0], m.Entries[len(m.Entries)-1]
-	if len(m.Entries) == 1 {
-		return fmt.Sprintf("append entry %d/%d", first.Index, first.Term)
-	}
-	return fmt.Sprintf("append entries %d/%d to %d/%d", first.Index, first.Term, last.Index, last.Term)
 }

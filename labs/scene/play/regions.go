@@ -22,19 +22,21 @@ import (
 var details = regexp.MustCompile(
 	` t\d+| after \S+| round \d+| log ends \S+|: region \d+| at epoch [\d/]+|, prepared at [\d/]+`)
 
-// label returns the text for the arrow of a message. In the view of regions the text is shorter,
-// and begins with the region, as in "r2 Vote".
-func (p *storePlayer) label(m *replica.Message) string {
+// label returns a message as the view shows it. In the view of regions it is shorter, and names its
+// region, as in "Append: region 2, [8/6 no-op]".
+func (p *storePlayer) label(m *replica.Message) raftMessage {
 	_, text, _ := strings.Cut(storetest.FormatMessage(m), ": ")
 	if p.showLogs {
-		return text
+		return parseMessage(text)
 	}
 	text = details.ReplaceAllString(text, "")
 	// An append with entries also loses its commit index.
 	if entries, _, ok := strings.Cut(text, "] commit"); ok && len(m.Raft.Entries) > 0 {
 		text = entries + "]"
 	}
-	return fmt.Sprintf("r%d %s", m.RegionID, text)
+	message := parseMessage(text)
+	message.rest = strings.TrimSuffix(fmt.Sprintf("region %d, %s", m.RegionID, message.rest), ", ")
+	return message
 }
 
 // State implements scene.Player. It has a row for each store. The client and the scheduler get
@@ -85,6 +87,7 @@ func (p *storePlayer) addLog(row *scene.Row, s *storetest.Store) {
 	log := s.LogState()
 	row.Role = s.View().State.String()
 	row.Term = log.Hard.Term
+	p.votes.show(row, s.ID, len(s.View().Region.Peers))
 	commit := max(log.Hard.Commit, s.Applied().Index)
 	row.Boxes = logBoxes(storetest.FirstIndex-1, log.Truncated.Index, commit, s.Entries(), storetest.FormatEntry)
 	row.Note = fmt.Sprintf("applied %d; data: %s", s.Applied().Index, cmp.Or(pairsOf(s, region.Range{}), "none"))

@@ -52,6 +52,7 @@ type storePlayer struct {
 	cut      uint64            // the id of the store that is cut off from the network, or 0
 	delayed  []replica.Message // the messages that wait for the command late
 	syncs    map[uint64]int    // by store id: the syncs of the log since the last command elect
+	votes    ballotBox         // in the view of logs
 	lastPeer uint64            // the id of the peer that was added last
 
 	cache    []region.Region // the regions as the client knows them
@@ -99,6 +100,7 @@ func (p *storePlayer) Do(command string) []scene.Message {
 func (p *storePlayer) start(stores int, options map[string]string) {
 	option := func(name string) uint64 { return number(cmp.Or(options[name], "0")) }
 	p.options = options
+	p.votes = ballotBox{}
 	p.syncs = map[uint64]int{}
 	p.lastPeer = 100 // above the ids of the bootstrapped peers, which are 10*region + store
 	p.Cluster = storetest.New(harness{}, storetest.Options{
@@ -274,8 +276,11 @@ func (p *storePlayer) take(verb string, filter []string) {
 			fate = "lost"
 		default:
 			p.Deliver(m)
+			if p.showLogs {
+				p.votes.arrive(m.From.StoreID, m.To.StoreID, p.label(&m))
+			}
 		}
-		p.send(storeName(m.From.StoreID), storeName(m.To.StoreID), p.label(&m), fate)
+		p.send(storeName(m.From.StoreID), storeName(m.To.StoreID), p.label(&m).String(), fate)
 	}
 }
 

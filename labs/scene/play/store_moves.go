@@ -33,24 +33,20 @@ func (p *storePlayer) Moves() []scene.Move {
 	p.offerScheduler(&m)
 
 	var packets []packet
-	for _, message := range p.Held[:min(len(p.Held), maxPackets)] {
+	for _, message := range p.Held[:min(len(p.Held), scene.MaxFlights)] {
 		from, to := message.From.StoreID, message.To.StoreID
-		content := inWords(&message.Raft)
-		if !p.showLogs {
-			content = fmt.Sprintf("region %d: %s", message.RegionID, content)
-		}
 		packets = append(packets, packet{
 			from:     storeName(from),
 			to:       storeName(to),
-			content:  content,
+			content:  p.label(&message),
 			filter:   filterWords(&message),
 			obstacle: obstacle(!p.Store(to).Running(), from == p.cut || to == p.cut),
 		})
 	}
-	offerPackets(&m, packets, len(p.Held))
+	offerPackets(&m, packets)
 	if len(p.delayed)+len(p.late) > 0 {
-		m.about(inFlight, "delayed messages", "")
-		m.offer("Deliver", "late", "The delayed messages arrive, after all others.")
+		m.about("")
+		m.offer("Deliver the delayed messages", "late", "The delayed messages arrive, after all others.")
 	}
 	return m.moves
 }
@@ -69,7 +65,20 @@ func peersOf(s *storetest.Store) (views []replica.View) {
 }
 
 func (p *storePlayer) offerStore(m *menu, s *storetest.Store) {
-	m.about("Stores", storeName(s.ID), "")
+	m.about(storeName(s.ID))
+	if s.Running() {
+		m.offer("Crash", line("crash", s.ID), "The power of store %d fails. It loses all unsynced writes.", s.ID)
+	} else {
+		m.offer("Restart", line("restart", s.ID), "Store %d restarts from its disks.", s.ID)
+	}
+	switch p.cut {
+	case 0:
+		m.offer("Cut off", line("cut", s.ID), "A partition cuts store %d off from the other stores.", s.ID)
+	case s.ID:
+		m.offer("Reconnect", "heal", "Store %d is connected again.", s.ID)
+	}
+
+	// The other moves come and go, so they are the last.
 	var leads, follows bool
 	for _, v := range peersOf(s) {
 		if v.Leads() {
@@ -88,17 +97,6 @@ func (p *storePlayer) offerStore(m *menu, s *storetest.Store) {
 	}
 	if len(s.Jobs) > 0 {
 		m.offer("Disk step", line("job", s.ID, 1), "The slow disk of store %d does one more step.", s.ID)
-	}
-	if s.Running() {
-		m.offer("Crash", line("crash", s.ID), "The power of store %d fails. It loses all unsynced writes.", s.ID)
-	} else {
-		m.offer("Restart", line("restart", s.ID), "Store %d restarts from its disks.", s.ID)
-	}
-	switch p.cut {
-	case 0:
-		m.offer("Cut off", line("cut", s.ID), "A partition cuts store %d off from the other stores.", s.ID)
-	case s.ID:
-		m.offer("Reconnect", "heal", "Store %d is connected again.", s.ID)
 	}
 }
 
@@ -127,15 +125,15 @@ func (p *storePlayer) offerRegion(m *menu, v *replica.View) {
 	if !v.Leads() || history == nil || history.IsMerged() || history.Last().Epoch != r.Epoch {
 		return
 	}
-	m.about("Regions", fmt.Sprint("region ", r.ID), fmt.Sprint("on store ", at))
+	m.about(storeName(at))
 	key := cmp.Or(p.options["splits"], splitKey)
 	if r.Range.Contains([]byte(key)) && string(r.Range.Start) != key {
-		m.offer("Split at "+key, line("split", at, r.ID, key),
+		m.offer(fmt.Sprintf("Split region %d at %s", r.ID, key), line("split", at, r.ID, key),
 			"Store %d is asked to split region %d at the key %s.", at, r.ID, key)
 	}
 	for _, target := range p.Regions() {
 		if target.ID != r.ID && regionmodel.CanMerge(&r, &target) {
-			m.offer(fmt.Sprint("Merge into ", target.ID), line("merge", at, r.ID, target.ID),
+			m.offer(fmt.Sprintf("Merge region %d into %d", r.ID, target.ID), line("merge", at, r.ID, target.ID),
 				"Store %d is asked to merge region %d into region %d.", at, r.ID, target.ID)
 		}
 	}
@@ -148,21 +146,21 @@ func (p *storePlayer) offerRegion(m *menu, v *replica.View) {
 func offerPlacement(m *menu, v *replica.View, other uint64) {
 	id, at := v.Region.ID, v.Peer.StoreID
 	change := func(label, sign, action string) {
-		m.offer(fmt.Sprint(label, other), line("change", at, id, fmt.Sprint(sign, other)),
+		m.offer(fmt.Sprintf("Region %d: %s %d", id, label, other), line("change", at, id, fmt.Sprint(sign, other)),
 			"Store %d is asked to %s of region %d on store %d.", at, action, id, other)
 	}
 	peer, exists := v.Region.PeerOn(other)
 	switch {
 	case !exists:
-		change("Add learner on store ", "~", "add a learner")
+		change("add learner on", "~", "add a learner")
 		return
 	case v.Role(peer.ID) == replica.Learner:
-		change("Promote store ", "+", "promote the learner")
+		change("promote", "+", "promote the learner")
 	default:
-		m.offer(fmt.Sprint("Let store ", other, " lead"), line("transfer", at, id, other),
+		m.offer(fmt.Sprintf("Region %d: let store %d lead", id, other), line("transfer", at, id, other),
 			"Store %d is asked to transfer the leadership of region %d to store %d.", at, id, other)
 	}
-	change("Remove from store ", "-", "remove the peer")
+	change("remove from", "-", "remove the peer")
 }
 
 // offerScheduler offers the moves of a scene that has a scheduler.
@@ -170,7 +168,7 @@ func (p *storePlayer) offerScheduler(m *menu) {
 	if p.view == nil {
 		return
 	}
-	m.about("Regions", "scheduler", "")
+	m.about("scheduler")
 	reachesAll := true
 	for _, s := range p.Stores {
 		if !s.Running() || s.ID == p.cut {

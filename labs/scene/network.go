@@ -1,0 +1,139 @@
+// The network of a board: a lane below each card, and the messages in flight between the lanes.
+// Positions are numbers of lanes and of slots. board.css turns them into pixels and into motion.
+
+package scene
+
+import "slices"
+
+// MaxFlights is the number of messages in flight that a game offers moves for. Newer messages wait
+// for their turn.
+const MaxFlights = 30
+
+// Flight is a message in flight between two rows.
+type Flight struct {
+	From, To     string
+	Name, Detail string
+	Obstacle     string `json:",omitzero"` // why it can't arrive now; empty if it can
+	Serial       int    // tells equal messages apart
+}
+
+func (f Flight) equal(other Flight) bool {
+	return f.From == other.From && f.To == other.To && f.Name == other.Name && f.Detail == other.Detail
+}
+
+// slot is a line of the network. A free slot is the zero value.
+type slot struct {
+	Flight
+	isNew bool // the last move has sent the message
+}
+
+func (s slot) isFree() bool { return s == slot{} }
+
+// place returns the slots for the messages of some moves. A message stays in its old slot, and a
+// new message takes the first free one. So no button moves, and a reply often takes the place of
+// its request. chosen is the old slot that the last move was about, or -1.
+func place(old []slot, chosen int, offered []Move) []slot {
+	var waiting []Flight
+	for _, m := range offered {
+		if m.Flight != (Flight{}) && !slices.Contains(waiting, m.Flight) {
+			waiting = append(waiting, m.Flight)
+		}
+	}
+
+	slots := make([]slot, len(old))
+	keep := func(i int) {
+		if n := slices.IndexFunc(waiting, old[i].equal); n >= 0 {
+			slots[i].Flight = waiting[n]
+			waiting = slices.Delete(waiting, n, n+1)
+		}
+	}
+	for i := range old {
+		if i != chosen {
+			keep(i)
+		}
+	}
+	if chosen >= 0 {
+		keep(chosen) // last, because among equal messages it is the chosen one that has left
+	}
+
+	for _, f := range waiting {
+		free := slices.IndexFunc(slots, slot.isFree)
+		if free < 0 {
+			free = len(slots)
+			slots = append(slots, slot{})
+		}
+		slots[free] = slot{Flight: f, isNew: true}
+	}
+	return slots
+}
+
+// lane returns the number of the lane below a card.
+func (b board) lane(name string) int {
+	return slices.IndexFunc(b.Last().Rows, func(r Row) bool { return r.Name == name })
+}
+
+func (b board) addNetwork(c *canvas) {
+	c.add(`<div class="network" role="group" aria-label="Messages in flight"><div style="--slots:%v">`, len(b.slots))
+	for i, r := range b.Last().Rows {
+		c.add(`<i class="lane" style="--to:%v" data-fault="%v"></i>`, i, r.Fault)
+	}
+	for i, s := range b.slots {
+		if !s.isFree() {
+			b.addFlight(c, i, s)
+		}
+	}
+	if len(b.Offered) > 0 && !slices.ContainsFunc(b.slots, func(s slot) bool { return !s.isFree() }) {
+		c.add(`<p class="quiet">No message is in flight.</p>`)
+	}
+	if b.moves > 0 {
+		b.addArrivals(c)
+	}
+	c.add(`</div></div>`)
+}
+
+// addFlight adds a message on its arrow. The message itself is the button that delivers it.
+func (b board) addFlight(c *canvas, i int, s slot) {
+	from, to := b.lane(s.From), b.lane(s.To)
+	c.add(`<div class="flight" role="group" aria-label="%v from %v to %v" `, s.Name, s.From, s.To)
+	c.add(`style="--from:%v;--to:%v;--slot:%v" data-new="%v" data-leftward="%v" data-blocked="%v">`,
+		from, to, i, s.isNew, to < from, s.Obstacle != "")
+	c.add(`<i class="wire"></i><i class="envelope"></i><div class="label">`)
+
+	moves := slices.DeleteFunc(slices.Clone(b.Offered), func(m Move) bool { return m.Flight != s.Flight })
+	if s.Obstacle == "" {
+		deliver := moves[0]
+		moves = moves[1:]
+		c.add(`<button class="letter" data-move="%v" title="%v"><span class="spoken">%v </span>`,
+			MoveID(deliver.Command), deliver.Sentence, deliver.Label)
+		c.add(`<b>%v</b> <small>%v</small></button>`, s.Name, s.Detail)
+	} else {
+		c.add(`<span class="letter" title="%v"><b>%v</b> <small>%v</small></span>`, s.Detail, s.Name, s.Obstacle)
+	}
+	for _, m := range moves {
+		b.addButton(c, m)
+	}
+	c.add(`</div></div>`)
+}
+
+// addArrivals adds an envelope for each message that the last move has delivered or lost. It is
+// only visible while it travels. The message that the reader has chosen starts in its slot.
+func (b board) addArrivals(c *canvas) {
+	const slotsInSight = 3
+	order := 0
+	for _, m := range b.Last().Messages {
+		if m.From == m.To || order == maxArrows {
+			continue
+		}
+		from, to := float64(b.lane(m.From)), float64(b.lane(m.To))
+		line := order % slotsInSight
+		if b.chosen >= 0 {
+			line = b.chosen
+			if order == 0 {
+				from = (from + to) / 2
+			}
+		}
+		c.add(`<i class="envelope arrival" style="--from:%v;--to:%v;--slot:%v;--order:%v" data-fate="%v"></i>`,
+			from, to, line, order, m.Fate)
+		order++
+	}
+}

@@ -1,0 +1,154 @@
+// The outcome of a move, in words. The game says what has happened to each row, and this file adds
+// what has happened in the network.
+
+package scene
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// outcome returns what came of the move m, which is the last step of the run. It has a sentence for
+// each row that has changed or sent something, and rows with the same news share one. The row that
+// the move has reached is the first.
+func (r *Run) outcome(m Move) string {
+	var predicates []string
+	rows := map[string][]string{} // by predicate
+	for _, row := range r.Last().Rows {
+		phrases := r.game.Changes(r.rowBefore(row.Name), row, r.Last().Messages)
+		predicate := List(append(phrases, r.sentBy(row.Name, m.Flight)...))
+		switch {
+		case predicate == "" || rows[predicate] != nil:
+		case row.Name == m.Flight.To:
+			predicates = slices.Insert(predicates, 0, predicate)
+		default:
+			predicates = append(predicates, predicate)
+		}
+		rows[predicate] = append(rows[predicate], row.Name)
+	}
+
+	var sentences []string
+	for _, predicate := range predicates {
+		first, others := rows[predicate][0], rows[predicate][1:]
+		sentences = append(sentences, sentence(subject(first)+" "+predicate))
+		if len(others) > 0 {
+			sentences = append(sentences, "The same goes for "+several(others)+".")
+		}
+	}
+	sentences = append(sentences, r.losses()...)
+	if slices.ContainsFunc(r.slots, func(s slot) bool { return s.isNew && s.equal(m.Flight) }) {
+		sentences = append(sentences, fmt.Sprintf("One more “%s” is in flight.", m.Flight.Name))
+	}
+	if r.isCrowded() {
+		sentences = append(sentences, fmt.Sprintf("Only the oldest %d messages are shown.", MaxFlights))
+	}
+	if len(sentences) == 0 {
+		return "Nothing changes."
+	}
+	return strings.Join(sentences, " ")
+}
+
+// rowBefore returns a row as it was before the last step. A row may show no boxes during a fault.
+// It then gets those from before the fault, so that a restart tells what was lost.
+func (r *Run) rowBefore(name string) Row {
+	earlier := r.Steps[:len(r.Steps)-1]
+	row := earlier[len(earlier)-1].row(name)
+	for _, step := range slices.Backward(earlier) {
+		if old := step.row(name); old.Fault == "" || len(old.Boxes) > 0 {
+			row.Boxes = old.Boxes
+			break
+		}
+	}
+	return row
+}
+
+// isCrowded reports whether the network may hold messages that have no slot.
+func (r *Run) isCrowded() bool {
+	return len(r.slots) >= MaxFlights && !slices.ContainsFunc(r.slots, slot.isFree)
+}
+
+// sentBy returns a phrase for each kind of message that a row has just put in flight. A copy of the
+// chosen message comes from the network instead.
+func (r *Run) sentBy(name string, chosen Flight) (phrases []string) {
+	if r.isCrowded() {
+		return nil // a message that is new in its slot may be old
+	}
+	var kinds []string
+	receivers := map[string][]string{}
+	for _, s := range r.slots {
+		if !s.isNew || s.From != name || s.equal(chosen) || slices.Contains(receivers[s.Name], s.To) {
+			continue
+		}
+		if receivers[s.Name] == nil {
+			kinds = append(kinds, s.Name)
+		}
+		receivers[s.Name] = append(receivers[s.Name], s.To)
+	}
+	for _, kind := range kinds {
+		phrases = append(phrases, fmt.Sprintf("sends “%s” to %s", kind, several(receivers[kind])))
+	}
+	return phrases
+}
+
+// losses returns a sentence about the messages that the last step has lost, if there are any.
+func (r *Run) losses() []string {
+	var receivers []string
+	for _, m := range r.Last().Messages {
+		if m.Fate == "lost" {
+			receivers = append(receivers, m.To)
+		}
+	}
+	switch len(receivers) {
+	case 0:
+		return nil
+	case 1:
+		return []string{fmt.Sprintf("The message to %s is lost.", receivers[0])}
+	}
+	return []string{fmt.Sprintf("The messages to %s are lost.", several(receivers))}
+}
+
+// subject returns the name of a row as a sentence needs it: "node 1" and "T1", but "the client".
+func subject(name string) string {
+	if strings.Contains(name, " ") || name != strings.ToLower(name) {
+		return name
+	}
+	return "the " + name
+}
+
+// several returns the names of rows as a list, such as "nodes 1, 2 and 3".
+func several(names []string) string {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	kind, _, _ := strings.Cut(names[0], " ")
+	var ids []string
+	for _, name := range names {
+		if id, ok := strings.CutPrefix(name, kind+" "); ok {
+			ids = append(ids, id)
+		}
+	}
+	if len(names) == 1 || len(ids) < len(names) {
+		return List(names)
+	}
+	return kind + "s " + List(ids)
+}
+
+// List joins words as in "a, b and c". Phrases of several words get a comma before the "and".
+func List(items []string) string {
+	last := len(items) - 1
+	if last < 1 {
+		return strings.Join(items, "")
+	}
+	and := " and "
+	if strings.Contains(items[last-1], " ") {
+		and = ", and "
+	}
+	return strings.Join(items[:last], ", ") + and + items[last]
+}
+
+// sentence gives a text its capital letter and its full stop.
+func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] + "." }
+
+// votesInWords returns a text such as "votes from 4 and 5".
+func votesInWords(voters []uint64) string {
+	return "votes from " + List(strings.Fields(strings.Trim(fmt.Sprint(voters), "[]")))
+}

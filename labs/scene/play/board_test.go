@@ -1,0 +1,116 @@
+// Tests of what a board says and shows after a move.
+
+package main
+
+import (
+	"html"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/scene"
+)
+
+// boardAfter returns the board of a challenge after some moves on the correct program.
+func boardAfter(t *testing.T, challenge, moves string) string {
+	script := textOfFile(t, filepath.Join(root, "labs/handouts/challenges", challenge+".txt"))
+	response := answer(scene.Request{Script: script, Start: "1", Moves: strings.Fields(moves)})
+	require.Empty(t, response.Error)
+	return response.HTML
+}
+
+// boardOfSolution returns the board of a challenge after the first n moves of its solution, on its
+// wrong program.
+func boardOfSolution(t *testing.T, challenge string, n int) string {
+	file := filepath.Join(root, "labs/handouts/challenges", challenge+".txt")
+	script := mustLoad(t, file)
+	c := script.Challenge
+	req := scene.Request{Script: textOfFile(t, file), Start: c.Start(), Moves: c.Moves[:n]}
+	return answerOn(t, script.Mutant, req).HTML
+}
+
+// find returns the first group of a pattern in a board.
+func find(t *testing.T, board, pattern string) string {
+	match := regexp.MustCompile(pattern).FindStringSubmatch(board)
+	require.NotNil(t, match, "the board lacks %s", pattern)
+	return html.UnescapeString(match[1])
+}
+
+const outcomePattern = `class="result">([^<]*)`
+
+func TestMoveSaysWhatCameOfIt(t *testing.T) {
+	const granted = "deliver_5-4_Vote_1 duplicate_4-5_VoteResp_1"
+	for _, c := range []struct{ challenge, moves, want string }{
+		{"2ac-forgotten-vote", "crash_2", "Node 2 is down."},
+		{"2ac-forgotten-vote", "crash_2 restart_2", "Node 2 is up again, and remembers its vote for node 1."},
+		{"2ac-forgotten-vote", "deliver_3-2_Vote_1", "Node 2 sends “Vote refused” to node 3."},
+		{"2ac-forgotten-vote", "drop_3-2_Vote_1", "The message to node 2 is lost."},
+		{"2aa-counted-twice", "deliver_5-4_Vote_1",
+			"Node 4 moves on to term 2, votes for node 5, and sends “Vote granted” to node 5."},
+		{"2aa-counted-twice", granted, "One more “Vote granted” is in flight."},
+		{"2aa-counted-twice", granted + " deliver_4-5_VoteResp_1", "Node 5 has 2 of the 3 votes that it needs."},
+		{"2aa-counted-twice", granted + " deliver_4-5_VoteResp_1 deliver_4-5_VoteResp_1", "Nothing changes."},
+		{"2aa-short-log", "write_1 settle", "Node 1 commits 3/2. Node 2 appends 3/2. The same goes for node 3."},
+		{"2aa-short-log", "campaign_3 deliver_3-2_Vote_1 deliver_2-3_VoteResp_1",
+			"Node 3 becomes leader of term 3, appends 3/3, and sends “Append” to nodes 1 and 2."},
+		{"2aa-short-log", "read_1 settle", "Node 1 reports “read 1 is confirmed at index 2”."},
+		{"2bc-stale-read", "crash_2 restart_2", "Store 2 is up again."},
+		{"2bc-stale-read", "get_1_a settle", "The client gets “1” for “get a”."},
+		{"3bb-wrong-region", "split_1_1_g settle", "Store 1 now has the keys before g in region 1, and gets " +
+			"region 2 with the keys from g on. The same goes for stores 2 and 3."},
+		{"4b-missing-update", "T1_Step T1_Step", "T1 reads n = 7, begins to commit, and sends “prewrite” to key n."},
+		{"4b-missing-update", "T1_Step T1_Step T1_Step expire", "Key n reports “the lock has expired”."},
+	} {
+		assert.Equal(t, c.want, find(t, boardAfter(t, c.challenge, c.moves), outcomePattern), c.moves)
+	}
+}
+
+func TestWrongProgramsMoveSaysWhatWentWrong(t *testing.T) {
+	for _, c := range []struct {
+		challenge string
+		moves     int
+		want      string
+	}{
+		{"2ac-forgotten-vote", 2, "Node 2 is up again, and has forgotten its vote."},
+		{"2ab-earlier-term", 19, "Node 1 commits 3/2"},
+		{"2ba-lost-write", 5, "Store 2 is up again, and loses 6/6 and 7/6."},
+		{"3bb-wrong-region", 9, "The client gets “1” for “get k”."},
+		{"4b-missing-update", 8, "Key n commits the value 8"},
+	} {
+		assert.Contains(t, find(t, boardOfSolution(t, c.challenge, c.moves), outcomePattern), c.want)
+	}
+}
+
+func TestWinNamesTheHarm(t *testing.T) {
+	const harm = `class="harm">([^<]*)`
+	assert.Equal(t, "Nodes 1 and 3 are leaders of term 2.", find(t, boardOfSolution(t, "2ac-forgotten-vote", 3), harm))
+	assert.Contains(t, find(t, boardOfSolution(t, "4b-missing-update", 8), harm), "The counter is 8.")
+	assert.Contains(t, find(t, boardOfSolution(t, "4b-nobody-on-call", 5), harm), "No doctor is on call.")
+}
+
+func TestFigure8PassesItsMilestonesInOrder(t *testing.T) {
+	for moves, want := range map[int]int{5: 0, 6: 1, 12: 1, 13: 2, 18: 2, 19: 3} {
+		passed := strings.Count(boardOfSolution(t, "2ab-earlier-term", moves), `class="passed"`)
+		assert.Equal(t, want, passed, "after %d moves", moves)
+	}
+}
+
+func TestCandidateShowsEachVoterOnce(t *testing.T) {
+	board := boardAfter(t, "2aa-counted-twice", "duplicate_5-4_Vote_1 settle")
+	assert.Equal(t, "votes from 5 and 4; a leader needs 3", find(t, board, `"node 5".*?aria-label="(votes[^"]*)`))
+}
+
+func TestMessageKeepsItsSlotAndAReplyTakesTheFreeOne(t *testing.T) {
+	board := boardAfter(t, "2ac-forgotten-vote", "deliver_3-1_Vote_1")
+	assert.Equal(t, "0", find(t, board, `Vote refused from node 1 to node 3"[^>]*--slot:(\d+)`))
+	assert.Equal(t, "1", find(t, board, `Vote request from node 3 to node 2"[^>]*--slot:(\d+)`))
+}
+
+func TestChosenOneOfTwoEqualMessagesLeavesItsSlot(t *testing.T) {
+	board := boardAfter(t, "2ac-forgotten-vote", "duplicate_3-1_Vote_1 drop_3-1_Vote_1")
+	assert.Equal(t, "2", find(t, board, `Vote request from node 3 to node 1"[^>]*--slot:(\d+)`))
+}

@@ -1,0 +1,277 @@
+// What a move has done to a row, in words: the method Changes of each scene.Game. A phrase
+// continues the name of its row, as in "Node 1" and "commits 3/2".
+
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"tinykv/labs/scene"
+)
+
+// Changes implements scene.Game.
+func (*raftPlayer) Changes(old, now scene.Row, messages []scene.Message) []string {
+	phrases := slices.Concat(statusChanges(old, now), voteChanges(old, now), logChanges(old, now))
+	if len(phrases) == 0 {
+		phrases = matchChanges(old, now)
+	}
+	return append(phrases, reports(now.Name, messages)...)
+}
+
+// Changes implements scene.Game.
+func (p *storePlayer) Changes(old, now scene.Row, messages []scene.Message) []string {
+	phrases := statusChanges(old, now)
+	switch {
+	case now.Name == "client":
+		return answers(old, now)
+	case now.Fault == "down": // the row shows nothing else
+	case p.showLogs:
+		phrases = slices.Concat(phrases, logChanges(old, now), dataChanges(old, now))
+	default:
+		phrases = append(phrases, regionChanges(old, now)...)
+	}
+	return append(phrases, reports(now.Name, messages)...)
+}
+
+// Changes implements scene.Game.
+func (*clientPlayer) Changes(old, now scene.Row, messages []scene.Message) []string {
+	if strings.HasPrefix(now.Name, "key ") {
+		return append(keyChanges(old, now), reports(now.Name, messages)...)
+	}
+	phrases := append(statusChanges(old, now), answers(old, now)...)
+	if len(phrases) == 0 { // the reply has only moved the call to its next request
+		for _, m := range messages {
+			if m.To == now.Name && m.From != m.To && m.Fate == "" {
+				phrases = append(phrases, fmt.Sprintf("gets “%s”", m.Text))
+			}
+		}
+	}
+	return append(phrases, reports(now.Name, messages)...)
+}
+
+// statusChanges describes the fault, the role, the term and the votes that a row has got.
+func statusChanges(old, now scene.Row) (phrases []string) {
+	switch {
+	case old.Fault == now.Fault:
+	case old.Fault == "down":
+		return []string{"is up again"}
+	case now.Fault == "":
+		phrases = append(phrases, "is connected again")
+	default:
+		return []string{"is " + now.Fault}
+	}
+	switch isNew := old.Role != now.Role || old.Term != now.Term; {
+	case isNew && now.Role == "leader":
+		return append(phrases, fmt.Sprint("becomes leader of term ", now.Term))
+	case isNew && now.Role == "candidate", old.Role != now.Role:
+		return append(phrases, fmt.Sprintf("becomes a %s in term %d", now.Role, now.Term))
+	case isNew:
+		return append(phrases, fmt.Sprint("moves on to term ", now.Term))
+	case now.Role == "candidate" && len(now.Votes) > len(old.Votes):
+		return append(phrases, fmt.Sprintf("has %d of the %d votes that it needs", len(now.Votes), now.Quorum))
+	}
+	return phrases
+}
+
+// voteChanges describes a node's vote for another node, and what a restart has left of a vote.
+func voteChanges(old, now scene.Row) []string {
+	candidate, hasVoted := strings.CutPrefix(now.Note, votedFor)
+	isNew := old.Note != now.Note || old.Term != now.Term
+	switch {
+	case hasVoted && isNew && "node "+candidate != now.Name:
+		return []string{"votes for node " + candidate}
+	case hasVoted && !isNew && old.Fault == "down" && now.Fault != "down":
+		return []string{"remembers its vote for node " + candidate}
+	case strings.HasPrefix(old.Note, votedFor) && now.Note == "" && old.Term == now.Term:
+		return []string{"has forgotten its vote"}
+	}
+	return nil
+}
+
+// matchChanges describes what a leader has learned about the logs of its followers.
+func matchChanges(old, now scene.Row) (phrases []string) {
+	oldList, led := strings.CutPrefix(old.Note, matchByNode)
+	newList, leads := strings.CutPrefix(now.Note, matchByNode)
+	before, after := strings.Fields(oldList), strings.Fields(newList)
+	if !led || !leads || len(before) != len(after) {
+		return nil
+	}
+	for i, match := range after {
+		if match != before[i] {
+			phrases = append(phrases, fmt.Sprintf("learns that node %d has its log up to index %s", i+1, match))
+		}
+	}
+	return phrases
+}
+
+// logChanges describes the entries that a log has lost, got and committed.
+func logChanges(old, now scene.Row) (phrases []string) {
+	var lost, appended, committed []string
+	compacted := 0 // the first index that isn't compacted
+	for _, b := range now.Boxes {
+		before, existed := boxNamed(old, b.Lines[0])
+		if b.Look == scene.Faint {
+			compacted = b.To
+			if before.To != b.To {
+				phrases = append(phrases, "has a snapshot "+b.Lines[1])
+			}
+			continue
+		}
+		if !existed {
+			appended = append(appended, b.Lines[0])
+		}
+		if b.Look == scene.Filled && before.Look != scene.Filled {
+			committed = append(committed, b.Lines[0])
+		}
+	}
+	for _, b := range old.Boxes {
+		if _, exists := boxNamed(now, b.Lines[0]); !exists && b.From >= compacted {
+			lost = append(lost, b.Lines[0])
+		}
+	}
+	return slices.Concat(phrases, phrase("loses", lost), phrase("appends", appended), phrase("commits", committed))
+}
+
+// phrase returns a verb with its objects, or nothing if there are none.
+func phrase(verb string, objects []string) []string {
+	if len(objects) == 0 {
+		return nil
+	}
+	return []string{verb + " " + scene.List(objects)}
+}
+
+// boxNamed returns the box of a row that has this first line.
+func boxNamed(r scene.Row, name string) (box scene.Box, ok bool) {
+	i := slices.IndexFunc(r.Boxes, func(b scene.Box) bool { return b.Lines[0] == name })
+	if i < 0 {
+		return scene.Box{}, false
+	}
+	return r.Boxes[i], true
+}
+
+// dataInNote matches the data in the note of a store. Its group is the pairs.
+var dataInNote = regexp.MustCompile(`data: ([^;]*)`)
+
+// dataChanges describes the data of a store in the view of logs.
+func dataChanges(old, now scene.Row) []string {
+	before, after := dataInNote.FindStringSubmatch(old.Note), dataInNote.FindStringSubmatch(now.Note)
+	if before == nil || after == nil || before[1] == after[1] {
+		return nil
+	}
+	return []string{"now holds " + after[1]}
+}
+
+// regionRoles has the role of a peer for each look of a region's box.
+var regionRoles = map[scene.Look]string{
+	scene.Filled: "leads", scene.Outlined: "follows in", scene.Dashed: "is a learner of", scene.Faint: "knows",
+}
+
+// regionChanges describes the regions of a store, or those that the scheduler knows.
+func regionChanges(old, now scene.Row) (phrases []string) {
+	const epochLine, dataLine = 1, 2
+	for _, b := range now.Boxes {
+		name := b.Lines[0]
+		before, existed := boxNamed(old, name)
+		if !existed {
+			phrases = append(phrases, fmt.Sprintf("gets %s with %s", name, keysInWords(b.Place)))
+			continue
+		}
+		if before.Look != b.Look {
+			phrases = append(phrases, fmt.Sprintf("now %s %s", regionRoles[b.Look], name))
+		}
+		switch {
+		case before.Place != b.Place:
+			phrases = append(phrases, fmt.Sprintf("now has %s in %s", keysInWords(b.Place), name))
+		case before.Lines[epochLine] != b.Lines[epochLine]:
+			phrases = append(phrases, fmt.Sprintf("has %s at %s", name, b.Lines[epochLine]))
+		case len(b.Lines) > dataLine && !slices.Equal(before.Lines, b.Lines):
+			phrases = append(phrases, fmt.Sprintf("now holds %s in %s", b.Lines[dataLine], name))
+		}
+	}
+	for _, b := range old.Boxes {
+		if _, exists := boxNamed(now, b.Lines[0]); !exists {
+			phrases = append(phrases, "no longer has "+b.Lines[0])
+		}
+	}
+	return phrases
+}
+
+// keysInWords returns the words for a range such as ["g", end).
+func keysInWords(place string) string {
+	start, end, _ := strings.Cut(strings.Trim(strings.ReplaceAll(place, `"`, ""), "[)"), ", ")
+	switch {
+	case start == "" && end == "end":
+		return "all keys"
+	case start == "":
+		return "the keys before " + end
+	case end == "end":
+		return "the keys from " + start + " on"
+	}
+	return fmt.Sprintf("the keys from %s to before %s", start, end)
+}
+
+// keyChanges describes the versions and the lock of a key.
+func keyChanges(old, now scene.Row) (phrases []string) {
+	has := func(r scene.Row, b scene.Box) bool {
+		return slices.ContainsFunc(r.Boxes, func(other scene.Box) bool { return slices.Equal(other.Lines, b.Lines) })
+	}
+	for _, b := range now.Boxes {
+		switch {
+		case has(old, b):
+		case b.Look == scene.Filled:
+			phrases = append(phrases, "commits the value "+b.Lines[0])
+		case b.Look == scene.Dashed:
+			phrases = append(phrases, fmt.Sprintf("gets a lock (%s)", strings.Join(b.Lines, ", ")))
+		default:
+			phrases = append(phrases, "gets a rollback record")
+		}
+	}
+	isLock := func(b scene.Box) bool { return b.Look == scene.Dashed }
+	if slices.ContainsFunc(old.Boxes, isLock) && !slices.ContainsFunc(now.Boxes, isLock) {
+		phrases = append(phrases, "is unlocked")
+	}
+	return phrases
+}
+
+// answers describes the new results in the note of a client, such as "put a=1 → ok".
+func answers(old, now scene.Row) (phrases []string) {
+	known := strings.Split(old.Note, "; ")
+	for result := range strings.SplitSeq(now.Note, "; ") {
+		request, answer, isAnswer := strings.Cut(result, " → ")
+		switch {
+		case result == "" || slices.Contains(known, result):
+		case answer == "waits":
+			phrases = append(phrases, fmt.Sprintf("waits for the answer to “%s”", request))
+		case strings.HasPrefix(request, "reads "):
+			phrases = append(phrases, request+" = "+answer)
+		case isAnswer:
+			phrases = append(phrases, fmt.Sprintf("gets “%s” for “%s”", answer, request))
+		case strings.HasPrefix(result, "began at"):
+			phrases = append(phrases, strings.Replace(result, "began at", "begins at timestamp", 1))
+		case result == inCommit:
+			phrases = append(phrases, "begins to commit")
+		case strings.HasPrefix(result, "the read"):
+			phrases = append(phrases, "reports that "+result)
+		default:
+			phrases = append(phrases, result)
+		}
+	}
+	return phrases
+}
+
+// saidAlready matches the events that only repeat the move, a change of the row, or a violation.
+var saidAlready = regexp.MustCompile(`^(crash|restart|propose|read \d+$|times out|the power fails|starts|log sync|` +
+	`dies|begins|waits for|invalid message)`)
+
+// reports describes the other events at a row, such as a refusal.
+func reports(name string, messages []scene.Message) (phrases []string) {
+	for _, m := range messages {
+		if m.From == name && m.To == name && !saidAlready.MatchString(m.Text) {
+			phrases = append(phrases, fmt.Sprintf("reports “%s”", m.Text))
+		}
+	}
+	return phrases
+}
