@@ -22,7 +22,6 @@ import (
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/jsonfile"
 	"tinykv/labs/internal/mutant"
-	"tinykv/labs/internal/overlay"
 )
 
 func init() {
@@ -44,7 +43,7 @@ A variant that is rejected shows a test that demands more than the contract.`))
 func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Command {
 	var only, tests, jsonFile string
 	var jobs int
-	var allTests, mechanical, survivors bool
+	var allTests bool
 	command := &cobra.Command{
 		Use: name + " [STAGE...]", Short: short, Long: long,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -58,16 +57,14 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 					name)
 			}
 			run := corpusRun{
-				cmd:        cmd,
-				root:       here.Root,
-				kind:       kind,
-				only:       only,
-				tests:      tests,
-				jobs:       jobs,
-				allTests:   allTests,
-				mechanical: mechanical,
-				survivors:  survivors,
-				killers:    readKillers(here.Root),
+				cmd:      cmd,
+				root:     here.Root,
+				kind:     kind,
+				only:     only,
+				tests:    tests,
+				jobs:     jobs,
+				allTests: allTests,
+				killers:  readKillers(here.Root),
 			}
 			results, err := run.all(stages)
 			if err != nil {
@@ -93,13 +90,6 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 		"run only the tests whose names begin with this `prefix`, such as TestGenerated")
 	command.Flags().BoolVar(&allTests, "all", false,
 		"run all tests against each entry, and list those that fail for none")
-	if kind == mutant.Mutants {
-		command.Flags().BoolVar(&mechanical, "mechanical", false,
-			"instead of the corpus, run small mechanical changes of each function of the stage, "+
-				"or of the one that --name names")
-		command.Flags().BoolVar(&survivors, "survivors", false,
-			"run only the mutants that are neither excused nor killed in their last run")
-	}
 	command.Flags().IntVar(&jobs, "jobs", 2, "programs to build and test at a time")
 	command.Flags().StringVar(&jsonFile, "json", "", "write the results to this `file`")
 	return command
@@ -115,9 +105,6 @@ type corpusRun struct {
 	jobs     int
 	allTests bool // run all tests against each entry
 	killers  killers
-
-	mechanical bool // run generated small changes of each function instead of the corpus
-	survivors  bool // skip the mutants that were killed last time, or that no test can kill
 }
 
 // all runs the selected entries of each stage, and returns their results.
@@ -133,13 +120,8 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 		if len(s.Tests) == 0 {
 			return nil, fmt.Errorf("stage %s has no test whose name begins with %q", s.ID, c.tests)
 		}
-		entries = slices.DeleteFunc(entries, func(e mutant.Entry) bool { return !c.selects(e) })
+		entries = slices.DeleteFunc(entries, func(e mutant.Entry) bool { return c.only != "" && e.Name != c.only })
 		found = found || len(entries) > 0
-		if c.survivors {
-			entries = slices.DeleteFunc(entries, func(e mutant.Entry) bool {
-				return e.Survives != "" || c.killers.of(e) != ""
-			})
-		}
 		results, err := c.stage(s, entries)
 		if err != nil {
 			return nil, err
@@ -161,21 +143,8 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 	return all, nil
 }
 
-// selects reports whether c.only selects the entry. If c.only names a function, it selects all
-// mechanical mutants of that function, because their names begin with the function's name.
-func (c corpusRun) selects(e mutant.Entry) bool {
-	return c.only == "" || e.Name == c.only || strings.HasPrefix(e.Name, c.only+":")
-}
-
 // entries returns all programs of the run's kind for a stage.
 func (c corpusRun) entries(s course.Stage) ([]mutant.Entry, error) {
-	if c.mechanical {
-		tree, err := overlay.Read(c.root)
-		if err != nil {
-			return nil, err
-		}
-		return mutant.Mechanical(tree, s)
-	}
 	entries, err := mutant.Load(c.root, c.kind, s)
 	if err != nil {
 		return nil, err
@@ -192,15 +161,7 @@ func (c corpusRun) entries(s course.Stage) ([]mutant.Entry, error) {
 }
 
 // skips reports whether the run leaves out a test.
-func (c corpusRun) skips(t course.Test) bool {
-	if c.tests != "" {
-		return !strings.HasPrefix(t.Name, c.tests)
-	}
-	// A mechanical mutant must be killed by a direct test, so skip the tests that search through
-	// many runs. A failed seed tells a learner little about the mistake.
-	searches := t.Seeded || strings.HasPrefix(t.Name, "TestRandom") || t.Name == "TestSmallWorlds"
-	return c.mechanical && searches
-}
+func (c corpusRun) skips(t course.Test) bool { return !strings.HasPrefix(t.Name, c.tests) }
 
 // stage runs the entries of a stage and prints progress to stderr.
 func (c corpusRun) stage(s course.Stage, entries []mutant.Entry) ([]mutant.Result, error) {

@@ -68,12 +68,6 @@ func TestMutantsCommandStoresKillers(t *testing.T) {
 	require.Len(t, doc.Results, 2, "JSON %s", data)
 	assert.Equal(t, "TestTwo", doc.Results[0].Test, "JSON %s", data)
 
-	// With --survivors, only the second mutant runs again.
-	run.survivors = true
-	results, err = run.all([]course.Stage{sumStage})
-	require.NoError(t, err)
-	assert.Equal(t, "0 of 1 mutants killed, 1 survived", mutant.Score(results))
-
 	run.only = "no_such"
 	_, err = run.all([]course.Stage{sumStage})
 	assert.ErrorContains(t, err, "no_such")

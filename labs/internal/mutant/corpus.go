@@ -38,8 +38,6 @@ type Entry struct {
 	Why         string         `toml:"why"`         // in a variant: why it is correct
 	Variant     string         `toml:"variant"`     // in a mutant: the variant that it changes; "": the reference
 	Edits       []overlay.Edit `toml:"edit"`
-
-	mechanical bool // see Mechanical
 }
 
 // entryName matches a name in snake case, such as batch_in_pieces.

@@ -27,8 +27,7 @@
 // environment variable (mutant schemata). Entries that change more than functions are built on
 // their own.
 //
-// Mechanical generates mutants: each function of a stage with one condition, operator or statement
-// changed. WrappedErrors generates a variant.
+// WrappedErrors generates a variant.
 //
 // Huntable selects the mutants that the command "labs hunt" can give to a learner to debug.
 //

@@ -1,4 +1,4 @@
-// Tests of Run and Mechanical on the tree in testdata/tree.txtar. The tree has one function, which
+// Tests of Run on the tree in testdata/tree.txtar. The tree has one function, which
 // returns the largest of some numbers, two tests of it, and a corpus with an entry for each status.
 
 package mutant_test
@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -202,41 +201,6 @@ func TestMutantsOfAnyFunctionShareOneProgram(t *testing.T) {
 	for i, r := range results {
 		assert.Equal(t, want[i], r.Status, "%s: %s", r.Entry.Name, r.Message)
 	}
-}
-
-func TestMechanicalMutants(t *testing.T) {
-	root := layOut(t)
-	with := stage
-	with.Functions = []course.Function{{File: "largest/largest.go", Name: "Of"}}
-	tree, err := overlay.Read(root)
-	require.NoError(t, err)
-	entries, err := mutant.Mechanical(tree, with)
-	require.NoError(t, err)
-	results, err := mutant.Run(t.Context(), mutant.Options{Root: root, Stage: with, Entries: entries})
-	require.NoError(t, err)
-	var survivors []string
-	for _, r := range results {
-		if r.Status == mutant.Survived {
-			survivors = append(survivors, r.Entry.Name)
-		}
-	}
-	assert.Equal(t, []string{"Of: `i == 0` is always false", "Of: `n > largest` with >="}, survivors)
-	assert.Equal(t, "5 of 7 mutants killed, 2 survived", mutant.Score(results))
-}
-
-func TestExcusedMechanicalMutantMustExist(t *testing.T) {
-	tree, err := overlay.Read(layOut(t))
-	require.NoError(t, err)
-	with := stage
-	with.Functions = []course.Function{{File: "largest/largest.go", Name: "Of"}}
-	excuse := func(name string) error {
-		text := fmt.Sprintf("[[excused]]\nstage = \"9a\"\nname = %q\nreason = \"equal numbers\"\n", name)
-		tree["labs/mutants/mechanical.toml"] = []byte(text)
-		_, err := mutant.Mechanical(tree, with)
-		return err
-	}
-	assert.NoError(t, excuse("Of: `n > largest` with >="))
-	assert.ErrorContains(t, excuse("Of: nothing"), "does not exist")
 }
 
 func TestLoadReportsMistakes(t *testing.T) {

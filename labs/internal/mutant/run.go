@@ -40,15 +40,13 @@ type Result struct {
 }
 
 // Good reports whether the status is the desired one: a mutant was killed or has a reason to
-// survive, a variant was accepted. A mechanical mutant need not compile.
+// survive, a variant was accepted.
 func (r Result) Good() bool {
 	switch r.Status {
 	case Killed, Accepted:
 		return true
 	case Survived:
 		return r.Entry.Survives != ""
-	case Broken:
-		return r.Entry.mechanical
 	}
 	return false
 }
@@ -89,7 +87,7 @@ func Run(ctx context.Context, opts Options) ([]Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &run{Options: opts, changes: make([]overlay.Files, len(opts.Entries)), results: results, order: newTestOrder()}
+	r := &run{Options: opts, changes: make([]overlay.Files, len(opts.Entries)), results: results}
 	for i, e := range opts.Entries {
 		if r.changes[i], err = overlay.Apply(tree, e.Edits); err != nil {
 			r.results[i].Status = Broken
@@ -134,7 +132,6 @@ type run struct {
 	common   *grade.Tests // the reference, with the entries of inCommon: see schemata
 	inCommon map[int]bool // by index in Entries
 	traceDir string       // see grade.Options
-	order    *testOrder
 }
 
 // each calls do for every entry, Jobs at a time, and returns the first error.
@@ -149,6 +146,7 @@ func (r *run) each(do func(i int) error) error {
 
 // buildCommon builds one program of the reference and all entries that fit into it. If the build
 // fails, buildCommon leaves out the entries that the compiler's messages name, and builds again.
+// Each of those gets a build of its own.
 func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 	excluded := map[int]bool{} // the indexes of the entries that have broken an earlier build
 	for {
@@ -182,12 +180,7 @@ func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 				r.Stage.ID, compilerMessages)
 		}
 		for number := range found {
-			i := number - 1 // in s, the numbers of entries begin at 1
-			excluded[i] = true
-			if r.Entries[i].mechanical { // any other entry gets a build of its own
-				r.results[i].Status = Broken
-				r.results[i].Message = "it does not compile"
-			}
+			excluded[number-1] = true // in s, the numbers of entries begin at 1
 		}
 	}
 }
@@ -208,7 +201,6 @@ func (r *run) checkReference(ctx context.Context) error {
 				return fmt.Errorf("the reference fails %s of stage %s (%s), so mutants can't be tested",
 					t.Name, r.Stage.ID, result.Message)
 			}
-			r.order.passed(t.Name, result.Duration)
 			return nil
 		})
 	}
@@ -256,9 +248,6 @@ func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 		lastKiller = r.LastKill(result.Entry)
 	}
 	order := slices.Clone(r.Stage.Tests)
-	if result.Entry.mechanical { // other entries keep the order, to report the failure that a learner sees first
-		r.order.sort(order)
-	}
 	if i := slices.IndexFunc(order, func(t course.Test) bool { return t.Name == lastKiller }); i > 0 {
 		order = slices.Concat(order[i:i+1], order[:i], order[i+1:]) // the test that failed last time runs first
 	}
@@ -272,7 +261,7 @@ func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 			}
 			return
 		case got.Outcome == grade.Passed:
-			r.order.passed(t.Name, got.Duration)
+			continue
 		case result.Test != "": // an earlier test has failed too
 			result.Others = append(result.Others, t.Name)
 		default:
@@ -280,7 +269,6 @@ func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 			result.Test = t.Name
 			result.Outcome = got.Outcome
 			result.Message = got.Message
-			r.order.killed(t.Name)
 			if !r.All {
 				return
 			}

@@ -82,7 +82,7 @@ func explain(r Result) string {
 			name, r.Test, r.Entry.Why, indent(r.Message))
 	case r.Status == NotRun && r.Message != "":
 		return fmt.Sprintf("✗ %s was not run to its end:\n%s", name, indent(r.Message))
-	case r.Status == Broken && !r.Entry.mechanical:
+	case r.Status == Broken:
 		return fmt.Sprintf("✗ %s is broken: correct its edits:\n%s", name, indent(r.Message))
 	}
 	return ""
@@ -101,14 +101,8 @@ func Good(results []Result) bool {
 // Score returns a summary in one line.
 func Score(results []Result) string {
 	count := map[Status]int{}
-	// Two kinds of mutants don't count in the total: mutants with a reason to survive, and
-	// mechanical mutants that don't compile.
-	excused, useless := 0, 0
+	excused := 0 // mutants with a reason to survive don't count in the total
 	for _, r := range results {
-		if r.Status == Broken && r.Entry.mechanical {
-			useless++
-			continue
-		}
 		if r.Status == Survived && r.Entry.Survives != "" {
 			excused++
 			continue
@@ -119,15 +113,12 @@ func Score(results []Result) string {
 	if len(results) > 0 && results[0].Entry.Kind == Variants {
 		parts = append(parts, fmt.Sprintf("%d of %d variants accepted", count[Accepted], len(results)))
 	} else {
-		parts = append(parts, fmt.Sprintf("%d of %d mutants killed", count[Killed], len(results)-excused-useless))
+		parts = append(parts, fmt.Sprintf("%d of %d mutants killed", count[Killed], len(results)-excused))
 	}
 	for _, v := range []Status{Survived, Rejected, Broken, NotRun} {
 		if count[v] > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", count[v], v))
 		}
-	}
-	if useless > 0 {
-		parts = append(parts, fmt.Sprintf("%d do not compile", useless))
 	}
 	if excused > 0 {
 		parts = append(parts, fmt.Sprintf("%d excused", excused))

@@ -196,17 +196,15 @@ func (r *renamer) isCode(m mention) bool {
 	return isMarkedAsCode || qualifier(before) != "" || r.beginsAnEntry(m)
 }
 
-// entryStart matches the text before a function's name in the table of stages, or in an excuse (an
-// entry of labs/mutants/mechanical.toml). It matches through the " before Get in these lines:
+// entryStart matches the text before a function's name in the table of stages. It matches through
+// the " before Get in these lines:
 //
 //	{"raft/log.go", "Get"},
 //	    "Get": ...
-//	name = "Get: ...
-var entryStart = regexp.MustCompile(`(\.go", |^\s+|^name = )"$`)
+var entryStart = regexp.MustCompile(`(\.go", |^\s+)"$`)
 
 func (r *renamer) beginsAnEntry(m mention) bool {
-	isTable := path.Dir(m.file) == "labs/course" || m.file == "labs/mutants/mechanical.toml"
-	return isTable && entryStart.Match(m.before())
+	return path.Dir(m.file) == "labs/course" && entryStart.Match(m.before())
 }
 
 // docComment matches the rest of a doc comment after its first word, and the declaration below it,

@@ -37,11 +37,6 @@ func (t Tree) Check(ctx context.Context) (problems []string, err error) {
 			problems = append(problems, fmt.Sprintf("%s does not compile: %v", p.name, err))
 		}
 	}
-	for _, s := range t.Stages {
-		if _, err := mutant.Mechanical(t.Files, s); err != nil {
-			problems = append(problems, err.Error())
-		}
-	}
 	return append(problems, t.checkNames()...), nil
 }
 
