@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"tinykv/proto/errorpb"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/proto/tikvpb"
 )
@@ -23,9 +22,9 @@ type request struct {
 	// caller's deadline bounds such a call.
 	slow   bool
 	waited time.Duration // the time since the first attempt of the client's call
-	unary  func(ctx context.Context, kv tikvpb.TikvClient, opts ...grpc.CallOption) (response, error)
+	unary  func(ctx context.Context, kv tikvpb.TikvClient, opts ...grpc.CallOption) (Response, error)
 	frame  *frameRequest                         // nil: unary only
-	unwrap func(*frameResponse) (response, bool) // takes the response out of a frame; false: wrong type
+	unwrap func(*frameResponse) (Response, bool) // takes the response out of a frame; false: wrong type
 }
 
 // timeout returns the time for one attempt. It grows with the time that the call has taken.
@@ -44,11 +43,6 @@ func (r *request) timeout(ctx context.Context) time.Duration {
 	return min(left, max(attemptTimeout, r.waited))
 }
 
-// response is what all responses have in common.
-type response interface {
-	GetRegionError() *errorpb.Error
-}
-
 type (
 	frameRequest  = tikvpb.BatchCommandsRequest_Request
 	frameResponse = tikvpb.BatchCommandsResponse_Response
@@ -57,7 +51,7 @@ type (
 // responsePointer is the type of one call's response. Its zero value is nil.
 type responsePointer interface {
 	comparable
-	response
+	Response
 }
 
 // unaryMethod is a method of tikvpb.TikvClient.
@@ -77,10 +71,10 @@ func rpc[Req Request, Res responsePointer](
 	name string, req Req, unary unaryMethod[Req, Res], frame *frameRequest, unwrap func(*frameResponse) Res,
 ) request {
 	r := request{name: name, message: req, frame: frame}
-	r.unary = func(ctx context.Context, kv tikvpb.TikvClient, opts ...grpc.CallOption) (response, error) {
+	r.unary = func(ctx context.Context, kv tikvpb.TikvClient, opts ...grpc.CallOption) (Response, error) {
 		return unary(kv, ctx, req, opts...)
 	}
-	r.unwrap = func(answer *frameResponse) (response, bool) {
+	r.unwrap = func(answer *frameResponse) (Response, bool) {
 		var none Res
 		res := unwrap(answer)
 		return res, res != none

@@ -85,7 +85,7 @@ func mvccGetByKey(r *kvrpcpb.MvccGetByKeyRequest) request {
 
 // keyErrors returns the key errors of a transactional response. Some types of response have a
 // list of them, and others have at most one.
-func keyErrors(res response) []*kvrpcpb.KeyError {
+func keyErrors(res Response) []*kvrpcpb.KeyError {
 	switch res := res.(type) {
 	case interface{ GetErrors() []*kvrpcpb.KeyError }:
 		return res.GetErrors()
@@ -99,7 +99,7 @@ func keyErrors(res response) []*kvrpcpb.KeyError {
 
 // isUndetermined reports whether a response says that the store doesn't know if a transactional
 // write has taken effect.
-func isUndetermined(res response) bool {
+func isUndetermined(res Response) bool {
 	for _, e := range keyErrors(res) {
 		if regionpb.IsUndetermined(e.GetAbort()) {
 			return true

@@ -110,7 +110,7 @@ type Client struct {
 // transport sends one request to the store at an address, until ctx ends. Network errors are gRPC
 // statuses. An error that is or wraps the type unsent means that the request has no effect.
 type transport interface {
-	send(ctx context.Context, addr string, req request) (response, error)
+	send(ctx context.Context, addr string, req request) (Response, error)
 	close() error
 }
 

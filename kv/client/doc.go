@@ -42,6 +42,11 @@
 // Snapshot isolation allows write skew; Txn.LockAtCommit prevents it. For keys that many clients
 // write, see RunOptions.
 //
+// # Compatibility
+//
+// The exported names of this package keep their meaning within version 1.x. Of the other packages,
+// only raft promises that.
+//
 // # What it leaves out
 //
 // Stale reads, and a preference for nearby replicas: with Options.FollowerReads any follower may

@@ -46,7 +46,7 @@ type job[T any] struct {
 	build func(items []T) builder // makes the request for one group
 	// done processes a response, and never runs concurrently with itself. Its error ends the job,
 	// except ErrTooLarge: then the items are sent again in smaller groups.
-	done func(items []T, res response) error
+	done func(items []T, res Response) error
 	// unanswered, if not nil, gets the items of each request whose outcome is unknown. Such a
 	// request may still take effect, even after a retry. This function never runs concurrently with
 	// itself.

@@ -26,7 +26,7 @@ var followerCalls = []string{"RawGet", "RawBatchGet", "RawScan", "RawGetKeyTTL",
 // readFromFollower sends a read to a follower, and returns its response. It returns false if the
 // request must go to the leader instead: the request is no read, no follower is available, or the
 // follower has failed or refused.
-func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build builder) (response, bool) {
+func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build builder) (Response, bool) {
 	follower, found := c.chooseFollower(at)
 	if !found {
 		return nil, false
@@ -47,7 +47,7 @@ func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build 
 
 	attempt, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	var res response
+	var res Response
 	addr, err := c.storeAddress(attempt, at.Peer.StoreID)
 	if err == nil {
 		res, err = c.stores.send(attempt, addr, req)

@@ -61,7 +61,7 @@ type pending struct {
 }
 
 type result struct {
-	res response
+	res Response
 	err error
 }
 
@@ -73,7 +73,7 @@ func newFrames(kv tikvpb.TikvClient) *frames {
 }
 
 // send queues a request and waits for its response, until ctx ends.
-func (f *frames) send(ctx context.Context, req request) (response, error) {
+func (f *frames) send(ctx context.Context, req request) (Response, error) {
 	// The request shares its keys and values with the caller, which may change them as soon as it
 	// has given up. So the writer gets a copy.
 	encoded, err := proto.Marshal(req.frame)

@@ -23,7 +23,7 @@ const probeInterval = 500 * time.Millisecond
 
 // sendToLeader sends a request with transport.send. It gives up after the request's timeout, or
 // when another peer has replaced at.Peer as the leader.
-func (c *Client) sendToLeader(ctx context.Context, at regionLocation, addr string, req request) (response, error) {
+func (c *Client) sendToLeader(ctx context.Context, at regionLocation, addr string, req request) (Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, req.timeout(ctx))
 	defer cancel()
 	watcher := time.AfterFunc(probeInterval, func() { c.cancelIfReplaced(ctx, cancel, at) })

@@ -5,6 +5,7 @@ package client
 import (
 	"context"
 
+	"tinykv/proto/errorpb"
 	"tinykv/proto/kvrpcpb"
 )
 
@@ -24,7 +25,7 @@ type RPC struct {
 type Request interface{ GetContext() *kvrpcpb.Context }
 
 // Response is a response of package kvrpcpb, such as *kvrpcpb.PrewriteResponse.
-type Response = response
+type Response interface{ GetRegionError() *errorpb.Error }
 
 // intercepted is a transport that passes each request through an Interceptor.
 type intercepted struct {
@@ -33,7 +34,7 @@ type intercepted struct {
 }
 
 // send implements transport.
-func (i intercepted) send(ctx context.Context, addr string, req request) (response, error) {
+func (i intercepted) send(ctx context.Context, addr string, req request) (Response, error) {
 	send := func(ctx context.Context) (Response, error) { return i.transport.send(ctx, addr, req) }
 	return i.interceptor(ctx, RPC{Method: req.name, Request: req.message, Send: send})
 }

@@ -29,7 +29,7 @@ type slowTransport struct {
 	most     int // the highest value of running
 }
 
-func (s *slowTransport) send(_ context.Context, _ string, req request) (response, error) {
+func (s *slowTransport) send(_ context.Context, _ string, req request) (Response, error) {
 	s.mu.Lock()
 	s.requests++
 	s.running++

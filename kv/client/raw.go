@@ -123,9 +123,9 @@ type Swap struct {
 
 // Swapped is the outcome of a Swap.
 type Swapped struct {
-	Succeed  bool   // the condition was true, and the value was written
-	Existed  bool   // the key had a value before
-	Previous []byte // that value
+	Succeeded bool   // the condition was true, and the value was written
+	Existed   bool   // the key had a value before
+	Previous  []byte // that value
 }
 
 // CompareAndSwap writes a value if the condition is true, atomically.
@@ -150,7 +150,7 @@ func (r Raw) CompareAndSwap(ctx context.Context, s Swap) (Swapped, error) {
 	if err := responseError(what, got.GetError()); err != nil {
 		return Swapped{}, err
 	}
-	swapped := Swapped{Succeed: got.GetSucceed(), Existed: !got.GetPreviousNotExist()}
+	swapped := Swapped{Succeeded: got.GetSucceed(), Existed: !got.GetPreviousNotExist()}
 	if swapped.Existed {
 		swapped.Previous = nonNil(got.GetPreviousValue())
 	}

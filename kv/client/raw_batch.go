@@ -26,7 +26,7 @@ func (r Raw) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 				return rawBatchGet(&kvrpcpb.RawBatchGetRequest{Context: kv, Keys: keys, Cf: r.cf})
 			}
 		},
-		done: func(_ [][]byte, res response) error {
+		done: func(_ [][]byte, res Response) error {
 			for _, p := range res.(*kvrpcpb.RawBatchGetResponse).GetPairs() {
 				if err := keyError(p.GetError()); err != nil {
 					return err
@@ -66,7 +66,7 @@ func (r Raw) BatchPut(ctx context.Context, pairs []Pair) error {
 		build: func(pairs []Pair) builder {
 			return func(_ regionLocation, kv *kvrpcpb.Context) request { return rawBatchPut(batchPut(kv, r.cf, pairs)) }
 		},
-		done: func(_ []Pair, res response) error { return textError(res.(*kvrpcpb.RawBatchPutResponse).GetError()) },
+		done: func(_ []Pair, res Response) error { return textError(res.(*kvrpcpb.RawBatchPutResponse).GetError()) },
 	}
 	return run(ctx, r.c, put, distinct(pairs, keyOf))
 }
@@ -102,7 +102,7 @@ func (r Raw) BatchDelete(ctx context.Context, keys [][]byte) error {
 				return rawBatchDelete(&kvrpcpb.RawBatchDeleteRequest{Context: kv, Keys: keys, Cf: r.cf})
 			}
 		},
-		done: func(_ [][]byte, res response) error {
+		done: func(_ [][]byte, res Response) error {
 			return textError(res.(*kvrpcpb.RawBatchDeleteResponse).GetError())
 		},
 	}

@@ -209,7 +209,7 @@ func (r Raw) DeleteRange(ctx context.Context, keys region.Range) error {
 		req := &kvrpcpb.RawDeleteRangeRequest{Context: kv, StartKey: part.Start, EndKey: part.End, Cf: r.cf}
 		return rawDeleteRange(req)
 	}
-	done := func(res response) error {
+	done := func(res Response) error {
 		return textError(res.(*kvrpcpb.RawDeleteRangeResponse).GetError())
 	}
 	return r.eachRegion(ctx, what, writes, keys, build, done)
@@ -234,7 +234,7 @@ func (r Raw) Checksum(ctx context.Context, keys region.Range) (Checksum, error) 
 		ranges := []*kvrpcpb.KeyRange{{StartKey: part.Start, EndKey: part.End}}
 		return rawChecksum(&kvrpcpb.RawChecksumRequest{Context: kv, Ranges: ranges})
 	}
-	add := func(res response) error {
+	add := func(res Response) error {
 		got := res.(*kvrpcpb.RawChecksumResponse)
 		sum.XOR ^= got.GetChecksum()
 		sum.Pairs += got.GetTotalKvs()
@@ -251,7 +251,7 @@ func (r Raw) Checksum(ctx context.Context, keys region.Range) (Checksum, error) 
 // The function done processes a response, and never runs concurrently with itself.
 func (r Raw) eachRegion(
 	ctx context.Context, what string, e effect, keys region.Range,
-	build func(part region.Range, kv *kvrpcpb.Context) request, done func(response) error,
+	build func(part region.Range, kv *kvrpcpb.Context) request, done func(Response) error,
 ) error {
 	j := job[region.Range]{
 		what:   what,
@@ -262,7 +262,7 @@ func (r Raw) eachRegion(
 		build: func(parts []region.Range) builder {
 			return func(_ regionLocation, kv *kvrpcpb.Context) request { return build(parts[0], kv) }
 		},
-		done: func(_ []region.Range, res response) error { return done(res) },
+		done: func(_ []region.Range, res Response) error { return done(res) },
 	}
 	return run(ctx, r.c, j, []region.Range{keys})
 }

@@ -225,13 +225,13 @@ func TestCompareAndSwapAndTTL(t *testing.T) {
 		ctx := t.Context()
 		got, err := kv.CompareAndSwap(ctx, client.Swap{Key: []byte("c"), ExpectAbsent: true, Value: []byte("1")})
 		if assert.NoError(t, err) {
-			assert.True(t, got.Succeed, "%+v, %v", got, err)
+			assert.True(t, got.Succeeded, "%+v, %v", got, err)
 			assert.False(t, got.Existed, "%+v, %v", got, err)
 			assert.Nil(t, got.Previous)
 		}
 		got, err = kv.CompareAndSwap(ctx, client.Swap{Key: []byte("c"), Expected: []byte("2"), Value: []byte("3")})
 		if assert.NoError(t, err) {
-			assert.False(t, got.Succeed, "%+v, %v", got, err)
+			assert.False(t, got.Succeeded, "%+v, %v", got, err)
 			assert.True(t, got.Existed, "%+v, %v", got, err)
 			assert.Equal(t, "1", string(got.Previous))
 		}

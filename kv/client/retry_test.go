@@ -105,7 +105,7 @@ type scriptedTransport struct {
 	began   time.Time
 }
 
-func (s *scriptedTransport) send(context.Context, string, request) (response, error) {
+func (s *scriptedTransport) send(context.Context, string, request) (Response, error) {
 	s.sent = append(s.sent, time.Since(s.began))
 	e := s.answers[0]
 	if len(s.answers) > 1 {
@@ -191,7 +191,7 @@ func TestBackoffStartsAgainAfterProgress(t *testing.T) {
 			build: func([][]byte) builder {
 				return func(regionLocation, *kvrpcpb.Context) request { return request{} }
 			},
-			done: func([][]byte, response) error { return nil },
+			done: func([][]byte, Response) error { return nil },
 		}
 		require.NoError(t, run(t.Context(), c, put, [][]byte{[]byte("a"), []byte("b")}))
 		require.Len(t, s.sent, 7)

@@ -37,7 +37,7 @@ type builder func(at regionLocation, kv *kvrpcpb.Context) request
 
 // outcome is the result of one attempt: a response or an error.
 type outcome struct {
-	res          response
+	res          Response
 	err          error
 	retry        bool // err is transient
 	undetermined bool // the request was sent, and may take effect
@@ -176,7 +176,7 @@ type locateFunc func(ctx context.Context) (regionLocation, bool, error)
 // It also returns the location of the last attempt. The argument what names the call in errors.
 func (c *Client) call(
 	ctx context.Context, what string, effect effect, find locateFunc, build builder,
-) (response, regionLocation, error) {
+) (Response, regionLocation, error) {
 	b := c.newBackoff()
 	begun := time.Now()
 	var last error // the failure that a timeout error will name

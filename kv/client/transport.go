@@ -68,7 +68,7 @@ func newConnections(opts Options) *connections {
 }
 
 // send implements transport.
-func (cs *connections) send(ctx context.Context, addr string, req request) (response, error) {
+func (cs *connections) send(ctx context.Context, addr string, req request) (Response, error) {
 	s, err := cs.storeAt(addr)
 	if err != nil {
 		return nil, err

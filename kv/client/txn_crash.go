@@ -9,25 +9,25 @@ import (
 	"fmt"
 )
 
-// CommitPhase is a phase of a two-phase commit.
-type CommitPhase uint8
+// CrashPoint is a moment of a two-phase commit at which CommitAndDie stops.
+type CrashPoint uint8
 
-// The phases after which a client can die.
+// The crash points.
 const (
 	// All keys are locked; other clients roll the transaction back when its locks have expired.
-	Prewrite CommitPhase = iota + 1
+	AfterPrewrite CrashPoint = iota + 1
 	// The primary is committed, and so is the transaction; other clients commit the other keys.
-	CommitPrimary
+	AfterPrimary
 )
 
 // errDied stops the commit of CommitAndDie. It wraps ErrUndetermined, because after that error a
 // transaction leaves its locks as they are, just as a dead client would.
 var errDied = fmt.Errorf("%w: the client has died", ErrUndetermined)
 
-// CommitAndDie commits in two phases, but sends nothing after the given one, as if the process had
+// CommitAndDie commits in two phases, but sends nothing after the given point, as if the process had
 // been killed there. It returns nil if the commit got that far, and otherwise the errors of Commit.
 // The transaction has ended in any case.
-func (t *Txn) CommitAndDie(ctx context.Context, after CommitPhase) error {
+func (t *Txn) CommitAndDie(ctx context.Context, after CrashPoint) error {
 	t.Mode = TwoPhase
 	t.stores.diesAfter = after
 	if err := t.Commit(ctx); !errors.Is(err, errDied) {
@@ -40,7 +40,7 @@ func (t *Txn) CommitAndDie(ctx context.Context, after CommitPhase) error {
 // CommitAndDie has set diesAfter.
 type mortalStores struct {
 	txnStores
-	diesAfter CommitPhase // 0 if the client doesn't die
+	diesAfter CrashPoint // 0 if the client doesn't die
 }
 
 // CommitPrimary implements percolator.Cluster. This call follows the prewrite, so the client can
@@ -49,9 +49,9 @@ func (s *mortalStores) CommitPrimary(
 	ctx context.Context, keys [][]byte, startTS, commitTS uint64,
 ) (rest [][]byte, err error) {
 	switch s.diesAfter {
-	case Prewrite:
+	case AfterPrewrite:
 		return nil, errDied
-	case CommitPrimary:
+	case AfterPrimary:
 		onlyPrimary := keys[:1]
 		if _, err := s.txnStores.CommitPrimary(ctx, onlyPrimary, startTS, commitTS); err != nil {
 			return nil, err

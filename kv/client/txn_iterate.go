@@ -26,10 +26,10 @@ func (t *Txn) All(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, error] 
 	return merge(opts, changes, stored)
 }
 
-// IterateAt yields the pairs of a range as they were at ts, and ends after an error. ts must be a
+// AllAt yields the pairs of a range as they were at ts, and ends after an error. ts must be a
 // timestamp from the scheduler. The stores refuse the read once the safe point of garbage
 // collection has passed ts. HoldSafePoint of the scheduler's client prevents that.
-func (c *Client) IterateAt(ctx context.Context, ts uint64, opts ScanOptions) iter.Seq2[Pair, error] {
+func (c *Client) AllAt(ctx context.Context, ts uint64, opts ScanOptions) iter.Seq2[Pair, error] {
 	snapshot := percolator.Snapshot{Cluster: txnStores{c}, TS: ts}
 	return c.all(ctx, snapshotReader{c, snapshot}, opts, math.MaxInt)
 }

@@ -56,7 +56,7 @@ func (s txnStores) onKeys(
 	startTS uint64,
 	keys [][]byte,
 	build func(keys [][]byte, kv *kvrpcpb.Context) request,
-	done func(response) error,
+	done func(Response) error,
 ) error {
 	j := job[[]byte]{
 		what:   what,
@@ -66,7 +66,7 @@ func (s txnStores) onKeys(
 		build: func(keys [][]byte) builder {
 			return func(_ regionLocation, kv *kvrpcpb.Context) request { return build(keys, kv) }
 		},
-		done: func(_ [][]byte, res response) error {
+		done: func(_ [][]byte, res Response) error {
 			if err := toTxnError(startTS, keyErrors(res)...); err != nil {
 				return err
 			}
@@ -77,7 +77,7 @@ func (s txnStores) onKeys(
 }
 
 // nothing is the argument done of onKeys for a response that has no result.
-func nothing(response) error { return nil }
+func nothing(Response) error { return nil }
 
 // BatchGet implements percolator.Cluster.
 func (s txnStores) BatchGet(ctx context.Context, keys [][]byte, read txn.Read) (pairs []txn.Pair, err error) {
@@ -92,7 +92,7 @@ func (s txnStores) BatchGet(ctx context.Context, keys [][]byte, read txn.Read) (
 			NeedCommitTs: read.NeedCommitTS,
 		})
 	}
-	done := func(res response) error {
+	done := func(res Response) error {
 		pairs = append(pairs, toTxnPairs(res.(*kvrpcpb.BatchGetResponse).GetPairs())...)
 		return nil
 	}
@@ -197,7 +197,7 @@ func (s txnStores) Prewrite(ctx context.Context, req txn.PrewriteRequest) (resul
 				return kvPrewrite(fromPrewrite(kv, percolator.PrewritePart(req, part)))
 			}
 		},
-		done: func(part []txn.Mutation, res response) error {
+		done: func(part []txn.Mutation, res Response) error {
 			got := res.(*kvrpcpb.PrewriteResponse)
 			// A lock of another transaction is a part of the result. Other errors end the prewrite.
 			p := percolator.Part{Mutations: part}
@@ -306,7 +306,7 @@ func (s txnStores) CheckStatus(ctx context.Context, req txn.StatusRequest) (stat
 			VerifyIsPrimary:          req.VerifyIsPrimary,
 		})
 	}
-	done := func(res response) error {
+	done := func(res Response) error {
 		got := res.(*kvrpcpb.CheckTxnStatusResponse)
 		status = txn.Status{Action: txn.Action(got.GetAction()), CommitTS: got.GetCommitVersion()}
 		if l := got.GetLockInfo(); l != nil {
@@ -331,7 +331,7 @@ func (s txnStores) CheckSecondaryLocks(
 			Keys:         keys,
 		})
 	}
-	done := func(res response) error {
+	done := func(res Response) error {
 		got := res.(*kvrpcpb.CheckSecondaryLocksResponse)
 		status.CommitTS = max(status.CommitTS, got.GetCommitTs())
 		for _, l := range got.GetLocks() {
@@ -381,7 +381,7 @@ func (s txnStores) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.Loc
 				return kvPessimisticLock(fromLockRequest(kv, req))
 			}
 		},
-		done: func(part []txn.LockKey, res response) error {
+		done: func(part []txn.LockKey, res Response) error {
 			if err := toTxnError(req.StartTS, keyErrors(res)...); err != nil {
 				return err
 			}

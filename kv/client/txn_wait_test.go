@@ -172,7 +172,7 @@ func TestReadPassesALargeCommitAtOnce(t *testing.T) {
 		for i := range 300 {
 			require.NoError(t, set(writer, "a"+strconv.Itoa(i), "new"))
 		}
-		require.NoError(t, writer.CommitAndDie(t.Context(), client.Prewrite))
+		require.NoError(t, writer.CommitAndDie(t.Context(), client.AfterPrewrite))
 		reader := begin(t, c)
 		begun := time.Now()
 		assert.Equal(t, "none", get(t, reader, "a7"))

@@ -345,7 +345,7 @@ func (s *simulation) startClients(ctx context.Context, random *rand.Rand, actors
 		case 0, 1:
 			return c.Transact(ctx, randomTime(c.Random, s.maxFault))
 		case 2:
-			return c.Die(ctx, oneOf(c.Random, client.Prewrite, client.CommitPrimary))
+			return c.Die(ctx, oneOf(c.Random, client.AfterPrewrite, client.AfterPrimary))
 		}
 		return c.Transact(ctx, 0)
 	}

@@ -436,7 +436,7 @@ func TestExpiredLocksAreNotAwaited(t *testing.T) {
 				for i := range keys {
 					require.NoError(c.t, dead.Set(fmt.Append(nil, "k", i), nil))
 				}
-				require.NoError(c.t, dead.CommitAndDie(c.ctx, client.CommitPrimary))
+				require.NoError(c.t, dead.CommitAndDie(c.ctx, client.AfterPrimary))
 				time.Sleep(2 * lockTTL)
 				for i := range keys {
 					f := func(x *client.Txn) error { return test.use(c.ctx, x, fmt.Append(nil, "k", i)) }

@@ -287,7 +287,7 @@ func TestCompareAndSwap(t *testing.T) {
 			c.swap.Value = []byte("swapped")
 			got, batch, err := raw.CompareAndSwap(s.snapshot(), engine.Default, c.swap, now)
 			require.NoError(t, err)
-			require.Equal(t, c.succeed, got.Succeed)
+			require.Equal(t, c.succeed, got.Succeeded)
 			require.Equal(t, c.succeed, batch != nil)
 			require.Equal(t, c.present != nil, got.Existed)
 			if c.present != nil {
@@ -301,7 +301,7 @@ func TestCompareAndSwap(t *testing.T) {
 		swap := raw.Swap{Key: []byte("k"), ExpectAbsent: true}
 		got, _, err := raw.CompareAndSwap(s.snapshot(), engine.Default, swap, now+5)
 		require.NoError(t, err)
-		assert.True(t, got.Succeed, "got %+v, %v", got, err)
+		assert.True(t, got.Succeeded, "got %+v, %v", got, err)
 	})
 	t.Run("bad input though the condition fails", func(t *testing.T) {
 		swap := raw.Swap{Key: []byte("k"), Expected: []byte("x"), Value: make([]byte, raw.MaxValueSize+1)}

@@ -26,9 +26,9 @@ type Swap struct {
 // Swapped is the outcome of a Swap. It has the previous value in any case, so that a caller whose
 // condition failed can retry without another read.
 type Swapped struct {
-	Succeed  bool   // the condition was true
-	Existed  bool   // the key had a pair
-	Previous []byte // the value of that pair
+	Succeeded bool   // the condition was true
+	Existed   bool   // the key had a pair
+	Previous  []byte // the value of that pair
 }
 
 // CompareAndSwap returns the outcome of swap, and the batch that writes the new value if the
@@ -45,8 +45,8 @@ func CompareAndSwap(snap engine.Snapshot, cf engine.CF, swap Swap, now uint64) (
 	if err != nil {
 		return Swapped{}, nil, err
 	}
-	swapped := Swapped{Succeed: swap.matches(previous, existed), Existed: existed, Previous: previous}
-	if !swapped.Succeed {
+	swapped := Swapped{Succeeded: swap.matches(previous, existed), Existed: existed, Previous: previous}
+	if !swapped.Succeeded {
 		return swapped, nil, nil
 	}
 	return swapped, batch, nil

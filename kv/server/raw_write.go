@@ -83,7 +83,7 @@ func (s *Server) RawCompareAndSwap(ctx context.Context, req *kvrpcpb.RawCASReque
 				Key: req.GetKey(), ExpectAbsent: req.GetPreviousNotExist(), Expected: req.GetPreviousValue(),
 				Value: req.GetValue(), TTL: req.GetTtl(),
 			}, s.now())
-			resp.Succeed = swapped.Succeed
+			resp.Succeed = swapped.Succeeded
 			resp.PreviousNotExist = !swapped.Existed
 			resp.PreviousValue = swapped.Previous
 			return batch, err

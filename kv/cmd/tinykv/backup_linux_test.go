@@ -239,7 +239,7 @@ func measure(
 // checksumAndTotal returns the checksum of all pairs at the timestamp ts, and the sum of all
 // balances.
 func checksumAndTotal(t *testing.T, kv *client.Client, ts uint64) (sum backupfile.Checksum, total int) {
-	for p, err := range kv.IterateAt(t.Context(), ts, client.ScanOptions{}) {
+	for p, err := range kv.AllAt(t.Context(), ts, client.ScanOptions{}) {
 		require.NoError(t, err)
 		sum.Add(p.Key, p.Value)
 		isAccount := len(p.Key) > len(bulkKey(0))

@@ -59,7 +59,7 @@ func (f *failPoints) plan() {
 			})
 		}
 	}
-	for _, after := range slices.Repeat([]client.CommitPhase{client.Prewrite, client.CommitPrimary}, 3) {
+	for _, after := range slices.Repeat([]client.CrashPoint{client.AfterPrewrite, client.AfterPrimary}, 3) {
 		f.next = append(f.next, func(t *testing.T) string {
 			require.NoError(t, f.client.Die(step(t), after))
 			return "dead client"

@@ -92,7 +92,7 @@ func (c *Client) swap(ctx context.Context, put operation) error {
 	})
 	put.reads = true
 	put.read = expected
-	if err == nil && !got.Succeed { // the swap has only read the key
+	if err == nil && !got.Succeeded { // the swap has only read the key
 		put = operation{key: put.key, reads: true, read: string(got.Previous)}
 	}
 	return c.record(called, err, put)

@@ -145,7 +145,7 @@ func (c *Client) LockInOrder(ctx context.Context) error {
 
 // Die writes some keys in a transaction whose client dies after a phase of the commit. It repeats
 // that after a conflict.
-func (c *Client) Die(ctx context.Context, after client.CommitPhase) error {
+func (c *Client) Die(ctx context.Context, after client.CrashPoint) error {
 	for {
 		if err := c.dieOnce(ctx, after); !client.IsConflict(err) {
 			return c.count("dying transactions", err)
@@ -153,7 +153,7 @@ func (c *Client) Die(ctx context.Context, after client.CommitPhase) error {
 	}
 }
 
-func (c *Client) dieOnce(ctx context.Context, after client.CommitPhase) error {
+func (c *Client) dieOnce(ctx context.Context, after client.CrashPoint) error {
 	t, err := c.begin(ctx)
 	if err != nil {
 		return err
@@ -167,7 +167,7 @@ func (c *Client) dieOnce(ctx context.Context, after client.CommitPhase) error {
 	if err == nil {
 		err = t.CommitAndDie(ctx, after)
 	}
-	if err == nil && after == client.Prewrite {
+	if err == nil && after == client.AfterPrewrite {
 		t.end(isolation.Aborted) // the client has died before it committed the primary
 	} else {
 		t.end(outcomeOf(err))

@@ -74,7 +74,7 @@ func (j Job) raw(kind Kind) client.Raw {
 // scan yields pairs of a kind. It reads transactional pairs at ts.
 func (j Job) scan(ctx context.Context, kind Kind, ts uint64, opts client.ScanOptions) iter.Seq2[client.Pair, error] {
 	if kind == Txn {
-		return j.Client.IterateAt(ctx, ts, opts)
+		return j.Client.AllAt(ctx, ts, opts)
 	}
 	return j.raw(kind).All(ctx, opts)
 }

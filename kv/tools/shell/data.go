@@ -310,7 +310,7 @@ func runCAS(ctx context.Context, s *Shell, in input) (result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return swapResult{Swapped: swapped.Succeed, Previous: newValue(swapped.Previous, swapped.Existed)}, nil
+	return swapResult{Swapped: swapped.Succeeded, Previous: newValue(swapped.Previous, swapped.Existed)}, nil
 }
 
 type swapResult struct {

@@ -148,11 +148,11 @@ func (m *memoryCluster) CompareAndSwap(_ context.Context, s client.Swap) (client
 	old, ok := m.pairs[string(s.Key)]
 	res := client.Swapped{Existed: ok, Previous: []byte(old)}
 	if s.ExpectAbsent {
-		res.Succeed = !ok
+		res.Succeeded = !ok
 	} else {
-		res.Succeed = ok && old == string(s.Expected)
+		res.Succeeded = ok && old == string(s.Expected)
 	}
-	if res.Succeed {
+	if res.Succeeded {
 		m.pairs[string(s.Key)] = string(s.Value)
 	}
 	return res, m.failed

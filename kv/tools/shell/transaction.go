@@ -94,12 +94,12 @@ func runCommit(ctx context.Context, s *Shell, in input) (result, error) {
 // commitAndDie runs "commit --die-after PHASE". It abandons the commit after that phase, as a
 // killed client would. The shell itself goes on.
 func (s *Shell) commitAndDie(ctx context.Context, phase string) (result, error) {
-	after := client.Prewrite
+	after := client.AfterPrewrite
 	text := "died after the prewrite: the keys stay locked until another client rolls them back"
 	switch phase {
 	case "prewrite": // as set above
 	case "primary":
-		after = client.CommitPrimary
+		after = client.AfterPrimary
 		text = "died after the commit of the primary: other keys stay locked until another client commits them"
 	default:
 		return nil, fmt.Errorf("--die-after %s: use prewrite or primary", truncate([]byte(phase)))

@@ -162,10 +162,10 @@ func checkSwapsOfExpiredPairs(h *harness, snap engine.Snapshot) {
 	} {
 		r, batch, err := raw.CompareAndSwap(snap, engine.Default, c.swap, secondZero+c.second)
 		hasBatch := batch != nil
-		if err != nil || r.Succeed != c.succeed || hasBatch != c.succeed {
+		if err != nil || r.Succeeded != c.succeed || hasBatch != c.succeed {
 			h.step("raw.CompareAndSwap(%s, expect absent %v) at second %d", c.swap.Key, c.swap.ExpectAbsent, c.second)
 			h.fail(fmt.Sprintf("succeed %v", c.succeed),
-				fmt.Sprintf("succeed %v, a batch %v, error %v", r.Succeed, hasBatch, err))
+				fmt.Sprintf("succeed %v, a batch %v, error %v", r.Succeeded, hasBatch, err))
 		}
 		existed := c.second < 10 // a expires at second 10, and d is only tried after it has expired
 		if r.Existed != existed {
