@@ -18,7 +18,7 @@
 //	puts that the client allows when full   nothing                     (use the reserve)
 //	IDENTITY, PROBE, RECOVERY               their small size            (use the reserve)
 //	the scheduler of a standalone store     etcd's compaction           (uses the reserve)
-//	SPARE                                   keepSpare
+//	BALLAST                                 keepBallast
 //
 // The directory of a backup belongs to its user, and counts like the files of another program. Only
 // pebble reports its memtables and compactions. With badger they use the reserve.
@@ -204,22 +204,22 @@ func (n *Node) noteFullStores(response client.Health) (own client.Health) {
 	return own
 }
 
-// releaseSpare deletes the ballast file at every start, because the store may need the space to
-// start. keepSpare creates the file again later. This also replaces a ballast file that is empty
+// releaseBallast deletes the ballast file at every start, because the store may need the space to
+// start. keepBallast creates the file again later. This also replaces a ballast file that is empty
 // because a crash came before its space was allocated.
-func (n *Node) releaseSpare() {
+func (n *Node) releaseBallast() {
 	var disk client.StoreStats
 	disk.Capacity, disk.Available = n.cfg.system.diskSpace(n.cfg.DataDir)
-	err := n.cfg.system.fs.Remove(n.dir.Spare())
+	err := n.cfg.system.fs.Remove(n.dir.Ballast())
 	if err == nil && disk.IsLowOnSpace() {
-		n.cfg.Logger.Warn("the disk is full: deleted the ballast file in order to start", "file", n.dir.Spare())
+		n.cfg.Logger.Warn("the disk is full: deleted the ballast file in order to start", "file", n.dir.Ballast())
 	}
 }
 
-// keepSpare creates the ballast file if it is missing, and if the disk has room for it.
-func (n *Node) keepSpare() {
+// keepBallast creates the ballast file if it is missing, and if the disk has room for it.
+func (n *Node) keepBallast() {
 	files := n.cfg.system.fs
-	if _, err := files.Stat(n.dir.Spare()); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := files.Stat(n.dir.Ballast()); !errors.Is(err, fs.ErrNotExist) {
 		return
 	}
 	disk := *n.space.last.Load()
@@ -229,14 +229,14 @@ func (n *Node) keepSpare() {
 		return
 	}
 
-	f, err := files.Create(n.dir.Spare(), vfs.WriteCategoryUnspecified)
+	f, err := files.Create(n.dir.Ballast(), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return // probeDisk reports a disk that can't be written
 	}
 	allocateErr := f.Preallocate(0, int64(size))
 	closeErr := f.Close()
 	if err := cmp.Or(allocateErr, closeErr); err != nil {
-		_ = files.Remove(n.dir.Spare()) // so that a later call tries again
+		_ = files.Remove(n.dir.Ballast()) // so that a later call tries again
 		n.cfg.Logger.Warn("cannot allocate the ballast file: the store won't start on a full disk", "err", err)
 	}
 }

@@ -126,7 +126,7 @@ func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 	// Measure once now, for the first heartbeat. Then start the three loops.
 	n.measureData()
 	n.measureSpace()
-	n.keepSpare()
+	n.keepBallast()
 	n.goUntilClosed(func(ctx context.Context) {
 		// measureSpace may wait for the disk. It has its own loop, because checks and heartbeats
 		// must go on while the disk hangs.
@@ -190,7 +190,7 @@ func (n *Node) probeDisk(s storage) {
 	err := n.writeProbe()
 	took := max(time.Since(begun), s.TakeSyncTime()) // a slow sync of the raft log counts, too
 	n.measureData()
-	n.keepSpare()
+	n.keepBallast()
 	n.self.update(func(h *selfHealth) {
 		h.disk.begun = time.Time{}
 		h.disk.err = err

@@ -102,7 +102,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.openDirectory(); err != nil {
 		return err
 	}
-	n.releaseSpare()
+	n.releaseBallast()
 
 	var s storage
 	if n.cfg.standalone() {

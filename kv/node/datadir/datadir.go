@@ -124,8 +124,8 @@ func (d *Dir) Snapshots() string { return d.file(snapshotsName) }
 // Probe returns the file that the store writes to see whether its disk works.
 func (d *Dir) Probe() string { return d.file("PROBE") }
 
-// Spare returns the file that holds disk space for a start on a full disk.
-func (d *Dir) Spare() string { return d.file("SPARE") }
+// Ballast returns the file that holds disk space for a start on a full disk.
+func (d *Dir) Ballast() string { return d.file("BALLAST") }
 
 // Recovery returns the file that exists while a replicated store is stopped for the removal of
 // failed stores.

@@ -3,7 +3,7 @@
 //	DIR/
 //	  IDENTITY     format, engine, cluster and store: see identity.go
 //	  PROBE        written every few seconds, to see whether the disk works
-//	  SPARE        the ballast file, which the store deletes to start on a full disk
+//	  BALLAST      the ballast file, which the store deletes to start on a full disk
 //	  engine/      the data
 //	  scheduler/   standalone store: the data of its scheduler
 //	  raft/        replicated store: the raft log

@@ -5,7 +5,7 @@
 //	index      region 7: state, entry 41, entry 42       region 9: state, entry 5
 //	                       └───────│─────────│─────────────┐         │       │
 //	                               ▼         ▼             ▼         ▼       ▼
-//	segments   [ 11: spare ] [ 12: sealed ] [ 13: sealed ] [ 14: active             ] ◄── Write
+//	segments   [ 11: free  ] [ 12: sealed ] [ 13: sealed ] [ 14: active             ] ◄── Write
 //
 // Each arrow leads to the segment that has the record. Both states are in segment 14.
 //
@@ -18,7 +18,7 @@
 // no more blocks.
 //
 // When most bytes are garbage, the log purges its oldest segment: it appends the live records
-// again, and keeps the file as a spare for a later segment (purge.go).
+// again, and keeps the free file for a later segment (purge.go).
 //
 // Invariants, besides the invariants of package raftlog:
 //

@@ -32,13 +32,13 @@ var zeros [growBytes]byte
 // single record.
 type location struct{ segment, offset, size, checksum uint32 }
 
-// files are the segments of a log. Their numbers are consecutive: first the spare ones, then the
+// files are the segments of a log. Their numbers are consecutive: first the free ones, then the
 // sealed ones, then the active one. Any goroutine may call sync; only the log's goroutine may call
 // the other methods.
 type files struct {
 	fs     vfs.FS
 	dir    string
-	spare  int   // the number of spare segments
+	free   int   // the number of free segments
 	sealed []int // the sizes of the sealed segments, oldest first
 
 	syncMu   sync.Mutex // is held while a block is written; guards the next six fields
@@ -136,7 +136,7 @@ func (f *files) confirm(offset int) error {
 	return err
 }
 
-// rotate seals the active segment and starts the next one (S2), in a spare file if there is one.
+// rotate seals the active segment and starts the next one (S2), in a free file if there is one.
 func (f *files) rotate() error {
 	if err := f.sync(); err != nil {
 		return err
@@ -147,9 +147,9 @@ func (f *files) rotate() error {
 	if err := f.writeBlock(make([]byte, headerBytes), f.offset); err != nil {
 		return err
 	}
-	if f.spare > 0 {
-		spare := f.takeSpare()
-		if err := f.fs.Rename(spare, f.path(f.active+1)); err != nil {
+	if f.free > 0 {
+		free := f.takeFree()
+		if err := f.fs.Rename(free, f.path(f.active+1)); err != nil {
 			return err
 		}
 	}
@@ -159,10 +159,10 @@ func (f *files) rotate() error {
 	return f.openActive()
 }
 
-// takeSpare returns the path of the oldest spare file, which the caller must rename or remove.
-func (f *files) takeSpare() string {
-	path := f.path(f.oldestSealed() - uint32(f.spare))
-	f.spare--
+// takeFree returns the path of the oldest free file, which the caller must rename or remove.
+func (f *files) takeFree() string {
+	path := f.path(f.oldestSealed() - uint32(f.free))
+	f.free--
 	return path
 }
 

@@ -177,7 +177,7 @@ func (l *Log) damaged(segment uint32, offset int) error {
 func (l *Log) DiskBytes() (bytes uint64) {
 	segments, _ := l.files.list()
 	for _, segment := range segments {
-		if info, err := l.files.fs.Stat(l.files.path(segment)); err == nil { // a spare file may be gone
+		if info, err := l.files.fs.Stat(l.files.path(segment)); err == nil { // a free file may be gone
 			bytes += uint64(info.Size())
 		}
 	}

@@ -58,7 +58,7 @@ func (l *Log) recover() error {
 	}
 
 	// Read the segments. Each becomes the active one in turn, and its predecessor counts as sealed.
-	// Former spare files count as sealed, too, until they are purged again.
+	// Former free files count as sealed, too, until they are purged again.
 	found := map[uint64][]foundEntry{} // by region, oldest first
 	for i, segment := range segments {
 		if i > 0 {

@@ -9,9 +9,9 @@ import (
 	"tinykv/kv/engine"
 )
 
-// maxSpare bounds the files that wait for reuse. One compaction of a busy region frees about
-// maxSpare/2 files.
-const maxSpare = 8
+// maxFree bounds the files that wait for reuse. One compaction of a busy region frees about
+// maxFree/2 files.
+const maxFree = 8
 
 // shouldPurge reports whether more than half of the bytes in the sealed segments are garbage. With
 // that rule the log copies, over time, fewer bytes than it frees. The newest cachedSegments sealed
@@ -25,7 +25,7 @@ func (l *Log) shouldPurge() bool {
 }
 
 // purge copies the live records of the oldest sealed segment to the active one, and makes its file
-// a spare.
+// free.
 func (l *Log) purge() error {
 	f := &l.files
 	if err := l.copyLive(f.oldestSealed()); err != nil {
@@ -34,12 +34,12 @@ func (l *Log) purge() error {
 	// copyLive has not copied removal records. They are no longer needed: segments disappear oldest
 	// first (S3), so no older record of a removed region remains.
 	f.sealed = f.sealed[1:]
-	f.spare++
-	if f.spare <= maxSpare {
+	f.free++
+	if f.free <= maxFree {
 		return nil
 	}
-	oldestSpare := f.takeSpare()
-	if err := f.fs.Remove(oldestSpare); err != nil {
+	oldestFree := f.takeFree()
+	if err := f.fs.Remove(oldestFree); err != nil {
 		return err
 	}
 	return f.syncDir(f.dir)
