@@ -177,8 +177,8 @@ variants: labs ## correct programs of another design must pass them | STAGE=1a
 
 ## Changing the tree
 
-rename: labs ## rename a function in the code, the course and the guide | FROM=raftLog.push TO=add
-	@$(if $(and $(FROM),$(TO)),,echo "say which function: make rename FROM=raftLog.push TO=add" >&2; exit 1;) \
+rename: labs ## rename a function in the code, the course and the guide | FROM=raft.stepInTerm TO=dispatch
+	@$(if $(and $(FROM),$(TO)),,echo "say which function: make rename FROM=raft.stepInTerm TO=dispatch" >&2; exit 1;) \
 		$(LABS) rename '$(FROM)' '$(TO)'
 
 pictures: ## draw the pictures again; the README's needs Chromium

@@ -1,79 +1,80 @@
-// Within a major version the exercises keep their signatures, so that a class can update in
-// mid-term.
+// Within a major version the exercises keep their signatures, and so do the names to which their
+// contracts link. So a class can update in mid-term.
 
-package course
+package course_test
 
 import (
 	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"go/types"
 	"os"
-	"path/filepath"
+	"path"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/given"
+	"tinykv/labs/internal/overlay"
 )
 
-// releasedFile has a line for each exercise of version 1. No flag rewrites it, because its lines
-// must not change.
-const releasedFile = "testdata/exercises-v1.txt"
+var loadCode = sync.OnceValues(func() (*given.Code, error) {
+	reference, err := overlay.Read("../..")
+	if err != nil {
+		return nil, err
+	}
+	return given.Load(reference, course.Stages())
+})
 
-func TestExercisesKeepTheirSignatures(t *testing.T) {
-	text, err := os.ReadFile(releasedFile)
+// signature returns a text such as "snapshot.Get (engine.CF, []byte) ([]byte, error)".
+func signature(t *testing.T, name given.Name) string {
+	code, err := loadCode()
+	require.NoError(t, err)
+	text, err := code.TypeOf(name)
+	require.NoError(t, err)
+	return strings.TrimSpace(name.String() + " " + text)
+}
+
+// assertReleased compares lines with a file of version 1. No flag rewrites such a file, because its
+// lines must not change.
+func assertReleased(t *testing.T, file string, current []string) {
+	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	released := slices.Collect(strings.Lines(string(text)))
-
-	var current []string
-	for _, s := range Stages() {
-		for _, f := range s.Functions {
-			current = append(current, fmt.Sprintln(s.ID, f.File, signature(t, f)))
-		}
-	}
 	for _, line := range released {
-		assert.True(t, slices.Contains(current, line), "learners have written this exercise, so restore it: %s", line)
+		assert.True(t, slices.Contains(current, line), "learners rely on this, so restore it: %s", line)
 	}
 	for _, line := range current {
-		assert.True(t, slices.Contains(released, line), "if this exercise is new, add to %s: %s", releasedFile, line)
+		assert.True(t, slices.Contains(released, line), "if this is new, add to %s: %s", file, line)
 	}
 }
 
-// signature returns a text such as "*snapshot.Get(engine.CF, []byte) ([]byte, error)". It leaves
-// out the names of parameters, on which no caller depends.
-func signature(t *testing.T, f Function) string {
-	file, err := parser.ParseFile(token.NewFileSet(), filepath.Join("../..", f.File), nil, parser.SkipObjectResolution)
+func TestExercisesKeepTheirSignatures(t *testing.T) {
+	var current []string
+	for _, s := range course.Stages() {
+		for _, f := range s.Functions {
+			top, member, _ := strings.Cut(f.Name, ".")
+			name := given.Name{Dir: path.Dir(f.File), Top: top, Member: member}
+			current = append(current, fmt.Sprintln(s.ID, f.File, signature(t, name)))
+		}
+	}
+	assertReleased(t, "testdata/exercises-v1.txt", current)
+}
+
+// A learner's solution calls what the contracts link to, so a new name would break it.
+func TestLinkedNamesKeepTheirSignatures(t *testing.T) {
+	code, err := loadCode()
 	require.NoError(t, err)
-	for _, declaration := range file.Decls {
-		d, ok := declaration.(*ast.FuncDecl)
-		if !ok {
-			continue
-		}
-		name := d.Name.Name
-		if d.Recv != nil {
-			name = typesOf(d.Recv) + "." + name
-		}
-		if strings.TrimPrefix(name, "*") == f.Name {
-			return fmt.Sprintf("%s(%s) (%s)", name, typesOf(d.Type.Params), typesOf(d.Type.Results))
+	var current []string
+	for _, s := range course.Stages() {
+		linked, err := code.Linked(s)
+		require.NoError(t, err)
+		for _, name := range linked {
+			current = append(current, fmt.Sprintln(name.Dir, signature(t, name)))
 		}
 	}
-	require.FailNow(t, "there is no "+f.String())
-	return ""
-}
-
-// typesOf returns the type of each parameter in a list, which may be nil.
-func typesOf(parameters *ast.FieldList) string {
-	if parameters == nil {
-		return ""
-	}
-	var list []string
-	for _, field := range parameters.List {
-		for range max(1, len(field.Names)) {
-			list = append(list, types.ExprString(field.Type))
-		}
-	}
-	return strings.Join(list, ", ")
+	slices.Sort(current)
+	assertReleased(t, "testdata/linked-v1.txt", slices.Compact(current))
 }

@@ -4,6 +4,7 @@
 package given
 
 import (
+	"cmp"
 	"errors"
 	"go/ast"
 	"go/token"
@@ -168,6 +169,49 @@ func (c *Code) Linked(s course.Stage) (names []Name, err error) {
 		}
 	}
 	return names, nil
+}
+
+// TypeOf returns the type of a function, a method or a field as the source spells it, but without
+// the names of parameters. For any other name it returns "".
+func (c *Code) TypeOf(name Name) (string, error) {
+	p, err := c.check(name.Dir)
+	if err != nil {
+		return "", err
+	}
+	declares := func(id *ast.Ident) bool { return c.declaredAt[id.Pos()] == name }
+	for _, file := range p.files {
+		for node := range ast.Preorder(file) {
+			switch node := node.(type) {
+			case *ast.FuncDecl:
+				if declares(node.Name) {
+					return typeText(node.Type), nil
+				}
+			case *ast.Field:
+				if slices.ContainsFunc(node.Names, declares) {
+					return typeText(node.Type), nil
+				}
+			}
+		}
+	}
+	return "", nil
+}
+
+// typeText returns a type as text. A function's is "(engine.CF, []byte) ([]byte, error)".
+func typeText(t ast.Expr) string {
+	function, ok := t.(*ast.FuncType)
+	if !ok {
+		return types.ExprString(t)
+	}
+	list := func(parameters *ast.FieldList) string {
+		var texts []string
+		for _, field := range cmp.Or(parameters, &ast.FieldList{}).List {
+			for range max(1, len(field.Names)) {
+				texts = append(texts, types.ExprString(field.Type))
+			}
+		}
+		return "(" + strings.Join(texts, ", ") + ")"
+	}
+	return list(function.Params) + " " + list(function.Results)
 }
 
 // resolve returns what the parts of a link name, as seen from a package, or nil. The link may begin

@@ -230,7 +230,7 @@ func (r *renamer) documented(m mention) (function, bool) {
 var (
 	// editedFileKey matches the line of an edit that names its file: file = "raft/log.go".
 	editedFileKey = regexp.MustCompile(`(?m)^\s*file = "(.*)"`)
-	// stageKey matches the id of a stage in the table of stages, and in an excuse.
+	// stageKey matches the id of a stage in the table of stages.
 	stageKey = regexp.MustCompile(`(?:\bID:\s+|stage = )"(\w+)"`)
 )
 
