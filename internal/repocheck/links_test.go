@@ -26,6 +26,7 @@ func readPages(t *testing.T) map[string]string {
 	pages := map[string]string{}
 	for _, pattern := range []string{
 		"*.md", "doc/*.md", "doc/*/*.md", "labs/handouts/*.md", "kv/*/*.md", "kv/*/*/*.md",
+		"labs/README.md", "scheduler/README.md", "examples/README.md",
 	} {
 		paths, err := filepath.Glob(pattern)
 		require.NoError(t, err)

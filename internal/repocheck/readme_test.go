@@ -118,3 +118,19 @@ func TestReadmeAndWorkflowNameTheGoOfTheModule(t *testing.T) {
 		assert.Equal(t, version, image, workflow)
 	}
 }
+
+func TestReadmeHasTheSizeOfTheTree(t *testing.T) {
+	t.Chdir(treeRoot)
+	stated := findAll(t, `whole tree has about ([\d,]+) lines`, readFile(t, "README.md"))[0][1]
+	claimed, err := strconv.Atoi(strings.ReplaceAll(stated, ",", ""))
+	require.NoError(t, err)
+	counted := 0
+	for _, file := range sourceFiles(t) {
+		if !strings.HasSuffix(file, ".pb.go") {
+			counted += strings.Count(readFile(t, file), "\n")
+		}
+	}
+	// The examples are another module, and so are not counted here. They are a twentieth of the
+	// tree.
+	assert.InEpsilon(t, counted, claimed, 0.15, "put the number of lines into README.md")
+}

@@ -24,9 +24,9 @@ const (
 // transaction leaves its locks as they are, just as a dead client would.
 var errDied = fmt.Errorf("%w: the client has died", ErrUndetermined)
 
-// CommitAndDie commits in two phases, but sends nothing after the given point, as if the process had
-// been killed there. It returns nil if the commit got that far, and otherwise the errors of Commit.
-// The transaction has ended in any case.
+// CommitAndDie commits in two phases, but sends nothing after the given point, as if the process
+// had been killed there. It returns nil if the commit got that far, and otherwise the errors of
+// Commit. The transaction has ended in any case.
 func (t *Txn) CommitAndDie(ctx context.Context, after CrashPoint) error {
 	t.Mode = TwoPhase
 	t.stores.diesAfter = after

@@ -18,7 +18,7 @@ var leftOut = []string{
 	"labs/bugs/", "labs/mutants/", "labs/variants/", "labs/walkthroughs/",
 
 	// These belong to the clone's README and to contributors.
-	".ci/", ".github/", "README.", "CONTRIBUTING.", "internal/repocheck/", "proto/generate/",
+	".ci/", ".github/", "README.", "CONTRIBUTING.", "labs/README.", "internal/repocheck/", "proto/generate/",
 
 	// These are the commands for authors and instructors, and the packages that only they use.
 	"labs/cmd/labs/command_bugs.go", "labs/cmd/labs/command_check.go", "labs/cmd/labs/command_grade.go",
