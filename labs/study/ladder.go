@@ -164,7 +164,7 @@ func (l *lab) besideReference(yours table) (table, error) {
 	}
 
 	both := table{Name: yours.Name, Setting: yours.Setting}
-	shown := []string{string(Throughput), meanColumn, string(Messages)}
+	shown := []string{string(Throughput), meanColumn}
 	for _, column := range shown {
 		both.Columns = append(both.Columns, column+" yours", column+" reference")
 	}

@@ -231,7 +231,7 @@ var (
 	// editedFileKey matches the line of an edit that names its file: file = "raft/log.go".
 	editedFileKey = regexp.MustCompile(`(?m)^\s*file = "(.*)"`)
 	// stageKey matches the id of a stage in the table of stages.
-	stageKey = regexp.MustCompile(`(?:\bID:\s+|stage = )"(\w+)"`)
+	stageKey = regexp.MustCompile(`\bID:\s+"(\w+)"`)
 )
 
 // lastMatch returns the group of the last match of a pattern before a mention, or "".
