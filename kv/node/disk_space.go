@@ -50,10 +50,9 @@ import (
 )
 
 const (
-	// With less than nearlyFullBytes free beside the reserve, one second of writes could fill the
-	// disk. Then the store also measures after each measureBytes that it accepts.
-	nearlyFullBytes = 1 << 30
-	measureBytes    = 256 << 10
+	// One second of writes could fill a disk that is nearly full. So its store also measures after
+	// each measureBytes that it accepts.
+	measureBytes = 256 << 10
 	// If the free space changes by newsBytes, the store sends a heartbeat within a second
 	// (hasNews).
 	newsBytes = 4 << 20
@@ -69,7 +68,7 @@ type diskSpace struct {
 	used       atomic.Uint64                     // by the data, in bytes
 	accepted   atomic.Int64                      // bytes admitted since the last measurement
 	fullStores atomic.Pointer[[]uint64]          // other stores that are out of space; may be nil
-	otherIsLow atomic.Bool                       // another store is low on space, or out of space
+	otherIsLow atomic.Bool                       // another store is nearly full, or out of space
 }
 
 // measureSpace records the space of the disk, and returns it. The space that the store needs for
@@ -78,7 +77,7 @@ func (n *Node) measureSpace() *client.StoreStats {
 	n.space.accepted.Store(0)
 	disk := &client.StoreStats{UsedSize: n.space.used.Load()}
 	disk.Capacity, disk.Available = n.cfg.system.diskSpace(n.cfg.DataDir)
-	if isNearlyFull(disk) {
+	if disk.IsNearlyFull() {
 		disk.Available -= min(disk.Available, n.neededBytes())
 	}
 	n.space.last.Store(disk)
@@ -107,18 +106,12 @@ func (n *Node) snapshotBytes() (bytes uint64) {
 	return bytes
 }
 
-// isNearlyFull reports whether less than nearlyFullBytes are free beside the reserve. It returns
-// false if the capacity is unknown.
-func isNearlyFull(disk *client.StoreStats) bool {
-	return disk.Capacity > 0 && disk.Available < disk.Reserve()+nearlyFullBytes
-}
-
 // reportRoomForLogs tells the store each second whether its raft logs may grow beyond
-// Limits.StoreCompactBytes for a member that lags, until ctx ends. The other members keep these
-// entries too, so their disks count as well.
+// Limits.StoreCompactBytes for a member that lags, until ctx ends. The other members get these
+// entries too, also the one that lags, so their disks count as well.
 func (n *Node) reportRoomForLogs(ctx context.Context, s *replicatedStore) {
 	for ok := true; ok; ok = every(ctx, time.Second) {
-		spaceIsNeeded := isNearlyFull(n.space.last.Load()) || n.space.otherIsLow.Load()
+		spaceIsNeeded := n.space.last.Load().IsNearlyFull() || n.space.otherIsLow.Load()
 		s.ReportDiskSpace(!spaceIsNeeded)
 	}
 }
@@ -127,7 +120,7 @@ func (n *Node) reportRoomForLogs(ctx context.Context, s *replicatedStore) {
 // caller may write about this many bytes.
 func (n *Node) checkSpace(bytes int) error {
 	disk := n.space.last.Load()
-	if isNearlyFull(disk) {
+	if disk.IsNearlyFull() {
 		accepted := n.space.accepted.Add(int64(bytes))
 		if accepted >= measureBytes {
 			disk = n.measureSpace()
@@ -183,7 +176,7 @@ func checkMajorityHasRoom(v *replica.View, fullStores []uint64) error {
 }
 
 // noteFullStores takes the problems with which the scheduler has responded to a heartbeat. A
-// problem names another store only if that store is low on space or out of space. noteFullStores
+// problem names another store only if that store is nearly full or out of space. noteFullStores
 // records that in n.space, and returns the remaining problems, which concern this store.
 func (n *Node) noteFullStores(response client.Health) (own client.Health) {
 	var full []uint64
@@ -258,7 +251,7 @@ func (g diskSpaceGuard) ReceiveSnapshot(ctx context.Context, from uint64, next f
 		if err != nil {
 			return nil, err
 		}
-		if received == 0 && isNearlyFull(n.space.last.Load()) {
+		if received == 0 && n.space.last.Load().IsNearlyFull() {
 			replaced = n.replacedBytes(chunk)
 		}
 		received += uint64(len(chunk))

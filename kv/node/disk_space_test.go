@@ -130,7 +130,7 @@ func TestRestartNeedsSnapshotsOnlyIfADiskLacksRoom(t *testing.T) {
 	}{
 		"large disks":          {plentyMiB, plentyMiB, false},
 		"nearly full disks":    {nearlyFullMiB, plentyMiB, true},
-		"another store is low": {plentyMiB, lowSpaceMiB, true},
+		"a small disk returns": {plentyMiB, nearlyFullMiB, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {

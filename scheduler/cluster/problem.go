@@ -151,8 +151,8 @@ func (r *StoreReport) IsStuck() bool { return r.Problems.Has(StuckDisk) }
 
 // HealthKey is the key of the gRPC metadata that goes with a store's heartbeat. The values are
 // JSON. In the header of the request, the value is a StoreReport. In the trailer of the response,
-// the value is a Health: the problems of that store, and the problem OutOfSpace or LowSpace for
-// each other store that has it.
+// the value is a Health: the problems of that store, OutOfSpace for each other store that is out of
+// space, and LowSpace for each other store that is nearly full.
 const HealthKey = "tinykv-health-bin"
 
 // HeartbeatAgeKey is the key of the gRPC trailer that goes with the response to GetStore. Its value
@@ -168,6 +168,10 @@ func (s *StoreStats) Reserve() uint64 { return max((s.UsedSize+s.Available)/10, 
 // MinReserve returns the lower limit of Reserve, in bytes: 64 MiB, or a tenth of the disk's
 // capacity if that is less.
 func (s *StoreStats) MinReserve() uint64 { return min(s.Capacity/10, 64<<20) }
+
+// IsNearlyFull reports whether less than 1 GiB is free beside the reserve. Seconds of writes, or
+// the log that a lagging replica has missed, could then fill the disk.
+func (s *StoreStats) IsNearlyFull() bool { return s.Capacity > 0 && s.Available < s.Reserve()+1<<30 }
 
 // IsLowOnSpace reports whether the store should get no more replicas.
 func (s *StoreStats) IsLowOnSpace() bool { return s.Capacity > 0 && s.Available < 2*s.Reserve() }

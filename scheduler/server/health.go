@@ -91,7 +91,7 @@ func storeReport(ctx context.Context) (report cluster.StoreReport) {
 // stores of the cluster. The list has:
 //
 //   - the store's own problems, from the last round of watchHealth
-//   - the problem OutOfSpace or LowSpace for each other store that has it
+//   - for each other store, OutOfSpace if it is out of space, or LowSpace if it is nearly full
 //   - if mustReport is set, recoveryProblem, which makes the store report its highest timestamp
 func (s *Server) sendHealth(
 	ctx context.Context, stores []cluster.StoreInfo, previous *cluster.StoreInfo, mustReport bool,
@@ -104,7 +104,7 @@ func (s *Server) sendHealth(
 		switch {
 		case other.Stats.IsOutOfSpace():
 			health = append(health, cluster.Problem{Kind: cluster.OutOfSpace, Store: other.Store.ID})
-		case other.Stats.IsLowOnSpace():
+		case other.Stats.IsNearlyFull():
 			health = append(health, cluster.Problem{Kind: cluster.LowSpace, Store: other.Store.ID})
 		}
 	}
