@@ -69,6 +69,9 @@ func TestFailureNamesTheStageAtFault(t *testing.T) {
 		"an earlier stage that does not compile": {
 			stack{"return x", ownB, ownC}, grade.Blame{Stage: "9a"}, 10, "does not compile with your earlier stages",
 		},
+		"an earlier stage with a syntax error": {
+			stack{"return (", ownB, ownC}, grade.Blame{Stage: "9a"}, 10, "n/9a.go:3:30: syntax error",
+		},
 		"an earlier stage, while the tested one needs a helper of another": {
 			stack{"return n }\nfunc two() int { return 2", "return 1", "return two() * B(n)"},
 			grade.Blame{Stage: "9b"}, 10, "The mistake is in your stage 9b.",
@@ -107,6 +110,24 @@ func TestOneMistakeCostsPointsInOneStage(t *testing.T) {
 	assert.Equal(t, 20, r.Points())
 	assert.Zero(t, r.Stages[0].Points())
 	assert.Regexp(t, `9c .* 10/10 .* a mistake in 9a`, out.String())
+}
+
+// Both earlier stages are wrong, so the result shows which one the search has tried first. A
+// correct stage is not blamed for an old failure.
+func TestSearchBeginsWithAStageThatHasFailed(t *testing.T) {
+	root, table := referenceStack.write(t)
+	reference, err := overlay.Read(root)
+	require.NoError(t, err)
+	for b, guilty := range map[string]string{"return 1": "9b", "return A(n) + 0": "9a"} {
+		learner, _ := stack{"return 1", b, "return B(n) + B(n)"}.write(t)
+		r, err := grade.Run(t.Context(), grade.Options{
+			Root: learner, Stages: table[2:], Table: table, Reference: reference,
+			Failed: func(stage string) bool { return stage == "9b" },
+		})
+		require.NoError(t, err)
+		assert.Equal(t, grade.Blame{Stage: guilty}, r.Stages[0].Tests[0].Blame)
+		assert.Equal(t, 10, r.Points())
+	}
 }
 
 func TestPassingRunLooksForNoStageAtFault(t *testing.T) {

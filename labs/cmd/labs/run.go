@@ -186,6 +186,7 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 		Saved: func(stage, test string, t grade.TestResult) string { return saveOutput(root, stage, test, t.Output) },
 	})
 	opts.Only = only
+	opts.Failed = last.StageFailed
 	opts.Observe = progress.Observe
 	opts.TraceDir = traceDir
 	f.applyTo(&opts)
@@ -193,6 +194,9 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	if err != nil {
 		progress.Finish(&grade.Report{})
 		return nil, f.notGraded(err)
+	}
+	if here.Learner {
+		r.Notices = append(r.Notices, grade.Unused(root, opts.Reference, opts.Table, opts.Stages)...)
 	}
 	progress.Finish(r)
 

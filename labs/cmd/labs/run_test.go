@@ -188,6 +188,24 @@ func TestDuplicateDeclarationIsExplained(t *testing.T) {
 	assert.Contains(t, r.Stages[0].BuildError, "sum/later.go comes from the reference while stage 9a is tested: rename")
 }
 
+func TestHelperInALaterStagesFileIsExplained(t *testing.T) {
+	later := course.Stage{ID: "9z", Functions: []course.Function{{File: "sum/later.go", Name: "Later"}}}
+	root := sumTree(t, sumRight).Root
+	require.NoError(t, overlay.Files{
+		"sum/mine.go":  []byte("package sum\n\ntype pair struct{}\n\nvar _, _ = myMin, pair{}.myMax\n"),
+		"sum/later.go": []byte("package sum\n\nfunc myMin() {}\n\nfunc (pair) myMax() {}\n"),
+	}.WriteTo(root))
+	r, err := grade.Run(t.Context(), grade.Options{
+		Root: root, Stages: []course.Stage{sumStage}, Table: []course.Stage{sumStage, later},
+		Overlay: func(string) overlay.Files { return overlay.Files{"sum/later.go": []byte("package sum\n")} },
+	})
+	require.NoError(t, err)
+	for _, name := range []string{"myMin", "myMax"} {
+		assert.Contains(t, r.Stages[0].BuildError, name+" is in sum/later.go, a file of stage 9z, "+
+			"which comes from the reference while stage 9a is tested: move "+name+" to sum/mine.go")
+	}
+}
+
 // The seeded test is worth 3 points, and fails only with seed 17. Neither run may be recorded for
 // labs status. clusterTree and seededStage are in soak_test.go.
 func TestRunWithASeedDoesNotChangeThePoints(t *testing.T) {

@@ -7,7 +7,9 @@
 //	the learner's        the reference  whether an earlier stage is wrong
 //	the learner's first  either         which one, by bisection
 //
-// In the usual case the tested stage is wrong, and the first mix ends the search.
+// In the usual case the tested stage is wrong, and the first mix ends the search. Otherwise the
+// search first tries the likely stages, each with the reference's code for all others. A stage is
+// likely if it fails its own tests, or has been found to fail another test.
 
 package grade
 
@@ -44,6 +46,7 @@ type investigation struct {
 	stage    *stageRun
 	tested   []course.Stage // the stage whose code the tests are about, if the table has it
 	suspects []course.Stage // the learner's other stages in the test binary, in order
+	likely   []string       // the ids of the suspects to try first
 
 	mixes  map[string]*stageRun // the binaries that have been built
 	passed map[*stageRun]map[string]bool
@@ -127,9 +130,23 @@ func (r *runner) newInvestigation(s *stageRun) *investigation {
 			in.tested = append(in.tested, other)
 		} else if slices.ContainsFunc(other.Files(), isOwn) {
 			in.suspects = append(in.suspects, other)
+			if r.hasFailed(other.ID) {
+				in.likely = append(in.likely, other.ID)
+			}
 		}
 	}
 	return in
+}
+
+// hasFailed reports whether a stage has failures of its own: in this run if it is a part of it, and
+// otherwise in its last run.
+func (r *runner) hasFailed(stage string) bool {
+	for _, s := range r.stages {
+		if s.ID == stage {
+			return slices.ContainsFunc(s.results, func(t TestResult) bool { return t.Points < t.MaxPoints })
+		}
+	}
+	return r.opts.Failed(stage)
 }
 
 // importedBy returns a function that reports whether a file may be a part of the stage's test
@@ -149,13 +166,22 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 	// The tested stage may call helpers of the learner's earlier stages. Then it doesn't compile
 	// alone, and has neither failed nor passed so far.
 	passesAlone := in.passes(ctx, alone, test)
+	for _, id := range in.likely {
+		if passesAlone && in.fails(ctx, in.mixWithOnly(ctx, id), test) {
+			in.tryFirst(id)
+			return Blame{Stage: id}, true
+		}
+	}
 
 	if in.fails(ctx, in.mix(ctx, in.tested), test) {
 		i := in.bisect(ctx, test, in.tested)
 		earnsPoints = passesAlone || in.passes(ctx, in.mix(ctx, in.suspects[i:i+1]), test)
-		others := slices.Concat(in.suspects[:i], in.suspects[i+1:], in.tested)
-		needsOthers := i > 0 && !in.fails(ctx, in.mix(ctx, others), test)
-		return Blame{Stage: in.suspects[i].ID, OrEarlier: needsOthers}, earnsPoints
+		id := in.suspects[i].ID
+		needsOthers := i > 0 && !in.fails(ctx, in.mixWithOnly(ctx, id), test)
+		if !needsOthers {
+			in.tryFirst(id)
+		}
+		return Blame{Stage: id, OrEarlier: needsOthers}, earnsPoints
 	}
 
 	// The test fails only with the learner's code on both sides, or it doesn't always fail.
@@ -164,6 +190,18 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 	}
 	i := in.bisect(ctx, test, nil)
 	return Blame{Stage: in.suspects[i].ID, Shared: true}, true
+}
+
+// tryFirst makes a suspect the first that the search tries for the next test.
+func (in *investigation) tryFirst(id string) {
+	others := slices.DeleteFunc(slices.Clone(in.likely), func(other string) bool { return other == id })
+	in.likely = append([]string{id}, others...)
+}
+
+// mixWithOnly returns the mix in which only one suspect is the learner's.
+func (in *investigation) mixWithOnly(ctx context.Context, id string) *stageRun {
+	others := slices.DeleteFunc(slices.Clone(in.suspects), func(s course.Stage) bool { return s.ID == id })
+	return in.mix(ctx, slices.Concat(others, in.tested))
 }
 
 // isRepeatable reports whether a test passes on a mix, and fails on the learner's code, several

@@ -65,9 +65,13 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 	if err != nil {
 		return nil, trimBuildMessage(err.Error(), opts.Root), nil
 	}
-	allStages := slices.Concat(course.Stages(), opts.Stages, []course.Stage{s.Stage})
-	if message := forbiddenCode(opts.Root, allStages); message != "" {
-		return nil, message, nil
+	code, err := readProgram(opts.Root, s.TestDir, repeats.Over(s.changes))
+	if err != nil {
+		return nil, trimBuildMessage(err.Error(), opts.Root), nil
+	}
+	allStages := slices.Concat(course.Stages(), opts.Table, opts.Stages, []course.Stage{s.Stage})
+	if err := code.checkCode(allStages); err != nil {
+		return nil, trimBuildMessage(err.Error(), opts.Root), nil
 	}
 	if opts.Race {
 		if problem := missingC(ctx, opts); problem != "" {
@@ -324,6 +328,7 @@ type place struct {
 	testDir string
 	suite   map[string]string // the paths of the files in Stage.SuiteDir, by their names
 	own     map[string]bool   // the files that the learner writes in this stage
+	dirs    map[string]bool   // the packages in which the learner writes, in any stage
 	files   map[string]bool   // the names of the test files
 	logs    map[string]bool   // see testSources.logs
 	// stubs maps the text of a stub's panic to a description of the stub, such as
@@ -348,6 +353,7 @@ func newPlace(opts Options, stage course.Stage, sources *testSources) place {
 	p := place{module: modulePath(opts.Root), testDir: stage.TestDir, files: sources.files, logs: sources.logs,
 		own: map[string]bool{}, stubs: map[string]string{}}
 	p.suite = suiteFiles(opts.Root, stage.SuiteDir)
+	p.dirs = stageDirs(slices.Concat(course.Stages(), opts.Stages))
 	for _, file := range stage.Files() {
 		p.own[file] = true
 	}

@@ -3,6 +3,7 @@
 package grade_test
 
 import (
+	"fmt"
 	"os"
 	"regexp"
 	"strings"
@@ -88,7 +89,77 @@ func TestFileThatOnlyTheCompilerCanParseIsNotBuilt(t *testing.T) {
 	write(t, root, map[string]string{"a/more.go": code})
 	_, buildErr, err := grade.Build(t.Context(), grade.Options{Root: root}, cheatStage)
 	require.NoError(t, err)
-	assert.Regexp(t, `a/more.go:3:\d+: exceeded max nesting depth`, buildErr)
+	assert.Regexp(t, `a/more.go:3:\d+: syntax error: exceeded max nesting depth`, buildErr)
+}
+
+// buildError builds the tests of a stage, and returns the messages if they don't compile.
+func buildError(t *testing.T, opts grade.Options, stage course.Stage) string {
+	t.Helper()
+	tests, buildErr, err := grade.Build(t.Context(), opts, stage)
+	require.NoError(t, err)
+	if tests != nil {
+		tests.Close()
+	}
+	return buildErr
+}
+
+func TestCodeThatCannotBeCheckedIsNotBuilt(t *testing.T) {
+	link := func(target string) func(root string) error {
+		return func(root string) error { return os.Symlink(target, root+"/a/more.go") }
+	}
+	file := func(name, content string) func(root string) error {
+		return func(root string) error { return os.WriteFile(root+"/"+name, []byte(content), 0o644) }
+	}
+	for want, change := range map[string]func(root string) error{
+		"a/more.go imports unsafe":    link("../unsafe.txt"),
+		"a/more.go: no such file":     link("nowhere"),
+		"a/peek_amd64.s is not Go":    file("a/peek_amd64.s", ""),
+		"a/peek.syso is not Go":       file("a/peek.syso", ""),
+		"a/more.go:2:8: syntax error": file("a/more.go", "package a\nimport 7\n"),
+		"has no go.mod":               func(root string) error { return os.Remove(root + "/go.mod") },
+	} {
+		root := cheatTree(t)
+		write(t, root, map[string]string{"unsafe.txt": "package a\nimport _ \"unsafe\"\n"})
+		require.NoError(t, change(root))
+		assert.Contains(t, buildError(t, grade.Options{Root: root}, cheatStage), want)
+	}
+}
+
+func TestSyntaxErrorIsOneLineWithItsPosition(t *testing.T) {
+	root := cheatTree(t)
+	write(t, root, map[string]string{"box/more.go": "package box\n\nfunc f() {\n\tif true {\n}\n\nfunc g() {}\n"})
+	assert.Equal(t, "box/more.go:7:6: syntax error: expected '(', found g",
+		buildError(t, grade.Options{Root: root}, cheatStage))
+}
+
+// The files are in a package that the tests don't import, are replaced, or are skipped by Go.
+func TestSyntaxErrorOutsideTheProgramCostsNothing(t *testing.T) {
+	root := cheatTree(t)
+	write(t, root, map[string]string{"raft/log.go": "oops", "box/later.go": "oops", "box/_notes.go": "oops"})
+	reference := func(string) overlay.Files { return overlay.Files{"box/later.go": []byte("package box\n")} }
+	assert.Empty(t, buildError(t, grade.Options{Root: root, Overlay: reference}, cheatStage))
+}
+
+func TestExerciseCannotImportAFinishedSolution(t *testing.T) {
+	const module = "example.com/tiny/"
+	for _, c := range []struct{ exercise, imported string }{
+		{"labs/textbook/raft", module + "raft"},
+		{"labs/textbook/raft", "go.etcd.io/raft/v3"},
+		{"labs/textbook/percolator", module + "kv/txn"},
+		{"labs/textbook/percolator", module + "kv/client/percolator"},
+		{"raft", "go.etcd.io/raft/v3"},
+		{"raft", module + "labs/textbook/raft"},
+		{"kv/engine/badger", module + "kv/engine/pebble"},
+	} {
+		root := cheatTree(t)
+		write(t, root, map[string]string{
+			"box/more.go":           fmt.Sprintf("package box\nimport _ %q\n", module+c.exercise),
+			c.exercise + "/work.go": fmt.Sprintf("package work\nimport _ %q\n", module+"detour"),
+			"detour/detour.go":      fmt.Sprintf("package detour\nimport _ %q\n", c.imported),
+		})
+		assert.Regexp(t, "^detour/detour.go imports "+c.imported+", (but|which) "+c.exercise,
+			buildError(t, grade.Options{Root: root}, cheatStage))
+	}
 }
 
 // The spy test is told the directory of a hidden pack, and must still be unable to read it. The
@@ -136,4 +207,28 @@ func TestPristineOmitsPacksAndPackagesBeforeTheGuard(t *testing.T) {
 	assert.NoDirExists(t, graded+"/midterm")
 	assert.NoDirExists(t, graded+"/0")
 	assert.NoDirExists(t, graded+"/proto", "code in proto may import unsafe")
+}
+
+// The packages of a nested module have other import paths, so the check of imports doesn't reach
+// them. And where a file system ignores case, Labs is labs.
+func TestPristineOmitsPackagesThatEscapeTheCheck(t *testing.T) {
+	courseTree := cheatTree(t)
+	write(t, courseTree, map[string]string{overlay.ZstdModule + "/go.mod": "module example.com/zstd\n"})
+	for _, file := range []string{overlay.ZstdModule + "/mine/x.go", "Labs/tests/9a/x.go", "Proto/x.go", "A/x.go"} {
+		learner := cheatTree(t)
+		graded := t.TempDir()
+		write(t, learner, map[string]string{file: "package mine\n"})
+		notices, err := grade.Pristine(courseTree, learner, graded, []course.Stage{cheatStage}, nil)
+		require.NoError(t, err)
+		assert.NoFileExists(t, graded+"/"+file)
+		assert.Contains(t, strings.Join(notices, "\n"), file)
+	}
+}
+
+func TestInstructorIsToldOfAFileThatCannotBeParsed(t *testing.T) {
+	learner := cheatTree(t)
+	write(t, learner, map[string]string{"box/more.go": "package box\nfunc init() {"})
+	notices, err := grade.Pristine(cheatTree(t), learner, t.TempDir(), []course.Stage{cheatStage}, nil)
+	require.NoError(t, err)
+	assert.Contains(t, strings.Join(notices, "\n"), "box/more.go can't be parsed")
 }

@@ -22,7 +22,11 @@ import (
 func copied(theirs, ours, reference overlay.Files, stages []course.Stage) (notices []string) {
 	inTheirs, inOurs := shapes(theirs), shapes(ours)
 	for _, s := range stages {
-		solution, _ := starter.Solution(reference, s) // if the reference is broken, the grade says so
+		solution, err := starter.Solution(reference, s)
+		if err != nil {
+			notices = append(notices, fmt.Sprintf("stage %s was not compared with the reference: %v", s.ID, err))
+			continue
+		}
 		text := "package p\n"
 		for _, d := range solution {
 			text += d.Text + "\n"
@@ -52,7 +56,7 @@ func copied(theirs, ours, reference overlay.Files, stages []course.Stage) (notic
 func shapes(files overlay.Files) map[string]int {
 	counts := map[string]int{}
 	for _, content := range files {
-		ast.Inspect(parse(content), func(node ast.Node) bool {
+		ast.Inspect(syntaxOf(content), func(node ast.Node) bool {
 			body, isBody := node.(*ast.BlockStmt)
 			if isBody {
 				counts[shape(body)]++

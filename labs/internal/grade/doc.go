@@ -31,6 +31,8 @@
 //  9. One mistake costs points in one stage. A test that fails only because of a mistake in an
 //     earlier stage earns its points, and its result names that stage (blame.go). A run without
 //     failures builds and runs nothing twice.
+//  10. The budgets of an optimization earn points only if its other tests do.
+//  11. A check that can't do its work refuses: code that can't be read or parsed is not built.
 //
 // Example:
 //
@@ -40,7 +42,7 @@
 //
 // Run grades a tree as it is. For an instructor, Pristine copies only a learner's implementation
 // into a clone of the course, so that edited tests and build files have no effect, and LoadPack
-// adds hidden tests.
+// adds hidden tests. Unused tells a learner which changes Pristine would leave out.
 //
 // The code under test runs in the process that tests it. Malicious code can find the guard's words
 // in memory, change the tests' variables, and use the network. Options.Untrusted keeps that code

@@ -96,6 +96,9 @@ func unshrunkFailure(e execution) (report string, ok bool) {
 
 // whereItEnded returns a suffix with the position at which a process has crashed or was stopped.
 func whereItEnded(e execution, p place) string {
+	if e.timedOut {
+		return p.whereItWas(e)
+	}
 	_, stacks, _ := strings.Cut(e.output, "\ngoroutine ")
 	return p.wasAt(stacks)
 }
@@ -183,7 +186,6 @@ func (p place) wasAt(trace string) string {
 }
 
 // timeoutMessage says that the test was stopped at its time limit, and where it was at that time.
-// It prefers the position of the goroutine that runs the test function.
 func timeoutMessage(e execution, p place) string {
 	message := fmt.Sprintf("still running after %v, so it was stopped", e.limit)
 	switch {
@@ -192,16 +194,7 @@ func timeoutMessage(e execution, p place) string {
 	case e.used < e.limit/2: // the process slept most of the time
 		message = fmt.Sprintf("still waiting after %v, so it was stopped", e.limit)
 	}
-	_, dump, found := strings.Cut(e.output, quitHeader)
-	if !found {
-		return message
-	}
-	for _, goroutine := range strings.Split(dump, "\n\n") {
-		if strings.Contains(goroutine, "."+e.test+"(") {
-			return message + p.wasAt(goroutine)
-		}
-	}
-	return message + p.wasAt(dump)
+	return message + p.whereItWas(e)
 }
 
 func neverBeganMessage(e execution, p place) string {

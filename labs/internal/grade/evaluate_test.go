@@ -64,11 +64,12 @@ func TestEvaluate(t *testing.T) {
 			execution{
 				transcript: transcript{began: true, blocks: []block{{text: beforeShrinking + "two leaders"}}},
 				timedOut:   true,
-				output:     "SIGQUIT: quit\n\ngoroutine 7 [running]:\n\ttinykv/kv/engine/badger/open.go:30\n",
+				output: "SIGQUIT: quit\n\ngoroutine 7 [running]:\nbadger.Open()\n" +
+					"\ttinykv/kv/engine/badger/open.go:30\n",
 			},
 			Failed,
 			"two leaders\nThis failure is not shrunk: in a shorter run, the code hangs or crashes.\n" +
-				"it was at kv/engine/badger/open.go:30",
+				"it was in badger.Open at kv/engine/badger/open.go:30",
 		},
 		"a race in a test that passed otherwise": {
 			execution{transcript: transcript{test: "TestX", proved: true, passes: 1}, exit: 66, output: raceText},

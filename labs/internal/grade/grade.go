@@ -3,6 +3,8 @@
 package grade
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"tinykv/labs/course"
@@ -27,9 +29,9 @@ const (
 // TestResult is the result of a test.
 type TestResult struct {
 	Stage, Test       string
-	Points, MaxPoints int // Points is MaxPoints if the test passed, or passes without Blame.Stage; otherwise 0
+	Points, MaxPoints int // Points is MaxPoints if the test passed, or passes without Blame.Stage, unless Withheld
 	Outcome           Outcome
-	Message           string        // why it did not pass, without stack dumps; empty if it passed
+	Message           string        // why it did not pass or is Withheld, without stack dumps; otherwise empty
 	Unimplemented     []string      // the stubs that it called: "snapshot.Get in kv/engine/badger/snapshot.go"
 	Output            string        // what the test printed, shortened
 	Printed           string        // the part of Output that the code under test printed
@@ -37,7 +39,8 @@ type TestResult struct {
 	Duration          time.Duration // the running time of the test's process
 	Delayed           time.Duration // the part of Duration in which it waited for a processor or the disk
 	Starved           bool          // it was stopped on a busy machine, before it had used up its time limit
-	RealTime          bool          // see course.Test
+	RealTime, Budget  bool          // see course.Test
+	Withheld          bool          // it has kept its budget, but earns nothing: see StageResult.WithholdBudgets
 	Replay            string        // a command that runs this test alone
 	PlainReplay       string        // the same as a go test command, if there is one
 	Traces            []string      // files with failed runs, relative to the tree
@@ -80,6 +83,24 @@ func Refused(stages []course.Stage, hidden func(stage string) bool, why error) *
 	}
 	report.Notices = []string{report.Refusal}
 	return report
+}
+
+// WithheldBudgets explains TestResult.Withheld.
+const WithheldBudgets = "budgets count only while all tests of correctness pass"
+
+// WithholdBudgets takes the points from the tests of budgets, unless all other tests have earned
+// theirs. Otherwise code that is fast because it is unsafe would beat correct code.
+func (s *StageResult) WithholdBudgets() {
+	isIncorrect := func(t TestResult) bool { return !t.Budget && t.Points < t.MaxPoints }
+	if !slices.ContainsFunc(s.Tests, isIncorrect) {
+		return
+	}
+	for i := range s.Tests {
+		if t := &s.Tests[i]; t.Budget && t.Points > 0 {
+			t.Points, t.Withheld = 0, true
+			t.Message = cmp.Or(t.Message, WithheldBudgets)
+		}
+	}
 }
 
 // Points returns the sum of the points of the stage's tests.

@@ -90,6 +90,9 @@ func TestMain(m *testing.M) {
 }
 `
 
+// guardFile is the name of the file with guardSource.
+const guardFile = "zz_labs_guard_test.go"
+
 // guardFiles returns the guard for the tests of package pkg in dir.
 //
 // The package that reads the input must be initialized before any code under test could read it.
@@ -100,8 +103,8 @@ func TestMain(m *testing.M) {
 func guardFiles(module, dir, pkg string) overlay.Files {
 	input := "0" + strings.ToLower(rand.Text())
 	return overlay.Files{
-		path.Join(input, "input.go"):            []byte(inputSource),
-		path.Join(dir, "zz_labs_guard_test.go"): fmt.Appendf(nil, guardSource, pkg, path.Join(module, input)),
+		path.Join(input, "input.go"): []byte(inputSource),
+		path.Join(dir, guardFile):    fmt.Appendf(nil, guardSource, pkg, path.Join(module, input)),
 	}
 }
 

@@ -10,9 +10,7 @@ import (
 	"go/token"
 	"go/types"
 	"maps"
-	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,45 +29,99 @@ var forbiddenImports = map[string]string{
 	"plugin":        "it loads code that the grader hasn't seen",
 }
 
-// generatedDir has the code that protoc generates. That code imports unsafe, so forbiddenCode skips
+// generatedDir has the code that protoc generates. That code imports unsafe, so checkCode skips
 // the directory. In return, Pristine takes no file in the directory from a learner.
 const generatedDir = "proto"
 
-// forbiddenCode returns a message if the packages of the stages, or packages of the module that
-// they import, could change what the tests do. Otherwise it returns "".
-func forbiddenCode(root string, stages []course.Stage) string {
-	dirs := slices.Sorted(maps.Keys(stageDirs(stages)))
-	const noTestDir = ""
-	_, files, _ := reachable(root, dirs, noTestDir) // the compiler reports what can't be read
-	for _, name := range files {
-		if within(name, generatedDir) {
-			continue
+// finishedSolutions maps a directory with exercises to packages that already do its job. A path is
+// either in the module, without the module's name, or in a dependency.
+var finishedSolutions = map[string][]string{
+	"kv/engine/badger": {"kv/engine/mem", "kv/engine/pebble", "github.com/cockroachdb/pebble"},
+	"raft":             {textbookDir, "go.etcd.io"},
+}
+
+// textbookDir has the packages that a learner writes from nothing.
+const textbookDir = "labs/textbook"
+
+// checkCode returns an error if the code under test could change what the tests do, if it uses a
+// finished solution, or if that can't be checked. The code under test is the program's packages
+// that have exercises, and the packages of the module that these import.
+func (p *program) checkCode(stages []course.Stage) error {
+	hasExercises := stageDirs(stages)
+	var exercises []string
+	for _, dir := range slices.Sorted(maps.Keys(p.packages)) {
+		if err := p.packages[dir].err; err != nil {
+			return err
 		}
+		if hasExercises[dir] {
+			exercises = append(exercises, dir)
+		}
+	}
+	for _, dir := range p.reachable(exercises...) {
+		if err := p.packages[dir].check(); err != nil && !within(dir, generatedDir) {
+			return err
+		}
+	}
+	for _, dir := range exercises {
+		if err := p.checkOwnWork(dir, hasExercises); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// check returns an error if the package could change what the tests do.
+func (pkg *sourcePackage) check() error {
+	if len(pkg.foreign) > 0 {
+		return fmt.Errorf("%s is not Go, and the code under test must be: a grader can't check other files",
+			pkg.foreign[0])
+	}
+	for _, name := range slices.DeleteFunc(pkg.files.Paths(), func(name string) bool { return !isSource(name) }) {
 		// The compiler accepts some files on which the parser gives up, so it can't be left to
 		// refuse them.
-		content, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(name)))
+		file, err := parse(name, pkg.files[name], parser.ParseComments)
 		if err != nil {
-			return err.Error()
-		}
-		file, err := parser.ParseFile(token.NewFileSet(), name, content,
-			parser.ParseComments|parser.SkipObjectResolution)
-		if err != nil {
-			return err.Error()
+			return err
 		}
 		for _, spec := range file.Imports {
 			for forbidden, why := range forbiddenImports {
 				if within(importPath(spec), forbidden) {
-					return fmt.Sprintf("%s imports %s, which the code under test must not use, "+
+					return fmt.Errorf("%s imports %s, which the code under test must not use, "+
 						"directly or through other packages: %s", name, importPath(spec), why)
 				}
 			}
 		}
 		if slices.Contains(directives(file), "go:linkname") {
-			return name +
-				" has a go:linkname directive, which the code under test must not use: it reaches into the tests"
+			return fmt.Errorf("%s has a go:linkname directive, which the code under test must not use: "+
+				"it reaches into the tests", name)
 		}
 	}
-	return ""
+	return nil
+}
+
+// checkOwnWork returns an error if the package in the directory exercise leaves its job to another
+// package. The reference supplies the stages that a learner hasn't written, so a package in
+// textbookDir may use no other package with exercises. It may use no dependency either.
+func (p *program) checkOwnWork(exercise string, hasExercises map[string]bool) error {
+	for _, dir := range p.reachable(exercise) {
+		imports := p.packages[dir].imports
+		for _, imported := range slices.Sorted(maps.Keys(imports)) {
+			target, ours := p.dirOf(imported)
+			target = strings.ToLower(target) // some file systems ignore case
+			host, _, _ := strings.Cut(imported, "/")
+			isDependency := !ours && strings.Contains(host, ".")
+			isOtherStage := ours && hasExercises[target]
+			switch {
+			case within(exercise, textbookDir) && (isDependency || isOtherStage):
+				return fmt.Errorf("%s imports %s, but %s may use no library and no code of another stage, "+
+					"directly or through other packages: use the standard library", imports[imported], imported, exercise)
+			case withinAny(target, finishedSolutions[exercise]):
+				return fmt.Errorf("%s imports %s, which %s must not use, directly or through other packages: "+
+					"it does the job of the exercise", imports[imported], imported, exercise)
+			}
+		}
+	}
+	return nil
 }
 
 // harmlessImports are the packages that only compute. The packages below them are harmless too.
@@ -152,11 +204,10 @@ func callsOwnCode(decl *ast.GenDecl) (calls bool) {
 	return calls
 }
 
-// parse returns as much of a file's syntax as can be parsed. forbiddenCode refuses the rest.
-func parse(content []byte) *ast.File {
-	// ParseFile returns nil only if it can't read the source, and here the source is in memory.
-	file, _ := parser.ParseFile(token.NewFileSet(), "", string(content),
-		parser.ParseComments|parser.SkipObjectResolution)
+// syntaxOf returns as much of a file's syntax as can be parsed. It serves to sort files and to
+// write notices. No points depend on the rest, because checkCode refuses a file with an error.
+func syntaxOf(content []byte) *ast.File {
+	file, _ := parse("", content, parser.ParseComments)
 	return file
 }
 

@@ -14,12 +14,14 @@ package grade
 import (
 	"bytes"
 	"fmt"
+	"go/parser"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 
 	"golang.org/x/mod/modfile"
+	"golang.org/x/mod/module"
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
@@ -51,7 +53,7 @@ func Pristine(courseRoot, submission, dst string, table, graded []course.Stage) 
 	if err != nil {
 		return nil, err
 	}
-	a := assembly{course: ours, learnerDirs: stageDirs(table), courseDirs: goDirs(ours)}
+	a := newAssembly(ours, table)
 	if a.learner, err = locate(submitted, ours, a.learnerDirs); err != nil {
 		return nil, err
 	}
@@ -70,7 +72,21 @@ func Pristine(courseRoot, submission, dst string, table, graded []course.Stage) 
 type assembly struct {
 	course, learner overlay.Files
 	learnerDirs     map[string]bool // see stageDirs
-	courseDirs      map[string]bool // directories of all packages of the course
+	courseDirs      map[string]bool // directories of all packages of the course, in lower case
+	reserved        []string        // directories below which a learner can add no package
+}
+
+// newAssembly returns an assembly without the learner's files.
+func newAssembly(ours overlay.Files, table []course.Stage) assembly {
+	a := assembly{course: ours, learnerDirs: stageDirs(table), courseDirs: goDirs(ours)}
+	// checkCode reads neither generated code, nor a nested module, whose packages have other paths.
+	a.reserved = []string{generatedDir}
+	for p := range ours {
+		if path.Base(p) == "go.mod" && p != "go.mod" {
+			a.reserved = append(a.reserved, path.Dir(p))
+		}
+	}
+	return a
 }
 
 // stageDirs returns the directories of the packages in which learners implement functions.
@@ -84,12 +100,12 @@ func stageDirs(table []course.Stage) map[string]bool {
 	return dirs
 }
 
-// goDirs returns the directories that have a Go file.
+// goDirs returns the directories that have a Go file, in lower case.
 func goDirs(files overlay.Files) map[string]bool {
 	dirs := map[string]bool{}
 	for p := range files {
 		if path.Ext(p) == ".go" {
-			dirs[path.Dir(p)] = true
+			dirs[strings.ToLower(path.Dir(p))] = true
 		}
 	}
 	return dirs
@@ -101,9 +117,12 @@ func (a assembly) fromLearner(p string) bool {
 	// Go initializes packages in the order of their paths, and the guard's package begins with "0"
 	// (see guardFiles). A learner's package must sort after it, or could read the guard's input.
 	afterGuard := dir >= "A"
-	inTools := within(dir, "labs") && !within(dir, "labs/textbook")
-	reserved := within(dir, generatedDir) || inTools
-	ownPackage := !a.courseDirs[dir] && afterGuard && !reserved
+	// Some file systems ignore case, so that Labs/tests is the directory of the course's tests.
+	// An import path has only ASCII characters.
+	lower := strings.ToLower(dir)
+	inTools := within(lower, "labs") && !within(lower, textbookDir)
+	isFree := !a.courseDirs[lower] && !inTools && !withinAny(lower, a.reserved)
+	ownPackage := isFree && afterGuard && module.CheckImportPath(dir) == nil
 	return isSource(p) && (a.learnerDirs[dir] || ownPackage)
 }
 
@@ -153,20 +172,27 @@ func (a assembly) combine(table []course.Stage) (overlay.Files, error) {
 // notices lists the learner's files that differ but are not used, and all unusual code that the
 // course's version of a file doesn't have.
 func (a assembly) notices() []string {
-	var unused, notices []string
-	for _, p := range a.learner.Paths() {
-		switch {
-		case bytes.Equal(a.learner[p], a.course[p]): // the learner has not changed the file
-		case strings.HasSuffix(p, "_test.go") && !within(p, "labs/tests"): // a learner's own test
-		case !a.fromLearner(p):
-			unused = append(unused, p)
-		default:
-			if found := a.newUnusualCode(p); len(found) > 0 {
-				notices = append(notices, "check before you trust the grade: "+p+" "+strings.Join(found, ", "))
-			}
+	var notices []string
+	for _, p := range a.learnersPart(a.learner).Paths() {
+		if bytes.Equal(a.learner[p], a.course[p]) {
+			continue
+		}
+		if found := a.newUnusualCode(p); len(found) > 0 {
+			notices = append(notices, "check before you trust the grade: "+p+" "+strings.Join(found, ", "))
 		}
 	}
-	return append(notices, notice("not used (the course has its own)", unused)...)
+	return append(notices, notice("not used (the course has its own)", a.unused())...)
+}
+
+// unused returns the files that the learner has changed or added, but may not supply.
+func (a assembly) unused() (files []string) {
+	for _, p := range a.learner.Paths() {
+		isOwnTest := strings.HasSuffix(p, "_test.go") && !within(p, "labs/tests")
+		if !a.fromLearner(p) && !isOwnTest && !bytes.Equal(a.learner[p], a.course[p]) {
+			files = append(files, p)
+		}
+	}
+	return files
 }
 
 // newUnusualCode describes the unusual code of the learner's file p that the course's version
@@ -175,7 +201,7 @@ func (a assembly) newUnusualCode(p string) []string {
 	given := map[string]bool{} // the imports of the course's version of the package
 	for name, content := range a.course.Dir(path.Dir(p)) {
 		if isSource(name) {
-			for _, spec := range parse(content).Imports {
+			for _, spec := range syntaxOf(content).Imports {
 				given[importPath(spec)] = true
 			}
 		}
@@ -187,8 +213,12 @@ func (a assembly) newUnusualCode(p string) []string {
 	}
 
 	// Each finding in the course's version cancels one equal finding in the learner's version.
-	found := unusualCode(parse(a.learner[p]), usual)
-	for _, old := range unusualCode(parse(a.course[p]), usual) {
+	file, err := parse(p, a.learner[p], parser.ParseComments)
+	if err != nil {
+		return []string{"can't be parsed, so no test that needs it is built"}
+	}
+	found := unusualCode(file, usual)
+	for _, old := range unusualCode(syntaxOf(a.course[p]), usual) {
 		if i := slices.Index(found, old); i >= 0 {
 			found = slices.Delete(found, i, i+1)
 		}

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -43,8 +42,11 @@ type Options struct {
 	Fallback func(stage string) overlay.Files
 	// Table is the whole course, and Reference has the reference's files of its stages. With them,
 	// Run looks for the stage at fault after a failure (blame.go). Both may be nil.
-	Table       []course.Stage
-	Reference   overlay.Files
+	Table     []course.Stage
+	Reference overlay.Files
+	// Failed reports whether a stage has failed its last run. That search tries such stages first.
+	// It may be nil.
+	Failed      func(stage string) bool
 	Race        bool                    // build with the race detector, which needs a C compiler
 	MemoryBytes int64                   // 0: DefaultMemoryBytes
 	HeadBytes   int                     // bytes to keep from the start of a test's output; 0: 192 KiB
@@ -69,7 +71,7 @@ type Event struct {
 	Hangs    string      // the program hangs before its first test, and no more tests of the stage are run
 	Started  string      // the test of this name begins
 	Done     *TestResult // a test has ended; do not modify the result
-	Open     bool        // with Done: the search for the stage at fault may still change the result
+	Open     bool        // with Done: the stage's points may still change, because of this result
 	Blaming  bool        // that search begins
 }
 
@@ -121,6 +123,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Hidden == nil {
 		o.Hidden = func(string) bool { return false }
+	}
+	if o.Failed == nil {
+		o.Failed = func(string) bool { return false }
 	}
 	if o.Replay == nil {
 		o.Replay = func(stage, test string) string { return course.Stage{ID: stage}.Command(test) }
@@ -199,7 +204,7 @@ func (r *runner) compile(ctx context.Context, s *stageRun, out string) (*binary,
 	if !codeIsAtFault {
 		return binary, buildErr, err
 	}
-	explained := explainBuild(buildErr, s)
+	explained := r.explainBuild(buildErr, s)
 	if r.opts.Fallback == nil {
 		return nil, explained, nil
 	}
@@ -212,22 +217,9 @@ func (r *runner) compile(ctx context.Context, s *stageRun, out string) (*binary,
 	if err == nil && fallbackBuildErr == "" {
 		s.note = fmt.Sprintf(
 			"stage %s was tested with your own code for the later stages, because it does not compile with "+
-				"the reference's:\n%s", s.ID, buildErr)
+				"the reference's:\n%s", s.ID, explained)
 	}
-	return binary, fallbackBuildErr, err
-}
-
-// explainBuild adds a hint to the compiler's messages if they name a source file of the overlay:
-// that file comes from the reference solution, and was compiled in place of the learner's.
-func explainBuild(messages string, s *stageRun) string {
-	for _, file := range s.changes.Paths() {
-		if !strings.HasSuffix(file, "_test.go") && strings.Contains(messages, file+":") {
-			return fmt.Sprintf(
-				"%s\n%s comes from the reference while stage %s is tested: rename what you declare a second time, "+
-					"and keep the given declarations as they were", messages, file, s.ID)
-		}
-	}
-	return messages
+	return binary, r.explainBuild(fallbackBuildErr, s), err
 }
 
 // newStage returns the state of a stage before it is built.
@@ -309,7 +301,9 @@ func (r *runner) runJob(ctx context.Context, s *stageRun, index int) {
 		return
 	}
 	s.results[index] = result
-	r.observe(Event{Stage: s.ID, Done: &result, Open: r.opts.Reference != nil && s.isSuspicious(result)})
+	mayBeBlamed := r.opts.Reference != nil && s.isSuspicious(result)
+	costsBudgets := s.IsOptimization() && !result.Budget && result.Outcome != Passed
+	r.observe(Event{Stage: s.ID, Done: &result, Open: mayBeBlamed || costsBudgets})
 }
 
 // runTest runs a test and evaluates it. The outcome is NotRun if ctx is cancelled or the machine is
@@ -347,6 +341,7 @@ func (r *runner) runTest(ctx context.Context, s *stageRun, t course.Test) TestRe
 		}
 	}
 	r.noteBeginning(s, exec, v)
+	exec.output = place.withoutIdleGoroutines(exec.output)
 	return r.result(s, t, v, exec)
 }
 
@@ -407,7 +402,7 @@ func useMakeCommand(text string, s course.Stage) string {
 // result returns the TestResult for an evaluation. exec is the zero value if the test did not run.
 func (r *runner) result(s *stageRun, t course.Test, v evaluation, exec execution) TestResult {
 	result := TestResult{
-		Stage: s.ID, Test: t.Name, MaxPoints: t.Points, RealTime: t.RealTime,
+		Stage: s.ID, Test: t.Name, MaxPoints: t.Points, RealTime: t.RealTime, Budget: t.Budget,
 		Outcome: v.outcome, Message: printable(v.message), Unimplemented: v.stubs,
 		Output: printable(exec.output), Duration: exec.duration, Delayed: exec.delayed, Starved: exec.busy,
 		Replay: r.opts.Replay(s.ID, t.Name), TestReplays: exec.replays,
@@ -469,6 +464,7 @@ func (r *runner) report() *Report {
 			}
 			sr.Tests = append(sr.Tests, result)
 		}
+		sr.WithholdBudgets()
 		if s.note != "" {
 			report.Notices = append(report.Notices, s.note)
 		}

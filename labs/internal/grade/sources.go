@@ -7,9 +7,12 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"go/ast"
 	"go/parser"
+	"go/scanner"
 	"go/token"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -17,71 +20,157 @@ import (
 	"strings"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
 )
 
 // Sources returns the directories of the module's packages that the tests in testDir import,
 // directly or not, beginning with testDir, and all Go files in them. Paths are relative to root.
 // The code need not compile.
 func Sources(root, testDir string) (dirs, files []string, err error) {
-	return reachable(root, []string{testDir}, testDir)
-}
-
-// reachable is like Sources, but begins with the directories in queue. It skips test files, except
-// in testDir. testDir may be "".
-func reachable(root string, queue []string, testDir string) (dirs, files []string, err error) {
-	module := modulePath(root)
-	if module == "" {
-		return nil, nil, fmt.Errorf("%s has no go.mod: run this at the root of the tree", root)
+	p, err := readProgram(root, testDir, nil)
+	if err != nil {
+		return nil, nil, err
 	}
-
-	// Search breadth first: each directory adds the packages of this module that its files import.
-	seen := map[string]bool{} // the directories that are or were in the queue
-	for _, dir := range queue {
-		seen[dir] = true
-	}
-	for len(queue) > 0 {
-		dir := queue[0]
-		queue = queue[1:]
-		entries, err := os.ReadDir(filepath.Join(root, filepath.FromSlash(dir)))
-		if errors.Is(err, fs.ErrNotExist) && dir != testDir {
-			continue // the compiler will report it
-		}
-		if err != nil {
-			return nil, nil, fmt.Errorf("look for the sources of %s: %w", testDir, err)
-		}
-		dirs = append(dirs, dir)
-		for _, e := range entries {
-			name := path.Join(dir, e.Name())
-			isGoFile := strings.HasSuffix(name, ".go") && e.Type().IsRegular()
-			isOtherTest := strings.HasSuffix(name, "_test.go") && dir != testDir
-			if !isGoFile || isOtherTest {
-				continue
-			}
-			files = append(files, name)
-			for _, imported := range imports(filepath.Join(root, filepath.FromSlash(name))) {
-				next, ours := strings.CutPrefix(imported, module+"/")
-				if ours && !seen[next] {
-					seen[next] = true
-					queue = append(queue, next)
-				}
-			}
-		}
+	dirs = p.reachable(testDir)
+	for _, dir := range dirs {
+		files = append(files, p.packages[dir].files.Paths()...)
 	}
 	slices.Sort(files)
 	return dirs, files, nil
 }
 
-// imports returns the paths that a file imports, as far as it can be parsed.
-func imports(file string) []string {
-	parsed, _ := parser.ParseFile(token.NewFileSet(), file, nil, parser.ImportsOnly)
-	if parsed == nil {
-		return nil
+// program is the part of the module from which the go command builds a test binary.
+type program struct {
+	module   string
+	packages map[string]*sourcePackage // by directory
+}
+
+// sourcePackage is a directory of a program.
+type sourcePackage struct {
+	files   overlay.Files     // the Go files, by their paths from the root
+	foreign []string          // the files that the go command would give to an assembler, C compiler or linker
+	imports map[string]string // for each imported path, the first file that imports it
+	err     error             // why the imports of a file are unknown
+}
+
+// foreignExtensions are the extensions of the files besides Go files that the go command builds.
+var foreignExtensions = strings.Fields(".s .S .sx .syso .c .cc .cpp .cxx .m .f .F .for .f90 .swig .swigcxx")
+
+// readProgram reads the tests in testDir, and the packages of the module that they import, directly
+// or not. It sees the tree with the changes laid over it.
+func readProgram(root, testDir string, changes overlay.Files) (*program, error) {
+	p := &program{module: modulePath(root), packages: map[string]*sourcePackage{}}
+	if p.module == "" {
+		return nil, fmt.Errorf("%s has no go.mod: run this at the root of the tree", root)
 	}
-	var all []string
-	for _, spec := range parsed.Imports {
-		all = append(all, importPath(spec))
+	for queue := []string{testDir}; len(queue) > 0; queue = queue[1:] {
+		dir := queue[0]
+		if p.packages[dir] != nil {
+			continue
+		}
+		pkg, err := readPackage(root, dir, dir == testDir, changes)
+		if err != nil {
+			return nil, fmt.Errorf("look for the sources of %s: %w", testDir, err)
+		}
+		p.packages[dir] = pkg
+		queue = append(queue, p.importedBy(dir)...)
 	}
-	return all
+	if len(p.packages[testDir].files) == 0 {
+		return nil, fmt.Errorf("there are no tests in %s", testDir)
+	}
+	return p, nil
+}
+
+// readPackage reads a directory. Like the go command, it follows symbolic links. A directory that
+// doesn't exist has no files, which the compiler will report.
+func readPackage(root, dir string, withTests bool, changes overlay.Files) (*sourcePackage, error) {
+	entries, err := os.ReadDir(filepath.Join(root, filepath.FromSlash(dir)))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	names := changes.Dir(dir).Paths()
+	for _, e := range entries {
+		if _, changed := changes[path.Join(dir, e.Name())]; !changed && !e.IsDir() {
+			names = append(names, e.Name())
+		}
+	}
+
+	pkg := &sourcePackage{files: overlay.Files{}, imports: map[string]string{}}
+	for _, name := range names {
+		file := path.Join(dir, name)
+		switch {
+		case skippedByGo(name):
+		case slices.Contains(foreignExtensions, path.Ext(name)):
+			pkg.foreign = append(pkg.foreign, file)
+		case isSource(name) || withTests && isTestFile(name):
+			content := changes[file]
+			if content == nil {
+				if content, err = os.ReadFile(filepath.Join(root, filepath.FromSlash(file))); err != nil {
+					return nil, err
+				}
+			}
+			pkg.add(file, content)
+		}
+	}
+	return pkg, nil
+}
+
+// add records a Go file, and its imports as far as they can be parsed.
+func (pkg *sourcePackage) add(name string, content []byte) {
+	pkg.files[name] = content
+	file, err := parse(name, content, parser.ImportsOnly)
+	if pkg.err == nil {
+		pkg.err = err
+	}
+	for _, spec := range file.Imports {
+		if imported := importPath(spec); pkg.imports[imported] == "" {
+			pkg.imports[imported] = name
+		}
+	}
+}
+
+// dirOf returns the directory of an imported package. ok is false if it is not in the module.
+func (p *program) dirOf(imported string) (dir string, ok bool) {
+	if imported == p.module {
+		return ".", true
+	}
+	dir, ok = strings.CutPrefix(imported, p.module+"/")
+	return dir, ok && fs.ValidPath(dir)
+}
+
+// importedBy returns the directories of the module's packages that the package in dir imports.
+func (p *program) importedBy(dir string) (dirs []string) {
+	for _, imported := range slices.Sorted(maps.Keys(p.packages[dir].imports)) {
+		if next, ours := p.dirOf(imported); ours {
+			dirs = append(dirs, next)
+		}
+	}
+	return dirs
+}
+
+// reachable returns the given directories of the program, followed by the directories of the
+// packages that they import, directly or not.
+func (p *program) reachable(from ...string) []string {
+	dirs := slices.Clone(from)
+	for i := 0; i < len(dirs); i++ {
+		for _, next := range p.importedBy(dirs[i]) {
+			if !slices.Contains(dirs, next) {
+				dirs = append(dirs, next)
+			}
+		}
+	}
+	return dirs
+}
+
+// parse returns as much of a file's syntax as can be parsed, and the first syntax error. Later
+// errors mostly follow from the first.
+func parse(name string, content []byte, mode parser.Mode) (*ast.File, error) {
+	// ParseFile returns nil only if it can't read the source, and here the source is in memory.
+	file, err := parser.ParseFile(token.NewFileSet(), name, string(content), mode|parser.SkipObjectResolution)
+	if list, ok := errors.AsType[scanner.ErrorList](err); ok {
+		err = fmt.Errorf("%s: syntax error: %s", list[0].Pos, list[0].Msg)
+	}
+	return file, err
 }
 
 // Fingerprint returns a hash of a stage's own files and of its tests, or "" if they can't be read.

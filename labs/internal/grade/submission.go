@@ -156,7 +156,7 @@ func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.File
 	packages := map[string]overlay.Files{} // by the name in the package clause
 	for p, content := range submitted {
 		if isSource(p) {
-			name := parse(content).Name.Name
+			name := syntaxOf(content).Name.Name
 			packages[name] = overlay.Files{p: content}.Over(packages[name])
 		}
 	}
@@ -244,7 +244,7 @@ func namesIn(files overlay.Files) map[string]bool {
 		if !isSource(p) {
 			continue
 		}
-		for _, decl := range parse(content).Decls {
+		for _, decl := range syntaxOf(content).Decls {
 			for _, name := range declaredNames(decl) {
 				names[name] = true
 			}

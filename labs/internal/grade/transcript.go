@@ -106,8 +106,8 @@ func (t *transcript) flush() {
 		return
 	}
 	if word, code, ok := strings.Cut(line, " "); ok && word == t.nonce {
-		t.proved = true
-		t.proofCode, _ = strconv.Atoi(code)
+		status, err := strconv.Atoi(code)
+		t.proved, t.proofCode = err == nil, status
 		return
 	}
 	if line == reportedRunBegins && len(t.failed) == 0 { // what the other runs have printed is noise

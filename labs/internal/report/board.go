@@ -234,6 +234,7 @@ func Summary(w io.Writer, r *grade.Report) error {
 	}
 	for _, s := range r.Stages {
 		b.WriteString(Blames(s))
+		b.WriteString(withheld(s))
 	}
 	b.WriteString("\n")
 	if _, err := io.WriteString(w, b.String()); err != nil {

@@ -14,6 +14,21 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
+// withheld returns a paragraph about the budgets that a stage has kept without earning their
+// points, or "".
+func withheld(s grade.StageResult) string {
+	points := 0
+	for _, t := range s.Tests {
+		if t.Withheld {
+			points += t.MaxPoints
+		}
+	}
+	if points == 0 {
+		return ""
+	}
+	return fmt.Sprintf("\n%s: %s withheld, because %s\n", s.Stage.ID, plural(points, "point"), grade.WithheldBudgets)
+}
+
 // budgetBoard writes the measured costs of a report, if it has any, as a table. The argument
 // columns is the greatest width in characters.
 func budgetBoard(w io.Writer, r *grade.Report, columns int) error {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
 )
 
@@ -22,4 +23,18 @@ func TestBudgetBoardKeepsItsNumbersOnNarrowTerminal(t *testing.T) {
 	assert.Regexp(t, `messages.* 8.3 +5 +3.3 +4 +2 `, out.String())
 	assert.Regexp(t, `syncs +3 +3 +✓ +3 +2 `, out.String())
 	assert.LessOrEqual(t, lipgloss.Width(out.String()), 60)
+}
+
+// The results come from two runs, each of one test.
+func TestStatusCountsBudgetsOnlyWhileTheCodeIsCorrect(t *testing.T) {
+	stage := course.Stage{ID: "9a", Tests: []course.Test{
+		{Name: "TestSafe", Points: 5}, {Name: "TestFast", Points: 7, Budget: true},
+	}}
+	for outcome, points := range map[grade.Outcome]int{grade.Passed: 12, grade.Failed: 0} {
+		last := &Last{Tests: map[string]map[string]LastTest{"9a": {
+			"TestSafe": {Outcome: outcome}, "TestFast": {Outcome: grade.Passed, Points: 7},
+		}}}
+		lines := last.Lines([]course.Stage{stage}, func(course.Stage) string { return "" })
+		assert.Equal(t, points, lines[0].Points)
+	}
 }

@@ -78,7 +78,7 @@ func Gradescope(w io.Writer, r *grade.Report) error {
 }
 
 func gradescopeStatus(t grade.TestResult) string {
-	if t.Outcome == grade.Passed || t.Points > 0 {
+	if t.Outcome == grade.Passed && !t.Withheld || t.Points > 0 {
 		return "passed"
 	}
 	return "failed"
@@ -113,7 +113,7 @@ func gradescopeOutput(r *grade.Report) string {
 
 func gradescopeTestOutput(t grade.TestResult) string {
 	if t.Outcome == grade.Passed {
-		return ""
+		return t.Message
 	}
 	text := explained(t)
 	if t.Replay != "" {

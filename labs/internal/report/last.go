@@ -100,6 +100,17 @@ func (l *Last) Failed(stage, test string) bool {
 	return known && t.Outcome != grade.Passed
 }
 
+// StageFailed reports whether a test of the stage failed in its last run, and no earlier stage was
+// at fault.
+func (l *Last) StageFailed(stage string) bool {
+	for _, t := range l.Tests[stage] {
+		if !t.earned() {
+			return true
+		}
+	}
+	return false
+}
+
 // Passed reports whether all tests of the stage earned their points in their last run.
 func (l *Last) Passed(s course.Stage) bool {
 	for _, t := range s.Tests {
@@ -123,21 +134,24 @@ func (l *Last) Lines(stages []course.Stage, sources func(course.Stage) string) [
 		stale := false // the sources have changed since one of these results
 		for _, t := range s.Tests {
 			r, ok := l.Tests[s.ID][t.Name]
+			test := grade.TestResult{Outcome: grade.NotRun, MaxPoints: t.Points, Budget: t.Budget}
 			if !ok {
-				result.Tests = append(result.Tests, grade.TestResult{Outcome: grade.NotRun})
+				result.Tests = append(result.Tests, test)
 				continue
 			}
 			known++
 			stale = stale || r.Sources != fingerprint
 			if r.earned() {
-				line.Points += t.Points // the table's points, which may have changed since the run
+				test.Points = t.Points // the table's points, which may have changed since the run
 			}
-			took := time.Duration(r.Seconds * float64(time.Second)).Round(time.Microsecond)
-			result.Tests = append(result.Tests, grade.TestResult{
-				Outcome: r.Outcome, Points: r.Points, Blame: grade.Blame{Stage: r.AtFault}, Duration: took,
-			})
+			test.Outcome = r.Outcome
+			test.Blame.Stage = r.AtFault
+			test.Duration = time.Duration(r.Seconds * float64(time.Second)).Round(time.Microsecond)
+			result.Tests = append(result.Tests, test)
 		}
+		result.WithholdBudgets() // the results may come from several runs
 
+		line.Points = result.Points()
 		line.Passed = result.PassedTests()
 		line.State = state(result)
 		line.Duration = result.Duration()

@@ -1,0 +1,91 @@
+// The stack traces of a process that was stopped at its time limit: which frames are the learner's.
+
+package grade
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	// stackFrame matches the two lines of a call in a stack trace. Its groups are the function
+	// without the directories of its package, the file and the line.
+	stackFrame = regexp.MustCompile(`(?m)^(?:\S*/)?(\S+)\(.*\)\n\s+(\S+\.go):(\d+)`)
+	// isRunning matches the first line of a goroutine that isn't blocked.
+	isRunning = regexp.MustCompile(`(?m)^goroutine .*\[(running|runnable)`)
+)
+
+// whereItWas returns a suffix that names the learner's functions in which a stopped test was. The
+// loop may be in any of them, so it names the callers too.
+func (p place) whereItWas(e execution) string {
+	_, dump, found := strings.Cut(e.output, quitHeader)
+	if !found {
+		return ""
+	}
+	// The test's goroutine tells most. But it may only wait for another one, which may loop.
+	rank := func(goroutine string) int {
+		switch {
+		case strings.Contains(goroutine, "."+e.test+"("):
+			return 0
+		case isRunning.MatchString(goroutine):
+			return 1
+		}
+		return 2
+	}
+	goroutines := strings.Split(dump, "\n\n")
+	slices.SortStableFunc(goroutines, func(a, b string) int { return rank(a) - rank(b) })
+
+	inStage := func(file string) bool { return p.own[file] }
+	inExercises := func(file string) bool { return p.own[file] || isSource(file) && p.dirs[path.Dir(file)] }
+	for _, mustHave := range []func(string) bool{inStage, inExercises} {
+		for _, goroutine := range goroutines {
+			if len(p.frames(goroutine, mustHave)) > 0 {
+				return "\nit was in " + strings.Join(p.shownFrames(goroutine, inExercises), "\ncalled from ")
+			}
+		}
+	}
+	return p.wasAt(strings.Join(goroutines, "\n\n")) +
+		"\nyour code was not running at that moment: the test may wait for something that it never does, " +
+		"or get too much work from it"
+}
+
+// shownFrames returns the innermost frames of a goroutine that the function selects, and the
+// innermost frame in the stage's own files if that isn't among them.
+func (p place) shownFrames(goroutine string, selects func(file string) bool) []string {
+	const shown = 3
+	frames := p.frames(goroutine, selects)
+	frames = frames[:min(len(frames), shown)]
+	own := p.frames(goroutine, func(file string) bool { return p.own[file] })
+	if len(own) > 0 && !slices.Contains(frames, own[0]) {
+		frames = append(frames, own[0])
+	}
+	return frames
+}
+
+// frames describes the calls of a goroutine in the selected files of the module, the innermost
+// first: "raft.(*node).send at labs/textbook/raft/raft.go:377". It lists a recursive call once.
+func (p place) frames(goroutine string, selects func(file string) bool) (frames []string) {
+	for _, m := range stackFrame.FindAllStringSubmatch(goroutine, -1) {
+		if file, ours := strings.CutPrefix(m[2], p.module+"/"); ours && selects(file) {
+			frames = append(frames, fmt.Sprintf("%s at %s:%s", m[1], file, m[3]))
+		}
+	}
+	return slices.Compact(frames)
+}
+
+// withoutIdleGoroutines shortens the stack traces of a stopped process to the goroutines that run
+// code of the module, other than the guard.
+func (p place) withoutIdleGoroutines(output string) string {
+	before, dump, found := strings.Cut(output, quitHeader)
+	if !found {
+		return output
+	}
+	isIdle := func(goroutine string) bool {
+		return len(p.frames(goroutine, func(file string) bool { return path.Base(file) != guardFile })) == 0
+	}
+	goroutines := slices.DeleteFunc(strings.Split(dump, "\n\n"), isIdle)
+	return before + strings.Join(append([]string{quitHeader}, goroutines...), "\n\n")
+}

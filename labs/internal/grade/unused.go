@@ -1,0 +1,69 @@
+// A learner's run sees the whole workspace, and an instructor's only what Pristine takes from it.
+// This file tells the learner the difference.
+
+package grade
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"slices"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+)
+
+// Unused returns notices for a learner about the changes in the workspace at root that Pristine
+// would leave out. The argument reference has all files of the course, table has all stages, and
+// tested has the stages of this run.
+func Unused(root string, reference overlay.Files, table, tested []course.Stage) []string {
+	a := newAssembly(reference, table)
+	var err error
+	if a.learner, _, err = readTree(os.DirFS(root)); err != nil {
+		return []string{"a grader would refuse this workspace: " + err.Error()}
+	}
+
+	var modules, given []string
+	for _, p := range a.unused() {
+		if p == "go.mod" || p == "go.sum" {
+			modules = append(modules, p)
+		} else {
+			given = append(given, p)
+		}
+	}
+	var embedding []string
+	embeds := func(content []byte) bool { return slices.Contains(directives(syntaxOf(content)), "go:embed") }
+	for _, p := range a.learnersPart(a.learner).Paths() {
+		if !bytes.Equal(a.learner[p], reference[p]) && embeds(a.learner[p]) && !embeds(reference[p]) {
+			embedding = append(embedding, p)
+		}
+	}
+
+	var notices []string
+	add := func(what string, files []string, remedy string) {
+		for _, text := range notice("a grader won't use "+what, files) {
+			notices = append(notices, fmt.Sprintf("%s. Your points there can be lower. %s", text, remedy))
+		}
+	}
+	add("your changes to", modules, "Restore these files, and import only libraries that the course has.")
+	add("your changes to", given,
+		"Move your code to a package with exercises, or to a new package outside labs and proto.")
+	add("these files", a.unseen(root, tested),
+		"Make each a regular file below 1 MiB, in no folder named testdata or vendor, or that begins with _ or a dot.")
+	add("the files that are embedded by", embedding, "Put their content into Go files.")
+	return notices
+}
+
+// unseen returns the Go files that the tests of the stages are built from, but that readTree has
+// skipped.
+func (a assembly) unseen(root string, stages []course.Stage) (files []string) {
+	for _, s := range stages {
+		_, sources, err := Sources(root, s.TestDir)
+		if err != nil {
+			continue // the build reports the same error
+		}
+		files = append(files, slices.DeleteFunc(sources, a.learner.Has)...)
+	}
+	slices.Sort(files)
+	return slices.Compact(files)
+}
