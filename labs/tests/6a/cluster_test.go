@@ -35,6 +35,7 @@ type cluster struct {
 	hosts  group       // hosts[i] runs the node with the id i+1
 	flying []message   // the messages in flight
 	sent   [][]message // by receiver, each distinct message that was ever sent; nil if no test needs them
+	copies int         // counts bytes: see countCopies
 
 	leaders   map[uint64]int // by term: the id of the node that has won it
 	accepted  []string       // the commands that a leader has accepted
@@ -127,7 +128,9 @@ func (c *cluster) withinAGroup(m message, groups []group) bool {
 func (c *cluster) pass(ticks int, groups ...group) {
 	for range ticks {
 		c.t.Spend(1)
-		for _, m := range c.take(groups...) {
+		messages := c.take(groups...)
+		c.countCopies(messages)
+		for _, m := range messages {
 			c.deliver(m)
 		}
 		for _, h := range slices.Concat(groups...) {
@@ -295,33 +298,58 @@ func (c *cluster) agree(g group) *host {
 // The argument enough says how many nodes must have applied it. It proposes a new command to each
 // new leader, because an earlier command may be lost.
 func (c *cluster) await(g group, enough int) *host {
+	var command string
+	var term uint64
+	c.passUntil(g, "there is a leader, and its command is applied", func() bool {
+		leader := g.leader()
+		if leader == nil {
+			return false
+		}
+		if c.countApplied(g, command) >= enough {
+			return true
+		}
+		if command == "" || leader.term != term {
+			command, term = leader.propose(""), leader.term
+		}
+		return false
+	})
+	return g.leader()
+}
+
+// settle gives a group a healthy network and no further command, until all of its nodes have
+// applied what its leader has accepted. A new command would hide a leader that never repeats a lost
+// message. It ends early if the leader is deposed, because the next one may drop those commands.
+func (c *cluster) settle(g group) {
+	leader := g.leader()
+	if leader == nil || leader.newest == "" {
+		return
+	}
+	term, command := leader.term, leader.newest
+	c.say("the network is healthy for %v, and no further command comes", g)
+	want := fmt.Sprintf("these nodes apply %.40s, because node %d has accepted it and still leads", command, leader.id)
+	c.passUntil(g, want, func() bool {
+		return !leader.leader || leader.term != term || c.countApplied(g, command) == len(g)
+	})
+}
+
+// passUntil lets time pass for a group until the function done reports true. If that takes too
+// long, it fails the test. The argument want describes the goal.
+func (c *cluster) passUntil(g group, want string, done func() bool) {
 	// Time for twenty elections, and for a follower that finds its place in the log and catches up
 	// one entry at a time.
 	limit := 20*raft.MaxElectionTicks + 50*len(c.accepted)
-	var command string
-	var term uint64
 	var watch livelock
-	ticks := 0
-	for ; ticks < limit && !watch.stuck(c.flying); ticks++ {
-		leader := g.leader()
-		if leader != nil && (command == "" || leader.term != term) {
-			command, term = leader.propose(""), leader.term
+	for ticks := 0; !done(); ticks++ {
+		if ticks == limit || watch.stuck(c.flying) {
+			var got []string
+			for _, h := range g {
+				got = append(got, fmt.Sprintf("node %d: term %d, leader: %t, commands applied: %d",
+					h.id, h.term, h.leader, h.applied))
+			}
+			c.fail(progress, fmt.Sprintf("within %d ticks %s", ticks, want), "%s", strings.Join(got, "\n"))
 		}
 		c.pass(1, g)
-		leader = g.leader()
-		if leader != nil && c.countApplied(g, command) >= enough {
-			return leader
-		}
 	}
-
-	var got []string
-	for _, h := range g {
-		got = append(got, fmt.Sprintf("node %d: term %d, leader: %t, commands applied: %d",
-			h.id, h.term, h.leader, h.applied))
-	}
-	c.fail(progress, fmt.Sprintf("within %d ticks there is a leader, and its command is applied", ticks), "%s",
-		strings.Join(got, "\n"))
-	return nil
 }
 
 // countApplied returns how many nodes of a group have applied a command.

@@ -27,6 +27,7 @@ type host struct {
 
 	term   uint64 // term and leader are the results of the last Status
 	leader bool
+	newest string // the last command that the node has accepted since it became the leader, or ""
 
 	fuse    int  // 1: the node crashes before its next Save; 2: before the second; and so on. 0 or less: never
 	crashed bool // it has crashed within the current call, so the host ignores the rest of that call
@@ -78,6 +79,7 @@ func (h *host) call(method func()) {
 				"node %d becomes its leader", h.id)
 		}
 		c.leaders[term] = h.id
+		h.newest = ""
 	}
 	h.term, h.leader = term, leader
 }
@@ -191,6 +193,7 @@ func (h *host) propose(suffix string) string {
 	verb := "accepts"
 	if wasLeader {
 		c.accepted = append(c.accepted, command)
+		h.newest = command
 	} else {
 		command = "refused"
 		verb = "is no leader, and gets the command"

@@ -37,6 +37,30 @@ func (l *livelock) stuck(messages []message) bool {
 	return l.ticks > 20*raft.MaxElectionTicks || l.ticks > raft.MaxElectionTicks && l.cost > maxCost
 }
 
+// countCopies takes the messages of one tick, and counts the bytes of the long ones that are equal
+// to another. A correct node sends a few such copies, for example a snapshot for each command. A
+// node whose messages multiply would fill the time limit with them.
+func (c *cluster) countCopies(messages []message) {
+	const (
+		longBytes = 1 << 10
+		maxBytes  = 16 << 20 // the reference has less than 1 MiB
+	)
+	seen := map[message]bool{}
+	for _, m := range messages {
+		if len(m.data) < longBytes {
+			continue
+		}
+		if seen[m] {
+			c.copies += len(m.data)
+		}
+		seen[m] = true
+	}
+	if c.copies > maxBytes {
+		c.fail(stable, fmt.Sprintf("at most %d bytes in copies of long messages that arrive together", maxBytes),
+			"%d bytes, and %d messages are in flight", c.copies, len(messages))
+	}
+}
+
 // number matches a number in a message, as text or as an escaped byte.
 var number = regexp.MustCompile(`\d+|\\x..|\\.`)
 

@@ -36,8 +36,74 @@ func TestGeneratedSingleMessages(t *testing.T) {
 		c.probeWeakest()
 		c.say("the other messages are lost")
 		c.flying = nil
+		c.settle(c.hosts)
 		c.agree(c.hosts)
 	})
+}
+
+// Long runs of single messages, among elections, restarts, losses and copies. Then all nodes, or a
+// bare majority, must make progress without a restart.
+func TestGeneratedMessagesAmongElections(t *testing.T) {
+	run(t, 800, func(t *explain.Case) {
+		c := newCluster(t, explain.Pick(t, 3, 3, 3, 5))
+		c.agree(c.hosts)
+		for range t.Steps(explain.Pick(t, 20, 60, 150)) {
+			c.takeSmallStep()
+		}
+		c.probeAll()
+		if t.OneIn(2) {
+			c.say("the messages in flight are lost")
+			c.flying = nil
+		}
+		g := c.hosts
+		if t.OneIn(2) {
+			first := t.IntN(len(g))
+			g = slices.Concat(g[first:], g[:first])[:len(g)/2+1]
+		}
+		c.settle(g)
+		c.agree(g)
+	})
+}
+
+// takeSmallStep draws one of 100 kinds of steps, and takes it. A kind that isn't possible now
+// stands for the next one that is. Each step draws the same number of choices: see takeStep.
+func (c *cluster) takeSmallStep() {
+	kind := c.t.IntN(100)
+	h := explain.Pick(c.t, c.hosts...)
+	position := c.t.IntN(1000) // selects a message, or the voters
+	compacts := c.t.OneIn(3)
+	leader := c.leaderFrom(h)
+	flying := len(c.flying)
+	switch {
+	case kind < 35 && flying > 0: // one of the newest messages, so that the others get old
+		c.deliverOne(flying-1-position%min(3, flying), compacts)
+	case kind < 60 && flying > 0:
+		c.deliverOne(position%flying, compacts)
+	case kind < 66 && flying > 0:
+		m := c.flying[position%flying]
+		c.say("a message from node %d to node %d is lost: %.120s", m.from, m.to, explain.Text(m.data))
+		c.flying = slices.Delete(c.flying, position%flying, position%flying+1)
+	case kind < 70 && len(c.sent[h.id]) > 0: // a copy of any earlier message
+		c.flying = append(c.flying, c.sent[h.id][position%len(c.sent[h.id])])
+		c.deliverOne(flying, compacts)
+	case kind < 82 && leader != nil:
+		c.propose(leader, 1)
+	case kind < 94:
+		if kind < 90 && leader != nil {
+			h = leader
+		}
+		c.say("time passes for node %d until it sends something", h.id)
+		c.timeout(h)
+	case kind < 98 && !h.leader: // a whole election, while the older messages stay in flight
+		older := c.flying
+		others := c.hosts.without(h)
+		first := position % len(others)
+		voters := slices.Concat(others[first:], others[:first])[:len(c.hosts)/2]
+		c.elect(append(group{h}, voters...))
+		c.flying = append(older, c.flying...)
+	case kind == 99:
+		c.restart(h)
+	}
 }
 
 // proposeAndSend gives a leader a command, and waits until the leader sends something. A design may

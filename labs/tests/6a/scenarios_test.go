@@ -31,6 +31,13 @@ func (c *cluster) awaitLeader(g group) *host {
 	return g.leader()
 }
 
+// requireLeader fails the test unless a node still leads a term.
+func (c *cluster) requireLeader(leader *host, term uint64) {
+	if !leader.leader || leader.term != term {
+		c.fail(stable, fmt.Sprintf("node %d still leads term %d", leader.id, term), "it is in term %d", leader.term)
+	}
+}
+
 func TestGroupElectsALeader(t *testing.T) {
 	run(t, 200, func(t *explain.Case) {
 		c := newCluster(t, explain.Pick(t, 3, 1, 2, 5))
@@ -46,8 +53,11 @@ func TestLeaderStaysInAHealthyNetwork(t *testing.T) {
 		leader := c.awaitLeader(c.hosts)
 		term := leader.term
 		c.pass(6*raft.MaxElectionTicks, c.hosts)
-		if !leader.leader || leader.term != term {
-			c.fail(stable, fmt.Sprintf("node %d still leads term %d", leader.id, term), "it is in term %d", leader.term)
+		c.requireLeader(leader, term)
+		const idleMessages = 60 // ten from each node to each other node
+		if len(c.flying) > idleMessages {
+			c.fail(stable, fmt.Sprintf("at most %d messages in flight, because there is no command", idleMessages),
+				"%d messages", len(c.flying))
 		}
 	})
 }
@@ -181,6 +191,25 @@ func TestEntriesOfADeposedLeaderAreReplaced(t *testing.T) {
 		c.agree(c.hosts.without(leader))
 		c.probeAll()
 		c.agree(c.hosts)
+	})
+}
+
+// Node 1 has a long log of an old term. What the new leader sends for its command is lost once, and
+// no further command comes. So the leader must send it again by itself.
+func TestLostAppendIsSentAgain(t *testing.T) {
+	run(t, 10, func(t *explain.Case) {
+		c := newCluster(t, 3)
+		c.mustElect(c.nodes(1, 2, 3))
+		c.replicate(c.nodes(1, 2, 3), 8)
+		c.propose(c.hosts[0], 5)
+		c.mustElect(c.nodes(2, 3))
+		leader := c.hosts[1]
+		term := leader.term
+		c.proposeAndSend(leader)
+		c.say("the messages in flight are lost")
+		c.flying = nil
+		c.settle(c.nodes(2, 1))
+		c.requireLeader(leader, term) // otherwise settle has shown nothing
 	})
 }
 
@@ -426,7 +455,7 @@ func TestSnapshotAfterALostAcknowledgement(t *testing.T) {
 // A snapshot is delayed. Meanwhile its receiver acknowledges a later entry, and the leader counts
 // that copy for a commit. The receiver doesn't know of the commit when the snapshot arrives.
 func TestSnapshotAfterALaterAcknowledgement(t *testing.T) {
-	run(t, 10, func(t *explain.Case) {
+	run(t, 20, func(t *explain.Case) {
 		c := newCluster(t, 3)
 		leader := c.agree(c.hosts)
 		c.pass(6, c.hosts)
@@ -450,9 +479,10 @@ func TestSnapshotAfterALaterAcknowledgement(t *testing.T) {
 		c.say("node %d gets the first of these commands, and replies", fast[1].id)
 		roundTrip(fast, firstCommand)
 		c.compact(leader)
-		c.say("time passes for node %d, and what it sends to node %d is delayed", leader.id, slow[1].id)
-		c.timeout(leader)
-		late := c.take(slow)
+		if t.OneIn(2) {
+			c.proposeAndSend(leader)
+		}
+		late := c.delaySnapshot(leader, slow[1])
 
 		c.say("node %d gets both commands, and replies", slow[1].id)
 		roundTrip(slow, bothCommands)
@@ -460,6 +490,70 @@ func TestSnapshotAfterALaterAcknowledgement(t *testing.T) {
 		slow[1].tick()
 		c.probeAll()
 		c.agree(c.hosts)
+	})
+}
+
+// delaySnapshot lets messages pass between a leader and a follower that lacks applied commands,
+// until the leader sends a snapshot. It returns that message, which hasn't arrived. The tests can't
+// read a message, so a copy of the follower gets each one first, and shows whether it restores.
+//
+// A leader may still have the entries in memory. Then the follower catches up, and the result is
+// empty. A leader that does neither fails the test.
+func (c *cluster) delaySnapshot(leader, follower *host) []message {
+	c.say("messages pass between %v, until the leader sends a snapshot, which is delayed", group{leader, follower})
+	twin := c.fork().hosts[follower.id-1]
+	twin.start()
+	restores, applied := twin.restores, leader.applied
+	g := group{leader, follower}
+	const maxRounds = 20 * raft.MaxElectionTicks
+	for range maxRounds {
+		if c.flying = c.take(g); len(c.flying) == 0 {
+			c.timeout(leader)
+		}
+		for _, m := range c.take(g) {
+			if m.to == twin.id {
+				twin.c.accepted, twin.c.committed = slices.Clip(c.accepted), slices.Clip(c.committed)
+				twin.c.deliver(m)
+				twin.tick() // a design may act only at ticks
+				twin.c.flying = nil
+			}
+			if twin.restores > restores {
+				c.flying = nil
+				return []message{m}
+			}
+			c.deliver(m)
+			if h := c.hosts[m.to-1]; !c.sends(h) {
+				h.tick()
+			}
+		}
+		if follower.applied >= applied {
+			return nil
+		}
+	}
+	want := fmt.Sprintf("node %d sends node %d a snapshot, or the commands that it lacks", leader.id, follower.id)
+	c.fail(progress, want, "neither, in %d rounds", maxRounds)
+	return nil
+}
+
+// The new leader has restarted after its compaction, so it has no old entry in memory either. Its
+// snapshot ends inside the old leader's uncommitted entries, at each possible place.
+func TestSnapshotInsideAnOldLog(t *testing.T) {
+	run(t, 30, func(t *explain.Case) {
+		c := newCluster(t, 3)
+		old := c.agree(c.hosts)
+		c.propose(old, 1+t.IntN(6))
+		rest := c.hosts.without(old)
+		c.agree(rest)
+		c.compact(rest...)
+		c.agree(rest) // a design may save its snapshot later
+		c.restart(rest...)
+		c.agree(rest)
+		c.agree(c.hosts)
+		if old.restores == 0 {
+			want := fmt.Sprintf("node %d needs a snapshot, because no disk has the commands that it lacks", old.id)
+			c.fail(snapshots, want, "it catches up without one")
+		}
+		c.probeAll()
 	})
 }
 
