@@ -96,4 +96,6 @@ var (
 	ErrNewer = errors.New("command: written by a newer version")
 	// ErrTooLarge means that the command exceeds MaxSize. Split the batch.
 	ErrTooLarge = errors.New("command: too large")
+	// ErrNotAValue means that Encode has got a pointer or nil.
+	ErrNotAValue = errors.New("command: Encode needs a value, not a pointer or nil: pass Write{...}, not &Write{...}")
 )

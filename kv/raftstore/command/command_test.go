@@ -202,3 +202,10 @@ func BenchmarkDecode(b *testing.B) {
 		_, _ = Decode(data)
 	}
 }
+
+func TestPointerIsNotEncoded(t *testing.T) {
+	for _, c := range []Command{&Write{}, &CompactLog{Index: 1, Term: 1}, nil} {
+		_, err := Encode(c)
+		require.ErrorIs(t, err, ErrNotAValue)
+	}
+}

@@ -64,7 +64,8 @@ var versionOf = [...]byte{
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Encode returns the encoded command in new memory, with one allocation. Error: ErrTooLarge.
+// Encode returns the encoded command in new memory, with one allocation. c is a value such as
+// Write{...}, and no pointer to one. Errors: ErrTooLarge, ErrNotAValue.
 func Encode(c Command) ([]byte, error) {
 	size := sizeOf(c)
 	if size > MaxSize {
@@ -98,6 +99,8 @@ func Encode(c Command) ([]byte, error) {
 		buf = appendHead(buf, kindChecksum, c.Epoch.ConfVer, c.Epoch.Version)
 	case RollbackMerge:
 		buf = appendHead(buf, kindRollbackMerge, c.Index, c.Term)
+	default: // a pointer has the methods of its value, so the compiler accepts it
+		return nil, ErrNotAValue
 	}
 	return binary.LittleEndian.AppendUint32(buf, crc32.Checksum(buf, castagnoli)), nil
 }

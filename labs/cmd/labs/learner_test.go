@@ -200,6 +200,26 @@ func TestLearnerIsToldWhichStageIsAtFault(t *testing.T) {
 	}
 }
 
+func TestLearnerIsToldWhatAGraderWillNotUse(t *testing.T) {
+	l := newLearner(t, "1b")
+	l.write("1b")
+	assert.NotContains(t, l.succeeds("make project1b"), "a grader")
+	l.succeeds("echo 'package latch' > kv/server/latch/mine.go && echo '// mine' >> go.mod")
+	output := strings.Join(strings.Fields(l.succeeds("make project1b")), " ")
+	assert.Contains(t, output, "a grader won't use your changes to: go.mod.")
+	assert.Contains(t, output, "a grader won't use your changes to: kv/server/latch/mine.go.")
+}
+
+func TestLearnerEarnsNoBudgetWithUnsafeCode(t *testing.T) {
+	l := newLearner(t, "5a")
+	l.write("5a", l.mistake("5a", "ack_is_immediate")...)
+	output := l.fails("make project5a")
+	assert.Contains(t, output, "50 points withheld")
+	assert.Contains(t, output, "less is better")
+	assert.Regexp(t, `✗ [1-4]\d of 100 points`, output)
+	assert.Regexp(t, `5a .* [1-4]\d/100`, l.succeeds("make status"))
+}
+
 // atStartOf returns an edit that inserts a statement at the beginning of a method of Raft.
 func atStartOf(file, signature, statement string) overlay.Edit {
 	line := "func (r *raft) " + signature + " {\n"
@@ -309,6 +329,36 @@ func (l *learner) assertCounterexample(id, name, selection string) {
 	}
 	assert.Positive(l.t, seeded, name)
 	l.t.Logf("%s: %d seeded tests fail; all tests take %v", name, seeded, took.Round(time.Second/10))
+}
+
+func TestLearnerWhoseMessagesMultiplyGetsACount(t *testing.T) {
+	l := newLearner(t, "6a")
+	l.write("6a", l.mistake("6a", "whole_log_is_sent_after_each_acknowledgement")...)
+	output := l.fails("make project6a RUN=TestFollowerCatchesUp")
+	assert.Regexp(t, `(?s)INV-6a.5 .*got: +\d+ bytes.*repeats: .*\d+× node \d to node \d: \S*AppendEntries`, output)
+	assert.NotContains(t, output, "is not shrunk")
+}
+
+func TestLearnerIsToldTheRuleOfTheCheckThatFailed(t *testing.T) {
+	for _, c := range []struct{ id, mistake, test, says string }{
+		{"2ac", "advance_covers_what_came_later", "TestInputBetweenReadyAndAdvance", "INV-2ac.7 is broken"},
+		{"4d", "any_answer_is_a_rollback", "TestLostCommitOfThePrimaryIsUndetermined", "a response was lost"},
+		{"6b", "commit_takes_any_lock", "TestSmallWorlds", "INV-6b.3 is broken"},
+	} {
+		t.Run(c.id, func(t *testing.T) {
+			l := newLearner(t, c.id)
+			l.write(c.id, l.mistake(c.id, c.mistake)...)
+			assert.Contains(t, l.fails("make project"+c.id+" RUN="+c.test), c.says)
+		})
+	}
+}
+
+// The variant once passed its own stage, and failed this seed of the next one.
+func TestLearnerMayEndAProbeAtAnOldAcknowledgement(t *testing.T) {
+	l := newLearner(t, "2ab")
+	l.write("2ab", l.mistake("2ab", "acknowledgement_of_match_ends_a_probe")...)
+	l.write("2ac")
+	l.succeeds("make project2ac RUN=TestGeneratedCalls SEED=73")
 }
 
 func TestLearnerSeesTheMessagesOfALivelock(t *testing.T) {

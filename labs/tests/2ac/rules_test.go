@@ -5,6 +5,8 @@
 package stage2ac_test
 
 import (
+	"testing"
+
 	"tinykv/internal/explain"
 	"tinykv/labs/tests/raftharness"
 )
@@ -13,12 +15,19 @@ import (
 type node = raftharness.Node
 
 var (
-	newCluster, panics         = raftharness.New, raftharness.Panics
+	panics                     = raftharness.Panics
 	voters, logOf              = raftharness.Voters, raftharness.LogOf
 	entries, find              = raftharness.Entries, raftharness.Find
 	app, heartbeat             = raftharness.App, raftharness.Heartbeat
 	formatReady, formatEntries = raftharness.FormatReady, raftharness.FormatEntries
 )
+
+// newCluster returns an empty cluster for a test of a rule.
+func newCluster(t testing.TB, rule explain.Rule, options ...raftharness.Option) *raftharness.Cluster {
+	c := raftharness.New(t, rule, options...)
+	c.Durability = durable
+	return c
+}
 
 // The rules of the handout 2ac.
 var (
@@ -35,7 +44,7 @@ var (
 	inOrder = explain.Rule{ID: "INV-2ac.6",
 		Says: "Committed entries are handed out once, in log order, in portions of MaxApplyBytes"}
 	durable = explain.Rule{ID: "INV-2ac.7",
-		Says: "Nothing counts as durable or applied before Advance"}
+		Says: "Nothing counts as durable or applied before Advance, and Advance covers only the last Ready"}
 	immutable = explain.Rule{ID: "INV-2ac.8",
 		Says: "What was handed out never changes"}
 	restart = explain.Rule{ID: "INV-2ac.9",

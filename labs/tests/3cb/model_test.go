@@ -375,9 +375,13 @@ func (p *placement) checkLearner(from, to, next *store) {
 }
 
 // checkRemoval checks that the argument from is the best store to lose an extra replica. A lost
-// store comes first, then the store with the highest crowding, and then the fullest store.
+// store comes first, then the store with the highest crowding, and then the fullest store. The
+// leader's replica is no alternative while no other replica can lead.
 func (p *placement) checkRemoval(from *store) {
 	for _, s := range p.peers {
+		if s == p.leader && len(p.canLead) == 0 {
+			continue
+		}
 		p.forbid(complete, s.lost && !from.lost, "the replica on the lost store %d is removed", s)
 		if !from.lost {
 			extraCrowding := p.crowding(s, s) - p.crowding(from, from)

@@ -21,4 +21,6 @@ func TestGeneratedCommands(t *testing.T) {
 
 // Package smallworld tries all orders in which two transactions can run, and checks snapshot
 // isolation.
-func TestSmallWorlds(t *testing.T) { smallworld.Check(t, "4b", isolated, percolatorworld.Worlds()...) }
+func TestSmallWorlds(t *testing.T) {
+	smallworld.Check(t, "4b", smallworld.Rules{LostUpdate: conflicts, Other: isolated}, percolatorworld.Worlds()...)
+}

@@ -26,4 +26,6 @@ func TestGeneratedCommands(t *testing.T) {
 
 // Package smallworld tries all orders in which two transactions can run, and checks snapshot
 // isolation.
-func TestSmallWorlds(t *testing.T) { smallworld.Check(t, "4c", isolated, percolatorworld.Worlds()...) }
+func TestSmallWorlds(t *testing.T) {
+	smallworld.Check(t, "4c", smallworld.Rules{Other: isolated}, percolatorworld.Worlds()...)
+}

@@ -464,7 +464,7 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 
 	result.Unanswered = a.c.OneIn(4 * (1 + a.size.attempts))
 	if result.Unanswered {
-		a.Logf("  -> a request got no answer, and may still arrive")
+		a.Logf("  -> %s", lostPrewrite)
 		a.unanswered = true
 		a.locked = slices.Clone(a.keys)
 	}
@@ -599,6 +599,9 @@ func (a *adversary) CommitPrimary(_ context.Context, keys [][]byte, startTS, com
 
 	err := a.fail(3, &txn.TxnLockNotFoundError{StartTS: startTS}, &txn.TooOldError{StartTS: startTS}, context.Canceled)
 	if err != nil {
+		if !isRefusal(err) {
+			a.Logf("  -> %s", lostCommit)
+		}
 		a.primaryFailed = true
 		return nil, err
 	}
@@ -623,19 +626,18 @@ func (a *adversary) checkOutcome(commitTS uint64, err error) {
 	// refusal.
 	conflicted := errors.As(a.failure, new(*txn.WriteConflictError))
 	mayArrive := a.unanswered && !a.allPrewritten && !conflicted
-	commitRefused := errors.As(a.failure, new(*txn.TxnLockNotFoundError))
-	lostCommit := a.primaryFailed && !commitRefused
+	commitIsLost := a.primaryFailed && !isRefusal(a.failure)
 
 	// Once one region has prewritten its keys, a commit in one phase has become impossible, but the
 	// client need not notice that. So in that case the client may return ErrUndetermined or a plain
 	// error.
 	if errors.Is(err, percolator.ErrUndetermined) {
 		isFast := a.async || a.onePhase
-		a.require(honest, lostCommit || (mayArrive && isFast),
+		a.require(honest, commitIsLost || (mayArrive && isFast),
 			"no ErrUndetermined: the transaction can't commit")
 	} else {
 		prewriteCommits := a.async || (a.onePhase && !a.prewritten)
-		mayBeCommitted := lostCommit || (mayArrive && prewriteCommits)
+		mayBeCommitted := commitIsLost || (mayArrive && prewriteCommits)
 		a.require(honest, !mayBeCommitted, "ErrUndetermined: the transaction may be committed")
 	}
 }

@@ -20,7 +20,9 @@ import (
 
 // Package smallworld tries all orders in which two transactions can run, and checks snapshot
 // isolation.
-func TestSmallWorlds(t *testing.T) { smallworld.Check(t, "4d", isolated, percolatorworld.Worlds()...) }
+func TestSmallWorlds(t *testing.T) {
+	smallworld.Check(t, "4d", smallworld.Rules{Acknowledged: honest, Other: isolated}, percolatorworld.Worlds()...)
+}
 
 // A transaction writes a few keys, and then reads twice. It must ask the cluster only for the keys
 // that it has not written.

@@ -32,7 +32,7 @@ var (
 		Says: "a transaction that fails is rolled back on all keys that it may have locked"}
 	honest = explain.Rule{ID: "INV-4d.5",
 		Says: "Commit returns nil only if the transaction is committed, " +
-			"and ErrUndetermined only if the outcome is unknown"}
+			"and ErrUndetermined if and only if the outcome is unknown"}
 	ownWrites = explain.Rule{ID: "INV-4d.6",
 		Says: "a transaction reads its snapshot, and its own writes"}
 	resolves = explain.Rule{ID: "INV-4d.7",
@@ -58,8 +58,9 @@ type recorder struct {
 	t                  *testing.T
 	rule               explain.Rule
 	calls              []string
-	now                uint64 // the last timestamp
-	failAt             int    // the number of the call that fails; 0: none
+	answers            map[int]string // by position in calls: what went wrong, for the report
+	now                uint64         // the last timestamp
+	failAt             int            // the number of the call that fails; 0: none
 
 	values  map[string]string // what reads return
 	damaged string            // a key whose read fails
@@ -75,12 +76,38 @@ type recorder struct {
 	checks      int                                 // counts the calls of CheckStatus
 }
 
-func newRecorder(t *testing.T, rule explain.Rule) *recorder { return &recorder{t: t, rule: rule} }
+// What the steps of a report say about a lost response.
+const (
+	lostPrewrite = "a response was lost: the request may have locked its keys, or may still arrive"
+	lostCommit   = "a response was lost: the primary may be committed"
+)
+
+// isRefusal reports whether an error of CommitPrimary proves that the primary is not committed.
+func isRefusal(err error) bool {
+	return errors.As(err, new(*txn.TxnLockNotFoundError)) || errors.As(err, new(*txn.CommitTSExpiredError))
+}
+
+func newRecorder(t *testing.T, rule explain.Rule) *recorder {
+	return &recorder{t: t, rule: rule, answers: map[int]string{}}
+}
+
+// answer adds a line about the last call's result to the report.
+func (r *recorder) answer(text string) { r.answers[len(r.calls)-1] += "\n  -> " + text }
+
+// steps returns the calls with their answers.
+func (r *recorder) steps() string {
+	var lines []string
+	for i, call := range r.calls {
+		lines = append(lines, call+r.answers[i])
+	}
+	return strings.Join(lines, "\n")
+}
 
 // record records a call and returns its error.
 func (r *recorder) record(format string, args ...any) error {
 	r.calls = append(r.calls, fmt.Sprintf(format, args...))
 	if len(r.calls) == r.failAt {
+		r.answer(explain.Error(errCluster))
 		return errCluster
 	}
 	return nil
@@ -101,10 +128,17 @@ func (r *recorder) Prewrite(_ context.Context, req txn.PrewriteRequest) (result 
 	if err := r.record("prewrite %s, primary %s", join(keys), req.Primary); err != nil {
 		return percolator.Prewritten{}, err
 	}
-	if r.prewritten != nil {
-		return r.prewritten(req)
+	if r.prewritten == nil {
+		return r.prewriteAll(req), nil
 	}
-	return r.prewriteAll(req), nil
+	result, err = r.prewritten(req)
+	if result.Unanswered {
+		r.answer(lostPrewrite)
+	}
+	if err != nil {
+		r.answer(explain.Error(err))
+	}
+	return result, err
 }
 
 // prewriteAll returns the result of a prewrite that has locked all keys, or committed them in one
@@ -153,7 +187,12 @@ func (r *recorder) CommitPrimary(_ context.Context, keys [][]byte, _, commitTS u
 	}
 	err = r.record("commit the primary: %s at %d", join(keys[:n]), commitTS)
 	if r.commitPrimary != nil && err == nil {
-		err = r.commitPrimary(commitTS)
+		if err = r.commitPrimary(commitTS); err != nil {
+			r.answer(explain.Error(err))
+		}
+	}
+	if err != nil && !isRefusal(err) {
+		r.answer(lostCommit)
 	}
 	return keys[n:], err
 }
@@ -253,7 +292,7 @@ func (r *recorder) requireCalls(lines string) {
 func (r *recorder) require(ok bool, want, format string, args ...any) {
 	r.t.Helper()
 	if !ok {
-		r.rule.Broken(r.t, strings.Join(r.calls, "\n"), want, fmt.Sprintf(format, args...))
+		r.rule.Broken(r.t, r.steps(), want, fmt.Sprintf(format, args...))
 	}
 }
 

@@ -62,15 +62,27 @@ func TestBudgetOfForwardedReads(t *testing.T) {
 }
 
 // A follower can serve its read only when it has applied the read index, so it must learn the
-// commit index together with the answer. The test loses the heartbeats to node 2, because they
-// would also carry the commit index.
+// commit index together with the answer, from an append or a heartbeat. A heartbeat that begins a
+// round for the read would also carry the commit index, so the test loses that one.
 func TestBudgetOfCommitIndex(t *testing.T) {
 	c, leader := elected(t, oneAnswer, raftharness.With(raft.Config{ReadMode: raft.ReadLease}))
-	c.Drop = func(m raft.Message) bool { return m.Type == raft.MsgHeartbeat && m.To == 2 }
 	for range 8 {
 		leader.MustPropose("a")
 	}
 	c.Run()
+	var round uint64 // the newest that the leader has sent
+	for _, m := range c.Sent {
+		if m.From == leader.ID {
+			round = max(round, m.Context)
+		}
+	}
+	c.Drop = func(m raft.Message) bool {
+		beginsRound := m.Type == raft.MsgHeartbeat && m.To == 2 && m.Context > round
+		if beginsRound {
+			round = m.Context
+		}
+		return beginsRound
+	}
 	ask(c.Node(2), 1, 1)
 	c.Run()
 	checkAnswered(c.Node(2), 1)

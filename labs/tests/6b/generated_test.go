@@ -6,6 +6,7 @@
 package stage6b_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -228,6 +229,20 @@ func keysOf(bits int) (keys []string) {
 	return keys
 }
 
+// ruleOfAnomaly has the rule that an anomaly of package isolation breaks. The other anomalies are
+// cycles that can have any cause.
+var ruleOfAnomaly = map[string]explain.Rule{
+	"unknown value":     snapshot,
+	"unrepeatable read": snapshot,
+	"stale read":        snapshot,
+	"read skew":         snapshot,
+	"lost update":       conflicts,
+	"dirty write":       conflicts,
+	"fractured read":    atomic,
+	"aborted read":      truthful,
+	"lost write":        truthful,
+}
+
 // Three clients run at a time. Requests are lost or late, clients die, and locks expire. Package
 // isolation then checks what the transactions have read and written.
 func TestGeneratedHistories(t *testing.T) {
@@ -283,7 +298,8 @@ func TestGeneratedHistories(t *testing.T) {
 			all = append(all, *record)
 		}
 		for _, anomaly := range isolation.Check(all) {
-			c.require(isolated, anomaly.Allowed, "no anomaly but write skew", "%v", anomaly)
+			rule := cmp.Or(ruleOfAnomaly[anomaly.Name], isolated)
+			c.require(rule, anomaly.Allowed, "no anomaly but write skew", "%v", anomaly)
 		}
 	})
 }
@@ -293,7 +309,10 @@ func TestGeneratedHistories(t *testing.T) {
 func TestSmallWorlds(t *testing.T) {
 	type clients = [2]smallworld.Program
 	writer := smallworld.Program{Writes: "ab"}
-	smallworld.Check(t, "6b", isolated,
+	rules := smallworld.Rules{
+		Ends: progress, Atomic: atomic, Acknowledged: truthful, LostUpdate: conflicts, Snapshot: snapshot,
+	}
+	smallworld.Check(t, "6b", rules,
 		smallworld.World{
 			Name:     "a writer and a reader",
 			Protocol: protocol{},

@@ -20,6 +20,10 @@ type Cluster struct {
 	Steps []string     // the steps of the test, for the report
 	Note  string       // ends the report, for example a replay command; may be empty
 
+	// Durability is the stage's rule about what counts as durable, if it has one. A node breaks it
+	// if it asks Storage for an entry that isn't written.
+	Durability explain.Rule
+
 	Nodes []*Node                   // a restarted node replaces its predecessor
 	Sent  []raft.Message            // all delivered messages
 	Drop  func(m raft.Message) bool // the network loses these messages; may be nil

@@ -543,10 +543,10 @@ func (m *member) responded(msg *raft.Message) {
 		m.check(got.Inflight >= want.Inflight-1, "5a.7", "at most one append leaves the window")
 	case !msg.Reject:
 		want = m.acknowledged(msg, want)
-		if want.State == raft.ProgressProbe && got.State == raft.ProgressReplicate && msg.Index > want.Match {
-			// Any news about where the logs match may end a probe.
+		if want.State == raft.ProgressProbe && got.State == raft.ProgressReplicate {
+			// Any acknowledgement may end a probe. If it was an old one, a rejection will follow.
 			want.State = raft.ProgressReplicate
-			want.Next = msg.Index + 1
+			want.Next = m.match[msg.From] + 1
 		}
 		drained := want.Inflight == 0 || m.match[msg.From] == want.Next-1
 		m.check((got.Inflight == 0) == drained, "2ab.9 5a.6",

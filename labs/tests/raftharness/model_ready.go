@@ -105,6 +105,8 @@ func (m *member) takeReady() bool {
 	var err error
 	line := func() string { return fmt.Sprintf("node %d: Ready: %s", m.id, FormatReady(&rd)) }
 	m.do(line, func() { rd, err = m.ready() }, func() {
+		m.check(!errors.Is(err, raft.ErrUnavailable), "2ac.7",
+			"Ready reads only written entries from Storage, but it returns %v", err)
 		m.check(err == nil, "2ac.10", "Ready succeeds, but it returns %v", err)
 		m.compareReady(&rd, has)
 		m.compareMessages(&rd)

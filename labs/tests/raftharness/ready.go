@@ -3,6 +3,7 @@
 package raftharness
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -18,8 +19,14 @@ const maxReadies = 1000
 func (n *Node) mustReady() raft.Ready {
 	n.Cluster.T.Helper()
 	rd, err := n.Ready()
+	if c := n.Cluster; errors.Is(err, raft.ErrUnavailable) && c.Durability.ID != "" {
+		last, _ := n.Disk.LastIndex() // a MemoryStorage has no errors
+		c.Durability.Broken(c.T, c.LastSteps(),
+			fmt.Sprintf("node %d reads only written entries from Storage, which ends at %d", n.ID, last),
+			"Ready takes a later entry for durable, and returns the "+explain.Error(err))
+	}
 	if err != nil {
-		n.Cluster.interrupted("Ready fails", "a Ready: Storage works", explain.Error(err))
+		n.Cluster.interrupted("Ready fails", "no error, because Storage has no fault", explain.Error(err))
 	}
 	return rd
 }

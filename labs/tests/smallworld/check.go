@@ -8,6 +8,8 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"tinykv/internal/explain"
 )
 
 // A run may let one hour pass, so that locks expire. The two clients get timestamps just above
@@ -155,29 +157,38 @@ func (s *search) historyOf(all [regions]*region) history {
 	return r.history
 }
 
-// check returns what should hold in a state and what holds instead, or two empty strings.
-func (s *search) check(st *state) (want, got string) {
+// violation is an invariant that doesn't hold.
+type violation struct {
+	rule      explain.Rule
+	want, got string
+}
+
+// violates returns a violation whose evidence is the history.
+func (h history) violates(rule explain.Rule, format string, args ...any) *violation {
+	return &violation{rule, fmt.Sprintf(format, args...), h.String()}
+}
+
+// check returns the first violation in a state, or nil.
+func (s *search) check(st *state) *violation {
 	h := s.historyOf(st.regions)
 	if h.err != nil {
-		return "the third client can read, because all locks have expired", "error: " + h.err.Error()
+		return &violation{s.rules.Ends, "the third client can read, because all locks have expired", explain.Error(h.err)}
 	}
 	a := h.versions[0][0].value // the oldest value of the key a
 	b := h.versions[1][0].value
 	if a != "old" || b != "old" {
-		return "a and b have the old values before both transactions", fmt.Sprintf("a=%s b=%s", a, b)
+		got := fmt.Sprintf("a=%s b=%s", a, b)
+		return &violation{s.rules.Snapshot, "a and b have the old values before both transactions", got}
 	}
 	for i := range clients {
 		if len(st.clients[i].inputs) > maxCalls {
-			return names[i] + " comes to an end", "it goes on and on"
+			return &violation{s.rules.Ends, names[i] + " comes to an end", "it goes on and on"}
 		}
-		if want := s.checkClient(st, h, i); want != "" {
-			return want, h.String()
+		if broken := s.checkClient(st, h, i); broken != nil {
+			return broken
 		}
 	}
-	if want := s.checkWrites(st, h); want != "" {
-		return want, h.String()
-	}
-	return "", ""
+	return s.checkWrites(st, h)
 }
 
 // commitTS returns the timestamp at which a client has written its first key, or 0.
@@ -189,9 +200,8 @@ func (s *search) commitTS(h history, client int) uint64 {
 	return h.commitOf(client, keyIndex(writes[0]))
 }
 
-// checkClient compares what a client knows with the history. It returns what should hold but
-// doesn't, or "".
-func (s *search) checkClient(st *state, h history, client int) (want string) {
+// checkClient compares what a client knows with the history.
+func (s *search) checkClient(st *state, h history, client int) *violation {
 	who := names[client]
 	program := s.Clients[client]
 	knows := st.clients[client].knows
@@ -200,42 +210,44 @@ func (s *search) checkClient(st *state, h history, client int) (want string) {
 		ts := h.commitOf(client, keyIndex(letter))
 		notAboveStart := ts > 0 && ts <= knows.startTS
 		if ts != commitTS || notAboveStart {
-			return who + " is committed on all of its keys at one timestamp above its start, or on none"
+			return h.violates(s.rules.Atomic,
+				"%s is committed on all of its keys at one timestamp above its start, or on none", who)
 		}
 	}
 	other := st.clients[1-client].knows
 	switch {
 	case knows.commitTS > 0 && commitTS != knows.commitTS:
-		return fmt.Sprintf("%s is committed at %s, as it was told", who, TS(knows.commitTS))
+		return h.violates(s.rules.Acknowledged, "%s is committed at %s, as it was told", who, TS(knows.commitTS))
 	case knows.failure != "" && commitTS > 0:
-		return who + " is not committed, because it was told so"
+		return h.violates(s.rules.Acknowledged, "%s is not committed, because it was told so", who)
 	case st.after[client] && other.commitTS > knows.startTS:
-		return fmt.Sprintf("%s sees the commit that was acknowledged before it began at %s", who, TS(knows.startTS))
+		return h.violates(s.rules.Snapshot,
+			"%s sees the commit that was acknowledged before it began at %s", who, TS(knows.startTS))
 	}
 	for _, letter := range []byte(program.Reads) {
 		key := keyIndex(letter)
 		if knows.hasRead && knows.read[key] != h.valueAt(key, knows.startTS) {
-			return fmt.Sprintf("the snapshot at %s stays as %s has read it: %c=%s",
+			return h.violates(s.rules.Snapshot, "the snapshot at %s stays as %s has read it: %c=%s",
 				TS(knows.startTS), who, letter, cmp.Or(knows.read[key], "none"))
 		}
 	}
-	return ""
+	return nil
 }
 
-// checkWrites checks the writes of both clients together. It returns what should hold but doesn't,
-// or "".
-func (s *search) checkWrites(st *state, h history) (want string) {
+// checkWrites checks the writes of both clients together.
+func (s *search) checkWrites(st *state, h history) *violation {
 	for key, versions := range h.versions {
 		for _, v := range versions[1:] {
 			if v.value != names[0] && v.value != names[1] {
-				return fmt.Sprintf("%c has only values that a transaction has written", allKeys[key])
+				return h.violates(s.rules.Snapshot, "%c has only values that a transaction has written", allKeys[key])
 			}
 		}
 	}
 	// Two committed transactions overlap if each one has committed after the other one began.
 	overlap := s.commitTS(h, 0) > st.clients[1].knows.startTS && s.commitTS(h, 1) > st.clients[0].knows.startTS
 	if overlap && strings.ContainsAny(s.Clients[0].Writes, s.Clients[1].Writes) {
-		return "at most one of two transactions commits if they write the same key and overlap in time"
+		return h.violates(s.rules.LostUpdate,
+			"at most one of two transactions commits if they write the same key and overlap in time")
 	}
-	return ""
+	return nil
 }

@@ -3,6 +3,7 @@
 package smallworld
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -60,6 +61,7 @@ var allSteps = []step{
 type search struct {
 	explain.History
 	World
+	rules     Rules
 	start     state
 	regions   map[string]*region  // by their encoded pairs
 	requests  map[string]*Request // the requests that have timed out, by ID
@@ -68,19 +70,27 @@ type search struct {
 	histories map[[regions]*region]history // the results of historyOf
 }
 
+// Rules has the rule that a failure cites for each invariant of the package.
+type Rules struct {
+	Ends, Atomic, Acknowledged, LostUpdate, Snapshot explain.Rule
+	// Other stands in for each of these that the stage doesn't set.
+	Other explain.Rule
+}
+
 // Check searches the worlds, and fails the test with the shortest run that breaks an invariant in
 // the first such world.
-func Check(t testing.TB, stage string, rule explain.Rule, worlds ...World) {
+func Check(t testing.TB, stage string, rules Rules, worlds ...World) {
 	t.Helper()
 	var sizes []int
 	for _, w := range worlds {
 		s := &search{
 			History: explain.History{
 				T:     t,
-				Rule:  rule,
+				Rule:  cmp.Or(rules.Ends, rules.Other),
 				Notes: []string{fmt.Sprintf("replay: make project%s RUN=%s", stage, t.Name())},
 			},
 			World:     w,
+			rules:     rules,
 			regions:   map[string]*region{},
 			requests:  map[string]*Request{},
 			knowledge: map[knowledge]*knowledge{},
@@ -88,10 +98,11 @@ func Check(t testing.TB, stage string, rule explain.Rule, worlds ...World) {
 			histories: map[[regions]*region]history{},
 		}
 		s.prepare()
-		states, path, want, got := s.run()
-		if want != "" {
+		states, path, broken := s.run()
+		if broken != nil {
 			s.narrate(path)
-			s.Check(false, want, "%s", got)
+			s.Rule = cmp.Or(broken.rule, rules.Other)
+			s.Check(false, broken.want, "%s", broken.got)
 		}
 		sizes = append(sizes, states)
 	}
@@ -113,7 +124,7 @@ func (s *search) prepare() {
 }
 
 // run returns the number of states, and the first failure with the steps that lead to it.
-func (s *search) run() (states int, path []step, want, got string) {
+func (s *search) run() (states int, path []step, broken *violation) {
 	type node struct {
 		state
 		parent int // the position of the previous state in the queue
@@ -131,8 +142,7 @@ func (s *search) run() (states int, path []step, want, got string) {
 	// Search breadth first, so the path to a failure is as short as possible.
 	seen := map[state]bool{s.start: true}
 	for i := 0; i < len(queue) && i < maxStates; i++ {
-		want, got = s.check(&queue[i].state)
-		if want != "" {
+		if broken = s.check(&queue[i].state); broken != nil {
 			path = pathTo(i)
 			break
 		}
@@ -145,7 +155,7 @@ func (s *search) run() (states int, path []step, want, got string) {
 			}
 		}
 	}
-	return len(queue), path, want, got
+	return len(queue), path, broken
 }
 
 // take changes st by a step, and reports whether the step is possible. If it isn't, the caller must
