@@ -114,7 +114,8 @@ func (p *program) checkOwnWork(exercise string, hasExercises map[string]bool) er
 			switch {
 			case within(exercise, textbookDir) && (isDependency || isOtherStage):
 				return fmt.Errorf("%s imports %s, but %s may use no library and no code of another stage, "+
-					"directly or through other packages: use the standard library", imports[imported], imported, exercise)
+					"directly or through other packages: use the standard library",
+					imports[imported], imported, exercise)
 			case withinAny(target, finishedSolutions[exercise]):
 				return fmt.Errorf("%s imports %s, which %s must not use, directly or through other packages: "+
 					"it does the job of the exercise", imports[imported], imported, exercise)

@@ -30,7 +30,7 @@ func TestLearnerIsToldWhatAGraderWillNotUse(t *testing.T) {
 		"changes to: a/early.go.":                {"a/early.go": "package a\n"},
 		"changes to: labs/mine/mine.go.":         {"labs/mine/mine.go": "package mine\n"},
 		"changes to: labs/tests/9a/box_test.go.": {"labs/tests/9a/box_test.go": "package stage9a_test\n"},
-		"embedded by: box/more.go.":              {"box/more.go": "package box\n//go:embed table.txt\nvar table string\n"},
+		"embedded by: box/more.go.":              {"box/more.go": "package box\n//go:embed a.txt\nvar a string\n"},
 		"these files: box/_mine/mine.go.": {
 			"box/more.go":       "package box\nimport _ \"example.com/tiny/box/_mine\"\n",
 			"box/_mine/mine.go": "package mine\n",

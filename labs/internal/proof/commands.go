@@ -17,7 +17,7 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// commandTimeout is the time limit of a block of commands. They take less than a tenth of it.
+// commandTimeout is the time limit of a block of commands. The longest soaks for a minute.
 const commandTimeout = 3 * time.Minute
 
 // checkCommands runs the handout's commands in a new workspace. First it runs the blocks marked

@@ -172,7 +172,8 @@ func (h history) violates(rule explain.Rule, format string, args ...any) *violat
 func (s *search) check(st *state) *violation {
 	h := s.historyOf(st.regions)
 	if h.err != nil {
-		return &violation{s.rules.Ends, "the third client can read, because all locks have expired", explain.Error(h.err)}
+		const want = "the third client can read, because all locks have expired"
+		return &violation{s.rules.Ends, want, explain.Error(h.err)}
 	}
 	a := h.versions[0][0].value // the oldest value of the key a
 	b := h.versions[1][0].value
