@@ -38,3 +38,9 @@ func TestStatusCountsBudgetsOnlyWhileTheCodeIsCorrect(t *testing.T) {
 		assert.Equal(t, points, lines[0].Points)
 	}
 }
+
+func TestBrokenRuleIsShownBeforeAMissedBudget(t *testing.T) {
+	missed := grade.TestResult{Test: "TestFast", Outcome: grade.Failed, Budget: true, Message: "over budget"}
+	broken := grade.TestResult{Test: "TestSafe", Outcome: grade.Failed, Message: "a rule\nand its steps"}
+	assert.Equal(t, "TestSafe", MostTelling([]grade.TestResult{missed, broken}).Test)
+}

@@ -100,6 +100,8 @@ func MostTelling(results []grade.TestResult) grade.TestResult {
 			return 2
 		case t.RealTime: // the learner may not be able to repeat this failure
 			return 1
+		case t.Budget: // it earns nothing before the code is correct
+			return 1
 		}
 		return 0
 	}
