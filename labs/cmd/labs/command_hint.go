@@ -3,15 +3,10 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"strings"
 
-	"github.com/charmbracelet/glamour"
 	"github.com/spf13/cobra"
 
 	"tinykv/labs/course"
@@ -36,7 +31,9 @@ func init() {
 A hint has a nudge and an idea, and some have a third tier: the way. Without --tier the command
 shows the tiers that you have seen, or the nudge.
 
-The last hint is the walkthrough of a function, which gives away its steps.`,
+The last hint is the walkthrough of a function, which gives away its steps.
+
+Hints are in the language of your locale if the handout has a translation, and else in English.`,
 		Example: "  labs hint 1a\n  labs hint 1a.2\n  labs hint 1a.2 --tier 2\n  labs hint 2ab.sendAppend",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -63,7 +60,7 @@ func showHint(w io.Writer, here *workspace.Tree, word string, tier int) error {
 		}
 		return fmt.Errorf("%q selects several stages: name one, as in make hint STAGE=1a", id)
 	}
-	if tier < 0 || tier > len(hint.Tiers) {
+	if tier < 0 || tier > hint.MaxTiers {
 		return fmt.Errorf("TIER=%d: use 1 for the nudge, 2 for the idea, 3 for the way", tier)
 	}
 	all, err := readHints(here, stage)
@@ -82,7 +79,7 @@ func showHint(w io.Writer, here *workspace.Tree, word string, tier int) error {
 	}
 	for _, h := range all.hints {
 		if h.ID() == word {
-			return showTiers(w, here.Root, h, seen, tier)
+			return showTiers(w, here.Root, all.words, h, seen, tier)
 		}
 	}
 	if found, ok := findWalkthrough(all.walkthroughs, name); ok {
@@ -111,23 +108,20 @@ func findWalkthrough(all []hint.Walkthrough, name string) (hint.Walkthrough, boo
 
 // stageHints is all the help for one stage, from what gives away least to what gives away most.
 type stageHints struct {
+	handout
 	hints        []hint.Hint
 	commonBugs   string // "" if the handout shows them anyway
 	walkthroughs []hint.Walkthrough
 }
 
 func readHints(here *workspace.Tree, stage course.Stage) (all stageHints, err error) {
-	text, err := os.ReadFile(filepath.Join(here.Root, filepath.FromSlash(stage.Handout)))
-	if errors.Is(err, fs.ErrNotExist) {
-		return all, fmt.Errorf("the handout %s is missing", stage.Handout)
+	if all.handout, err = readHandout(here, stage); err != nil {
+		return all, err
 	}
-	if err != nil {
-		return all, fmt.Errorf("read the handout: %w", err)
+	if all.hints, err = hint.Parse(stage.ID, all.text); err != nil {
+		return all, fmt.Errorf("read the hints in %s: %w", all.file, err)
 	}
-	if all.hints, err = hint.Parse(stage.ID, string(text)); err != nil {
-		return all, fmt.Errorf("read the hints in %s: %w", stage.Handout, err)
-	}
-	all.commonBugs = hint.CommonBugs(string(text))
+	all.commonBugs = hint.CommonBugs(all.text)
 	reference, err := here.Reference()
 	if err != nil {
 		return all, err
@@ -137,27 +131,27 @@ func readHints(here *workspace.Tree, stage course.Stage) (all stageHints, err er
 }
 
 func listHints(w io.Writer, stage course.Stage, all stageHints, seen hint.Seen) error {
-	hints, walkthroughs := all.hints, all.walkthroughs
+	hints, walkthroughs, words := all.hints, all.walkthroughs, all.words
 	if len(hints) == 0 {
-		_, err := fmt.Fprintf(w, "There are no hints for stage %s. See %s.\n", stage.ID, stage.Handout)
+		_, err := fmt.Fprintf(w, "There are no hints for stage %s. See %s.\n", stage.ID, all.file)
 		return err
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "Hints for %s, %s\n\n", stage.ID, stage.Title)
+	fmt.Fprintf(&b, words.ListTitle+"\n\n", stage.ID, stage.Title)
 	for _, h := range hints {
 		// The columns before the question: 2 blanks, the id, a blank, the tiers, and 2 blanks.
-		const margin = 2 + 6 + 1 + len(hint.Tiers) + 2
+		const margin = 2 + 6 + 1 + hint.MaxTiers + 2
 		question := report.Wrap(h.Question, hintWidth(w)-margin)
 		fmt.Fprintf(&b, "  %-6s %-3s  %s\n", h.ID(), seenTiers(h, seen[h.ID()]),
 			strings.Join(question, "\n"+strings.Repeat(" ", margin)))
 	}
-	fmt.Fprintf(&b, "\nTo see one: make hint STAGE=%s\n", hints[0].ID())
+	fmt.Fprintf(&b, "\n%smake hint STAGE=%s\n", words.SeeOne+words.Colon, hints[0].ID())
 	if all.commonBugs != "" {
-		fmt.Fprintf(&b, "Symptoms and their likely causes: make hint STAGE=%s.%s\n", stage.ID, hint.BugsName)
+		fmt.Fprintf(&b, "%smake hint STAGE=%s.%s\n", words.SeeBugs+words.Colon, stage.ID, hint.BugsName)
 	}
-	fmt.Fprintf(&b, "The reference's helpers as stubs: make outline STAGE=%s\n", stage.ID)
+	fmt.Fprintf(&b, "%smake outline STAGE=%s\n", words.SeeOutline+words.Colon, stage.ID)
 	if len(walkthroughs) > 0 {
-		b.WriteString("\nThe last hints are the walkthroughs. Each gives away the steps of a function:\n")
+		b.WriteString("\n" + words.LastHints + "\n")
 	}
 	for _, walkthrough := range walkthroughs {
 		fmt.Fprintf(&b, "  make hint STAGE=%s\n", walkthrough.ID())
@@ -174,7 +168,7 @@ func seenTiers(h hint.Hint, seen int) string {
 
 // showTiers prints one tier of a hint, and records that the learner has seen it. If tier is 0, it
 // prints all tiers that the learner has seen, or else the first.
-func showTiers(w io.Writer, root string, h hint.Hint, seen hint.Seen, tier int) error {
+func showTiers(w io.Writer, root string, words hint.Language, h hint.Hint, seen hint.Seen, tier int) error {
 	if tier > len(h.Tiers) {
 		return fmt.Errorf("hint %s has %d tiers: make hint STAGE=%s lists the walkthroughs, which have the steps",
 			h.ID(), len(h.Tiers), h.Stage)
@@ -185,43 +179,18 @@ func showTiers(w io.Writer, root string, h hint.Hint, seen hint.Seen, tier int) 
 		last = min(max(seen[h.ID()], 1), len(h.Tiers))
 	}
 	var text strings.Builder
-	fmt.Fprintf(&text, "## %s: %s\n\n", h.ID(), h.Question)
+	fmt.Fprintf(&text, "## %s\n\n", h.ID()+words.Colon+h.Question)
 	for n := first; n <= last; n++ {
-		fmt.Fprintf(&text, "**%s.** %s\n\n", hint.Tiers[n-1], h.Tiers[n-1])
+		fmt.Fprintf(&text, "**%s**%s\n\n", words.Tiers[n-1], words.Colon+h.Tiers[n-1])
 	}
 	if err := printMarkdown(w, text.String()); err != nil {
 		return err
 	}
 	if last < len(h.Tiers) {
-		nextName := strings.ToLower(hint.Tiers[last]) // tiers count from 1, so this is tier last+1
-		fmt.Fprintf(w, "Still stuck? The %s: make hint STAGE=%s TIER=%d\n", nextName, h.ID(), last+1)
+		nextName := strings.ToLower(words.Tiers[last]) // tiers count from 1, so this is tier last+1
+		fmt.Fprintf(w, words.NextTier+words.Colon+"make hint STAGE=%s TIER=%d\n", nextName, h.ID(), last+1)
 	} else {
-		fmt.Fprintf(w, "Still stuck? make hint STAGE=%s lists what gives away more.\n", h.Stage)
+		fmt.Fprintf(w, words.NoMoreTiers+"\n", "make hint STAGE="+h.Stage)
 	}
 	return seen.Show(root, h.ID(), last)
-}
-
-func printMarkdown(w io.Writer, text string) error {
-	rendered, err := renderMarkdown(w, text, hintWidth(w))
-	if err != nil {
-		return err
-	}
-	_, err = io.WriteString(w, rendered)
-	return err
-}
-
-// renderMarkdown formats Markdown if w is a terminal.
-func renderMarkdown(w io.Writer, text string, columns int) (string, error) {
-	if !isTerminal(w) {
-		return text, nil
-	}
-	style := glamour.WithAutoStyle()
-	if os.Getenv("NO_COLOR") != "" {
-		style = glamour.WithStandardStyle("notty")
-	}
-	renderer, err := glamour.NewTermRenderer(style, glamour.WithWordWrap(columns))
-	if err != nil {
-		return "", fmt.Errorf("prepare the terminal: %w", err)
-	}
-	return renderer.Render(text)
 }

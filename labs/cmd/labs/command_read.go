@@ -28,7 +28,8 @@ func init() {
 		Long: `Read a handout in the terminal. Answers and hints stay hidden until you ask for them.
 With .code, read the given declarations that the stage needs.
 
-On a terminal the text opens in $PAGER, or in less.`,
+The handout is in the language of your locale (LC_ALL, LC_MESSAGES, LANG) if it has a translation,
+and else in English. On a terminal the text opens in $PAGER, or in less.`,
 		Example: "  labs read 1a\n  labs read 1a --answers\n  labs read 2ba.code",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -59,17 +60,20 @@ On a terminal the text opens in $PAGER, or in less.`,
 
 // renderHandout returns the handout of a stage, formatted for w.
 func renderHandout(w io.Writer, here *workspace.Tree, stage course.Stage, answers bool) (string, error) {
-	text, err := os.ReadFile(filepath.Join(here.Root, filepath.FromSlash(stage.Handout)))
+	h, err := readHandout(here, stage)
 	if err != nil {
-		return "", fmt.Errorf("read the handout: %w", err)
+		return "", err
 	}
-	handout := tellScenes(filepath.Join(here.Root, filepath.Dir(stage.Handout)), string(text))
+	text := tellScenes(filepath.Join(here.Root, filepath.Dir(stage.Handout)), h)
 	if !answers {
-		if handout, err = hint.Fold(stage.ID, handout); err != nil {
-			return "", fmt.Errorf("%s: %w", stage.Handout, err)
+		if text, err = hint.Fold(stage.ID, text); err != nil {
+			return "", fmt.Errorf("%s: %w", h.file, err)
 		}
 	}
-	return renderMarkdown(w, handout, hintWidth(w))
+	if h.outdated {
+		text = fmt.Sprintf(h.words.Outdated, stage.ID) + "\n\n" + text
+	}
+	return renderMarkdown(w, text, hintWidth(w))
 }
 
 // renderGivenCode returns the page of a stage's given code, formatted for w.
@@ -97,8 +101,8 @@ var scenePicture = regexp.MustCompile(`!\[.*\]\((scenes/(\w+)-.*\.svg)\)`)
 
 // tellScenes replaces each picture of a scene, which a terminal can't show, by the sentences that
 // describe the scene's steps. dir is the directory of the handout.
-func tellScenes(dir, handout string) string {
-	return scenePicture.ReplaceAllStringFunc(handout, func(link string) string {
+func tellScenes(dir string, h handout) string {
+	return scenePicture.ReplaceAllStringFunc(h.text, func(link string) string {
 		m := scenePicture.FindStringSubmatch(link)
 		path, stage := m[1], m[2]
 		picture, _ := os.ReadFile(filepath.Join(dir, path))
@@ -106,9 +110,7 @@ func tellScenes(dir, handout string) string {
 		if !ok {
 			return link
 		}
-		return fmt.Sprintf(
-			"**%s.** `make book` draws each step, and `make scenes STAGE=%s` runs them on your code.\n\n%s",
-			figure.Title, stage, strings.Join(figure.Story(), "\n\n"))
+		return fmt.Sprintf(h.words.Scene, figure.Title, stage) + "\n\n" + strings.Join(figure.Story(), "\n\n")
 	})
 }
 

@@ -22,6 +22,7 @@ import (
 	"tinykv/internal/style"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/hint"
+	"tinykv/labs/internal/translation"
 	"tinykv/labs/scene"
 )
 
@@ -97,7 +98,7 @@ func Build(tree fs.FS) (Files, error) {
 	// The book has English, and each language into which at least one page is translated.
 	languages := []language{english}
 	for _, l := range translations {
-		hasTranslation := func(c chapter) bool { return b.has(translated(c.Source, l)) }
+		hasTranslation := func(c chapter) bool { return b.has(translation.Path(c.Source, l.Code)) }
 		if slices.ContainsFunc(chapters, hasTranslation) {
 			languages = append(languages, l)
 		}
@@ -119,12 +120,6 @@ func (b *builder) has(name string) bool {
 // problem records an error for Build to return at its end. The build continues.
 func (b *builder) problem(format string, args ...any) {
 	b.problems = append(b.problems, fmt.Errorf(format, args...))
-}
-
-// translated returns the path of a page's translation: doc/reference/glossary.zh.md for
-// doc/reference/glossary.md.
-func translated(source string, l language) string {
-	return strings.TrimSuffix(source, ".md") + "." + l.Code + ".md"
 }
 
 // original returns the path of the page that a translation was made from. Other paths stay as they
@@ -327,7 +322,7 @@ func (b *builder) addLanguage(l language, all []language, chapters []chapter) er
 // readChapter sets the fields of a chapter that depend on the language. Without a translation it
 // reads the English page.
 func (b *builder) readChapter(c *chapter, l language) (err error) {
-	c.File = translated(c.Source, l)
+	c.File = translation.Path(c.Source, l.Code)
 	if !b.has(c.File) {
 		c.File = c.Source
 	}
@@ -336,7 +331,7 @@ func (b *builder) readChapter(c *chapter, l language) (err error) {
 	}
 	c.Text = forBook(c.Text)
 	c.Title = title(c.Text)
-	c.Outdated = c.File != c.Source && isOutdated(b.tree, c.Source, c.Text)
+	c.Outdated = c.File != c.Source && translation.IsOutdated(b.tree, c.Source, c.Text)
 	b.linkGivenCode(c)
 	return b.addWalkthroughs(c)
 }

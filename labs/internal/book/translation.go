@@ -1,68 +1,48 @@
-// Translations. The first line of each says which version of the English page it follows:
-//
-//	<!-- translated from README.md, version ce0e3b88092e -->
+// The checks of translations, and of the links that lead into a page.
 
 package book
 
 import (
 	"bytes"
-	"crypto/sha1"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
+
+	"github.com/yuin/goldmark/ast"
+	gmtext "github.com/yuin/goldmark/text"
+
+	"tinykv/labs/internal/hint"
+	"tinykv/labs/internal/translation"
 )
 
-// versionOf returns the first 12 digits of git's hash of a text. With this hash, git diff can show
-// what has changed since a recorded version.
-func versionOf(text []byte) string {
-	blob := fmt.Appendf(nil, "blob %d\x00%s", len(text), text)
-	name := fmt.Sprintf("%x", sha1.Sum(blob))
-	return name[:12]
-}
-
-// firstLine matches the line that the top of this file shows. Its group is the version.
-var firstLine = regexp.MustCompile(`^<!-- translated from \S+, version ([0-9a-f]{12}) -->`)
-
-// followedVersion returns the version that a translation follows, or "" if it names none.
-func followedVersion(translation []byte) string {
-	if match := firstLine.FindSubmatch(translation); match != nil {
-		return string(match[1])
-	}
-	return ""
-}
-
-// isOutdated reports whether an English page has changed since it was translated.
-func isOutdated(tree fs.FS, source string, translation []byte) bool {
-	text, err := fs.ReadFile(tree, source)
-	return err != nil || followedVersion(translation) != versionOf(text)
-}
-
-// CheckTranslations returns a warning for each translation that is out of date, and a problem for
-// each up-to-date translation that differs from its English page in links, commands or numbers.
+// CheckTranslations returns a warning for each translation that is out of date. The problems are
+// the up-to-date translations that differ from their English pages in what they must keep, and the
+// links that miss their anchor in some language.
 func CheckTranslations(tree fs.FS) (warnings, problems []string) {
+	current := map[string][]byte{} // all pages but the outdated translations
 	for _, dir := range pageDirs {
 		pages, _ := fs.Glob(tree, path.Join(dir, "*.md")) // the pattern is valid
 		for _, page := range pages {
+			text, _ := fs.ReadFile(tree, page) // Build reports a page that can't be read
 			source := original(page)
-			if source == page {
-				continue
-			}
-			translation, _ := fs.ReadFile(tree, page) // Build reports a page that can't be read
-			text, err := fs.ReadFile(tree, source)
+			english, err := fs.ReadFile(tree, source)
 			switch {
+			case source == page:
+				current[page] = text
 			case err != nil:
 				problems = append(problems, fmt.Sprintf("%s translates no page: %v", page, err))
-			case isOutdated(tree, source, translation):
-				warnings = append(warnings, howToUpdate(page, followedVersion(translation), versionOf(text)))
-			case !slices.Equal(untranslated(text), untranslated(translation)):
-				problems = append(problems, fmt.Sprintf("%s and %s differ in links, commands or figures:\n%q\n%q",
-					source, page, untranslated(text), untranslated(translation)))
+			case translation.IsOutdated(tree, source, text):
+				warnings = append(warnings, howToUpdate(page, translation.Followed(text), translation.Version(english)))
+			default:
+				current[page] = text
+				problems = append(problems, compare(page, text, english)...)
 			}
 		}
 	}
-	return warnings, problems
+	return warnings, append(problems, missedAnchors(current)...)
 }
 
 // howToUpdate returns the warning about an outdated translation. followed is the version of the
@@ -75,19 +55,137 @@ func howToUpdate(page, followed, current string) string {
      <!-- translated from %[4]s, version %[5]s -->`, page, followed, source, path.Base(source), current)
 }
 
-// kept matches the three kinds of text that a translation must keep:
-//
-//	](glossary.md)      the target of a link
-//	make hint STAGE=1a  a make command with variables
-//	| 1,200–1,500 |     a number in the last cell of a table's row
-var kept = regexp.MustCompile(`(?m)\]\([^)]*\)|\bmake \w+( [A-Z]+=[\w./]+)+|\| [\d,–]+ \|$`)
+// kept lists what a translation must keep, with a function that finds it in a page.
+var kept = []struct {
+	what string
+	find func(page []byte) []string
+}{
+	{"links and pictures", matches(`\]\([^)]*\)|\b(?:src|srcset)="[^"]*"`)},
+	{"commands", matches(`\bmake \w+(?: [A-Z]+=[\w./]*\w)+`)},
+	{"blocks of code", blocksOfCode},
+	{"generated tables", matches(`(?ms)^<!-- generated.*?^<!-- end -->`)},
+	{"rules", matches(`\bINV-\w+\.\d+`)},
+	{"figures in the last column of a table", matches(`(?m)\| [\d,–]+ \|$`)},
+	{"headings and folded parts", matches(`(?m)^##+ |<details>|<!-- /book -->`)},
+	{"hints", hintsAndTiers},
+}
 
-// untranslated returns the parts of a text that a translation must keep, sorted. A link to a
-// translation counts as a link to its English page.
-func untranslated(text []byte) []string {
+func matches(pattern string) func(page []byte) []string {
+	compiled := regexp.MustCompile(pattern)
+	return func(page []byte) []string { return compiled.FindAllString(string(page), -1) }
+}
+
+var (
+	fencedBlock = regexp.MustCompile("(?ms)^```.*?^```$")
+	// lineComment matches the comment after a command or a statement, which is prose.
+	lineComment = regexp.MustCompile(` +(#|//) .*`)
+	// stageOfTitle matches the title of a handout: "# 2aa. Leader election". Its group is the stage.
+	stageOfTitle = regexp.MustCompile(`(?m)^# (\d[a-z]+)\. `)
+)
+
+func blocksOfCode(page []byte) []string {
+	return fencedBlock.FindAllString(lineComment.ReplaceAllString(string(page), ""), -1)
+}
+
+// hintsAndTiers describes the hints of a handout as make hint finds them.
+func hintsAndTiers(page []byte) (found []string) {
+	title := stageOfTitle.FindSubmatch(page)
+	if title == nil {
+		return nil
+	}
+	hints, err := hint.Parse(string(title[1]), string(page))
+	if err != nil {
+		return []string{err.Error()}
+	}
+	for _, h := range hints {
+		found = append(found, fmt.Sprintf("%s with %d tiers", h.ID(), len(h.Tiers)))
+	}
+	if hint.CommonBugs(string(page)) != "" {
+		found = append(found, "folded common bugs")
+	}
+	return found
+}
+
+// compare returns a problem for each kind of thing in which a translation differs from its English
+// page. The order within a page may differ. A link to a translation counts as a link to its
+// English page.
+func compare(page string, text, english []byte) (problems []string) {
 	for _, l := range translations {
 		text = bytes.ReplaceAll(text, []byte("."+l.Code+".md"), []byte(".md"))
+		english = bytes.ReplaceAll(english, []byte("."+l.Code+".md"), []byte(".md"))
 	}
-	parts := kept.FindAllString(string(text), -1)
-	return slices.Sorted(slices.Values(parts))
+	for _, k := range kept {
+		want, got := k.find(english), k.find(text)
+		if missing, extra := without(want, got), without(got, want); len(missing)+len(extra) > 0 {
+			problems = append(problems, fmt.Sprintf("%s and %s differ in their %s: the translation lacks %q and adds %q",
+				original(page), page, k.what, missing, extra))
+		}
+	}
+	return problems
+}
+
+// without returns the items that remain when each of others has removed one that is equal to it.
+func without(items, others []string) []string {
+	items = slices.Clone(items)
+	for _, other := range others {
+		if i := slices.Index(items, other); i >= 0 {
+			items = slices.Delete(items, i, i+1)
+		}
+	}
+	return items
+}
+
+var (
+	// anchoredLink matches "](glossary.md#raft)" and "](#raft)". Its groups are the page, which may
+	// be empty, and the anchor.
+	anchoredLink = regexp.MustCompile(`\]\(([\w./-]+\.md)?#([^)]+)\)`)
+	// explicitAnchor matches <a id="raft">. Its group is the name.
+	explicitAnchor = regexp.MustCompile(`<a id="([^"]+)">`)
+)
+
+// missedAnchors returns a problem for each link to an anchor that its target lacks. The book leads
+// every link to the reader's language, so all translations of the target need the anchor too.
+func missedAnchors(pages map[string][]byte) (problems []string) {
+	anchors := map[string][]string{}
+	for page, text := range pages {
+		anchors[page] = anchorsOf(page, text)
+	}
+	for _, page := range slices.Sorted(maps.Keys(pages)) {
+		for _, link := range anchoredLink.FindAllStringSubmatch(string(pages[page]), -1) {
+			file, anchor := link[1], link[2]
+			targets := []string{page}
+			if file != "" {
+				english := original(path.Join(path.Dir(page), file))
+				targets = []string{english}
+				for _, l := range translations {
+					targets = append(targets, translation.Path(english, l.Code))
+				}
+			}
+			for _, target := range targets {
+				if has, isPage := anchors[target]; isPage && !slices.Contains(has, anchor) {
+					problems = append(problems, fmt.Sprintf(`%s links to #%s, which %s lacks: `+
+						`correct the link, or write <a id="%[2]s"></a> above the heading`, page, anchor, target))
+				}
+			}
+		}
+	}
+	return problems
+}
+
+// anchorsOf returns the anchors of a page. The headings of a translation don't count, because each
+// program that shows Markdown makes another anchor from Chinese characters.
+func anchorsOf(page string, text []byte) (anchors []string) {
+	for _, match := range explicitAnchor.FindAllSubmatch(text, -1) {
+		anchors = append(anchors, string(match[1]))
+	}
+	if original(page) != page {
+		return anchors
+	}
+	doc := markdown.Parser().Parse(gmtext.NewReader(text))
+	for n := doc.FirstChild(); n != nil; n = n.NextSibling() {
+		if id, ok := n.AttributeString("id"); ok && n.Kind() == ast.KindHeading {
+			anchors = append(anchors, string(id.([]byte)))
+		}
+	}
+	return anchors
 }

@@ -1,10 +1,13 @@
 package book
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/internal/translation"
 )
 
 // firstPage is the English text of doc/first.md at the time of its translation.
@@ -13,7 +16,7 @@ const firstPage = "# First\n\n[Second](second.md)\n"
 // withTranslation returns doc/first.md and its Chinese translation, with the given texts. The
 // translation says that it follows firstPage, so it is outdated unless english is firstPage.
 func withTranslation(english, chinese string) map[string]string {
-	stamp := "<!-- translated from first.md, version " + versionOf([]byte(firstPage)) + " -->\n"
+	stamp := "<!-- translated from first.md, version " + translation.Version([]byte(firstPage)) + " -->\n"
 	return map[string]string{"doc/first.md": english, "doc/first.zh.md": stamp + chinese}
 }
 
@@ -30,7 +33,7 @@ func TestOutdatedTranslationIsOnlyAWarning(t *testing.T) {
 	warnings, problems := CheckTranslations(smallTree(pages))
 	assert.Empty(t, problems)
 	require.Len(t, warnings, 1)
-	assert.Contains(t, warnings[0], "git diff "+versionOf([]byte(firstPage))+" doc/first.md")
+	assert.Contains(t, warnings[0], "git diff "+translation.Version([]byte(firstPage))+" doc/first.md")
 }
 
 func TestBookLeadsFromAnOutdatedTranslationToTheEnglishPage(t *testing.T) {
@@ -44,9 +47,54 @@ func TestDeadLinkOfAnOutdatedTranslationIsNoError(t *testing.T) {
 	assert.NoError(t, err)
 }
 
-func TestCurrentTranslationKeepsTheLinks(t *testing.T) {
-	pages := withTranslation(firstPage, "# 第一\n") // the translation lacks the link to second.md
-	_, problems := CheckTranslations(smallTree(pages))
+// problemsOf returns the problems of a tree in which doc/first.md has an up-to-date translation.
+func problemsOf(english, chinese, second string) []string {
+	stamp := "<!-- translated from first.md, version " + translation.Version([]byte(english)) + " -->\n"
+	_, problems := CheckTranslations(smallTree(map[string]string{
+		"doc/first.md": english, "doc/first.zh.md": stamp + chinese, "doc/second.md": second,
+	}))
+	return problems
+}
+
+func TestCurrentTranslationKeepsCommandsRulesHintsAndPictures(t *testing.T) {
+	const shared = "[a](second.md) ![b](b.svg) `make hint STAGE=1a` INV-1a.2\n\n```sh\nmake project1a\n```\n\n"
+	const english = "# 1a. First\n\n" + shared + "## Hints\n\n### Hint 1a.1: Why?\n\n" +
+		"<details><summary>Nudge</summary>a</details>\n<details><summary>Idea</summary>b</details>\n"
+	const chinese = "# 1a. 第一\n\n" + shared + "## 提示\n\n### 提示 1a.1：为什么？\n\n" +
+		"<details><summary>启发</summary>a</details>\n<details><summary>思路</summary>b</details>\n"
+	require.Empty(t, problemsOf(english, chinese, ""))
+
+	for _, c := range []struct{ old, new, differsIn string }{
+		{"[a](second.md)", "", "links and pictures"},
+		{"b.svg", "c.svg", "links and pictures"},
+		{"STAGE=1a", "STAGE=1b", "commands"},
+		{"project1a", "project1", "blocks of code"},
+		{"INV-1a.2", "INV-1a.3", "rules"},
+		{"提示 1a.1", "提示 1a.2", "hints"},
+		{"思路", "想法", "hints"},
+	} {
+		problems := problemsOf(english, strings.Replace(chinese, c.old, c.new, 1), "")
+		require.Len(t, problems, 1, "%q in place of %q", c.new, c.old)
+		assert.Contains(t, problems[0], "doc/first.md and doc/first.zh.md differ in their "+c.differsIn)
+	}
+}
+
+func TestLinkMustReachItsAnchorInEveryLanguage(t *testing.T) {
+	const english, link = "# First\n\n## The tasks\n", "[tasks](first.md#the-tasks)\n"
+	assert.Empty(t, problemsOf(english, "# 第一\n\n<a id=\"the-tasks\"></a>\n\n## 任务\n", link))
+
+	problems := problemsOf(english, "# 第一\n\n## 任务\n", link)
 	require.Len(t, problems, 1)
-	assert.Contains(t, problems[0], "doc/first.md and doc/first.zh.md differ")
+	assert.Contains(t, problems[0], "doc/second.md links to #the-tasks, which doc/first.zh.md lacks")
+
+	problems = problemsOf(english, "# 第一\n\n## 任务\n", "[gone](#gone)\n")
+	require.Len(t, problems, 1)
+	assert.Contains(t, problems[0], "doc/second.md links to #gone, which doc/second.md lacks")
+}
+
+func TestOutdatedTranslationMayLackAnAnchor(t *testing.T) {
+	pages := withTranslation("# First\n\n## New\n", "# 第一\n")
+	pages["doc/second.md"] = "[new](first.md#new)\n"
+	_, problems := CheckTranslations(smallTree(pages))
+	assert.Empty(t, problems)
 }

@@ -7,15 +7,19 @@ import (
 	"strings"
 )
 
-var (
-	// folded matches "<details><summary>Answers</summary> ... </details>". Its group is "Answers".
-	folded = regexp.MustCompile(`(?s)<details>\s*<summary>\s*([^<]*?)\s*</summary>.*?</details>\n*`)
-	// hints matches from "## Hints" through the "## " of the next heading, or to the end.
-	hints = regexp.MustCompile(`(?ms)^## Hints\n.*?(^## |\z)`)
-	// commonBugs matches the table of common bugs, if it is folded. Its groups are the summary and
-	// the table.
-	commonBugs = regexp.MustCompile(`(?s)## Common bugs\s+<details><summary>(.*?)</summary>\s*(.*?)\s*</details>`)
-)
+// folded matches "<details><summary>Answers</summary> ... </details>". Its group is "Answers".
+var folded = regexp.MustCompile(`(?s)<details>\s*<summary>\s*([^<]*?)\s*</summary>.*?</details>\n*`)
+
+// hintsSection matches from "## Hints" through the "## " of the next heading, or to the end.
+func (l Language) hintsSection() *regexp.Regexp {
+	return regexp.MustCompile(`(?ms)^## ` + l.Hints + `\n.*?(^## |\z)`)
+}
+
+// foldedBugs matches the table of common bugs, if it is folded. Its groups are the summary and the
+// table.
+func (l Language) foldedBugs() *regexp.Regexp {
+	return regexp.MustCompile(`(?s)## ` + l.CommonBugs + `\s+<details><summary>(.*?)</summary>\s*(.*?)\s*</details>`)
+}
 
 // BugsName is the name by which a learner asks for the common bugs, after the stage and a dot.
 const BugsName = "bugs"
@@ -23,7 +27,7 @@ const BugsName = "bugs"
 // CommonBugs returns a handout's table of symptoms and causes if it is folded, and otherwise "". A
 // handout folds the table if the causes answer the questions that the learner is to decide.
 func CommonBugs(handout string) string {
-	if match := commonBugs.FindStringSubmatch(handout); match != nil {
+	if match := LanguageOf(handout).foldedBugs().FindStringSubmatch(handout); match != nil {
 		return match[2]
 	}
 	return ""
@@ -37,13 +41,14 @@ func Fold(stage, handout string) (string, error) {
 		return "", err
 	}
 
+	l := LanguageOf(handout)
 	var list strings.Builder
-	list.WriteString("## Hints\n\n")
+	list.WriteString("## " + l.Hints + "\n\n")
 	for _, h := range all {
-		list.WriteString("- `make hint STAGE=" + h.ID() + "`: " + h.Question + "\n")
+		list.WriteString("- `make hint STAGE=" + h.ID() + "`" + l.Colon + h.Question + "\n")
 	}
 	list.WriteString("\n")
-	handout = hints.ReplaceAllStringFunc(handout, func(section string) string {
+	handout = l.hintsSection().ReplaceAllStringFunc(handout, func(section string) string {
 		// The match includes the "## " of the next heading, if there is one. That part must stay.
 		if i := strings.LastIndex(section, "\n## "); i >= 0 {
 			return list.String() + section[i+1:]
@@ -51,8 +56,9 @@ func Fold(stage, handout string) (string, error) {
 		return list.String()
 	})
 
-	handout = commonBugs.ReplaceAllString(handout, "## Common bugs\n\n$1: `make hint STAGE="+stage+"."+BugsName+"`")
+	handout = l.foldedBugs().ReplaceAllString(handout,
+		"## "+l.CommonBugs+"\n\n${1}"+l.Colon+"`make hint STAGE="+stage+"."+BugsName+"`")
 
 	// Each remaining folded part becomes its summary, and the command that shows the answers.
-	return folded.ReplaceAllString(handout, "*$1: `make read STAGE="+stage+" ANSWERS=1`*\n\n"), nil
+	return folded.ReplaceAllString(handout, "*${1}"+l.Colon+"`make read STAGE="+stage+" ANSWERS=1`*\n\n"), nil
 }

@@ -12,6 +12,8 @@
 //	<details><summary>Idea</summary> ... </details>
 //	<details><summary>Way</summary> ... </details>
 //
+// A translation has the same format in its own words: see [Language].
+//
 // Invariants:
 //
 //  1. A hint has the tiers Nudge, Idea and Way, in this order. None is empty. The Way may be
@@ -29,11 +31,11 @@ import (
 	"strings"
 )
 
-// Tiers are the names of the tiers. Each gives away more than the one before.
-var Tiers = [3]string{"Nudge", "Idea", "Way"}
-
-// requiredTiers is the number of tiers that every hint has.
-const requiredTiers = 2
+// The number of tiers that every hint has, and that a hint can have.
+const (
+	requiredTiers = 2
+	MaxTiers      = 3
+)
 
 // Hint is the answer to a question, in two or three tiers.
 type Hint struct {
@@ -48,8 +50,8 @@ func (h Hint) ID() string { return h.Stage + "." + strconv.Itoa(h.Number) }
 
 var (
 	section = regexp.MustCompile(`^## `)
-	// heading matches "### Hint 1a.2: Why?". Its groups are the stage, the number and the question.
-	heading = regexp.MustCompile(`^### Hint ([0-9][a-z]*)\.([0-9]+): *(\S.*?)\s*$`)
+	// heading matches "### Hint 1a.2: Why?". Its groups are "Hint 1a.2" and the question.
+	heading = regexp.MustCompile(`^### (\S+ [0-9a-z.]+)[:：] *(\S.*?)\s*$`)
 	// opening matches "<details><summary>Idea</summary> text". Its groups are "Idea" and "text".
 	opening = regexp.MustCompile(`^<details>\s*<summary>\s*([^<]*?)\s*</summary>\s*(.*)$`)
 	fence   = regexp.MustCompile("^ {0,3}```")
@@ -58,7 +60,7 @@ var (
 // Parse returns the hints of a handout, or none if it has no section for them. Errors name the
 // line.
 func Parse(stage, handout string) ([]Hint, error) {
-	p := parser{stage: stage}
+	p := parser{stage: stage, words: LanguageOf(handout)}
 	for i, line := range strings.Split(handout, "\n") {
 		if err := p.line(strings.TrimRight(line, "\r")); err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
@@ -73,6 +75,7 @@ func Parse(stage, handout string) ([]Hint, error) {
 // parser processes a handout line by line.
 type parser struct {
 	stage  string
+	words  Language
 	inside bool // below ## Hints
 	fenced bool // in a block of code, in which # begins no heading
 	hints  []Hint
@@ -88,7 +91,7 @@ func (p *parser) line(line string) error {
 	case p.fenced:
 		return p.text(line)
 	case section.MatchString(line):
-		p.inside = strings.TrimSpace(line[len("## "):]) == "Hints"
+		p.inside = strings.TrimSpace(line[len("## "):]) == p.words.Hints
 		return p.complete()
 	case !p.inside:
 		return p.text(line)
@@ -107,11 +110,12 @@ func (p *parser) begin(line string) error {
 		return err
 	}
 	m := heading.FindStringSubmatch(line)
-	want := len(p.hints) + 1
-	if m == nil || m[1] != p.stage || m[2] != strconv.Itoa(want) {
-		return fmt.Errorf("%q: want a heading like ### Hint %s.%d: question", line, p.stage, want)
+	h := Hint{Stage: p.stage, Number: len(p.hints) + 1}
+	if want := p.words.Hint + " " + h.ID(); m == nil || m[1] != want {
+		return fmt.Errorf("%q: want a heading like ### %s: question", line, want)
 	}
-	p.hints = append(p.hints, Hint{Stage: p.stage, Number: want, Question: m[3]})
+	h.Question = m[2]
+	p.hints = append(p.hints, h)
 	p.tiers = 0
 	return nil
 }
@@ -123,8 +127,8 @@ func (p *parser) open(name, rest string) error {
 		return fmt.Errorf("%s is before the first hint", name)
 	case p.body != nil:
 		return fmt.Errorf("%s begins before the tier above it ends with </details>", name)
-	case p.tiers == len(Tiers) || name != Tiers[p.tiers]:
-		return fmt.Errorf("%q: the tiers are %s, in this order", name, strings.Join(Tiers[:], ", "))
+	case p.tiers == MaxTiers || name != p.words.Tiers[p.tiers]:
+		return fmt.Errorf("%q: the tiers are %s, in this order", name, strings.Join(p.words.Tiers[:], ", "))
 	}
 	p.body = &strings.Builder{}
 	return p.text(rest)
@@ -146,7 +150,7 @@ func (p *parser) text(line string) error {
 	h := &p.hints[len(p.hints)-1]
 	h.Tiers = append(h.Tiers, strings.TrimSpace(p.body.String()))
 	if h.Tiers[p.tiers] == "" {
-		return fmt.Errorf("the %s of hint %s is empty", Tiers[p.tiers], h.ID())
+		return fmt.Errorf("the %s of hint %s is empty", p.words.Tiers[p.tiers], h.ID())
 	}
 	p.body = nil
 	p.tiers++
@@ -158,7 +162,7 @@ func (p *parser) complete() error {
 	lacksTier := len(p.hints) > 0 && p.tiers < requiredTiers
 	if p.body != nil || lacksTier {
 		return fmt.Errorf("hint %s does not have the tiers %s, each closed by </details>",
-			p.hints[len(p.hints)-1].ID(), strings.Join(Tiers[:requiredTiers], " and "))
+			p.hints[len(p.hints)-1].ID(), strings.Join(p.words.Tiers[:requiredTiers], " and "))
 	}
 	return nil
 }

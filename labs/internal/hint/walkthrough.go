@@ -68,7 +68,8 @@ func WithWalkthroughs(handout string, all []Walkthrough) string {
 		return handout
 	}
 	var b strings.Builder
-	b.WriteString("\n### Walkthroughs\n\nThese are the last hints. Each gives away the steps of one function.\n\n")
+	l := LanguageOf(handout)
+	fmt.Fprintf(&b, "\n### %s\n\n%s\n\n", l.Walkthroughs, l.LastHints)
 	for _, w := range all {
 		fmt.Fprintf(&b, "<details><summary>%s</summary>\n\n%s\n\n</details>\n", w.Function.Name, w.Text)
 	}

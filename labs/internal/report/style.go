@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/charmbracelet/lipgloss"
 	"golang.org/x/term"
@@ -60,7 +59,7 @@ func Wrap(text string, columns int) []string {
 		switch {
 		case *last == "":
 			*last = word
-		case utf8.RuneCountInString(*last)+1+utf8.RuneCountInString(word) <= columns:
+		case lipgloss.Width(*last)+1+lipgloss.Width(word) <= columns:
 			*last += " " + word
 		default:
 			lines = append(lines, word)

@@ -4,12 +4,14 @@
 package workspace
 
 import (
+	"bytes"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 
 	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/translation"
 )
 
 // leftOut lists the beginnings of the paths that a workspace lacks.
@@ -55,6 +57,7 @@ func removeDeadLinks(files overlay.Files) {
 			name = path.Dir(name)
 		}
 	}
+	var versions []string // of each page that changes: before and after
 	for page, text := range files {
 		if path.Ext(page) != ".md" || strings.HasPrefix(page, "labs/internal/") {
 			continue
@@ -67,5 +70,16 @@ func removeDeadLinks(files overlay.Files) {
 			}
 			return linkText
 		})
+		if after := files[page]; !bytes.Equal(text, after) {
+			versions = append(versions, translation.Version(text), translation.Version(after))
+		}
+	}
+
+	// A translation has lost the same links as its original, so it is as up to date as before.
+	newVersions := strings.NewReplacer(versions...)
+	for page, text := range files {
+		if followed := translation.Followed(text); followed != "" {
+			files[page] = bytes.Replace(text, []byte(followed), []byte(newVersions.Replace(followed)), 1)
+		}
 	}
 }

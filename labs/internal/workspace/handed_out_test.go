@@ -18,6 +18,7 @@ import (
 	"tinykv/labs/course"
 	"tinykv/labs/internal/book"
 	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/translation"
 )
 
 func realWorkspace(t *testing.T) overlay.Files {
@@ -116,4 +117,12 @@ func TestWorkspaceHasExactlyThePackagesThatItImports(t *testing.T) {
 	for dir := range imported {
 		assert.True(t, libraries[dir], "a workspace imports %s: remove it from leftOut", dir)
 	}
+}
+
+func TestTranslationStaysUpToDateWhenItsOriginalLosesALink(t *testing.T) {
+	english := []byte("See [a test](gone_test.go).\n")
+	stamp := "<!-- translated from page.md, version " + translation.Version(english) + " -->\n"
+	files := overlay.Files{"page.md": english, "page.zh.md": []byte(stamp + "见[测试](gone_test.go)。\n")}
+	removeDeadLinks(files)
+	assert.Equal(t, translation.Version(files["page.md"]), translation.Followed(files["page.zh.md"]))
 }
