@@ -49,7 +49,7 @@ func (b *builder) addGivenCode(handout chapter, l language, v view) error {
 	}
 
 	// The page is in the handout's directory, so the links of the handout's menu fit.
-	v.Title, v.Content = title(text), template.HTML(content)
+	v.Title, v.Content = title(text), template.HTML(`<div class="given">`+content+`</div>`)
 	v.Sections = tableOfContents(c, entries)
 	v.Untranslated, v.NewerOriginal = l.Code != english.Code, ""
 	v.Previous, v.Next = &menuItem{Title: handout.Title, URL: path.Base(handout.URL)}, nil
