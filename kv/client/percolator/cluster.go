@@ -101,8 +101,8 @@ type Page struct {
 // Prewritten is the result of a prewrite.
 type Prewritten struct {
 	Parts []Part
-	// Unanswered says that a request got no response and was sent again. The first copy may still
-	// arrive.
+	// Unanswered says that a request was sent and got no response, so it may have taken effect, or
+	// may still arrive. If it is false, no request is open, whatever error the prewrite returns.
 	Unanswered bool
 	// UnansweredKeys has the keys of each such request, if the cluster can tell them.
 	UnansweredKeys [][][]byte

@@ -56,8 +56,8 @@ func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 // never apply those entries.
 //
 // A proposal that the snapshot may include gets a region.UndeterminedError. Any other proposal gets
-// a region.StaleCommandError if its term shows that its entry can't come after upTo. Only the
-// proposals without an answer stay in the queue.
+// a region.StaleCommandError if its term is too early for an entry after upTo. Only the proposals
+// without an answer stay in the queue.
 func (q *proposalQueue) snapshotAccepted(upTo raftlog.Position, w *Work) {
 	kept := q.queue[:0]
 	for _, p := range q.queue {
