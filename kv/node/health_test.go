@@ -317,8 +317,8 @@ func TestMoveToAFailedStoreEndsAndAnotherIsChosen(t *testing.T) {
 				require.NoError(s.t, s.currentScheduler().DrainStore(s.follower.id()))
 				time.Sleep(time.Second)
 				require.Len(s.t, s.regions()[0].Learners, 1)
-				spare := s.awaitStart(s.addStore())
-				s.awaitStores(45*time.Second, s.leader, s.other, spare)
+				extra := s.awaitStart(s.addStore())
+				s.awaitStores(45*time.Second, s.leader, s.other, extra)
 				time.Sleep(80 * time.Second) // the two minutes of freeze must end before the test does
 			})
 		})
@@ -358,8 +358,8 @@ func TestReplicaThatOnlyItsLeaderCannotReachStays(t *testing.T) {
 
 func TestReplicasLeaveAStoreThatIsOutOfSpace(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
-		spare := s.addStore()
-		spare.setFree(200) // a tiny share of its disk, but more than twice the reserve
+		extra := s.addStore()
+		extra.setFree(200) // a tiny share of its disk, but more than twice the reserve
 
 		// A store that is only low on space keeps its replica.
 		s.leader.setFree(lowSpaceMiB)
@@ -367,7 +367,7 @@ func TestReplicasLeaveAStoreThatIsOutOfSpace(t *testing.T) {
 		s.awaitStores(0, s.leader, s.follower, s.other)
 
 		s.leader.setFree(outOfSpaceMiB)
-		s.awaitStores(noticeLimit, spare, s.follower, s.other)
+		s.awaitStores(noticeLimit, extra, s.follower, s.other)
 	})
 }
 
@@ -462,9 +462,9 @@ func TestClientsDoNotNoticeADamagedFileOfTheLeader(t *testing.T) {
 func TestDrainEndsAlthoughItsSnapshotMeetsADamagedFile(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.damage(s.leader) // no read has found it yet
-		spare := s.awaitStart(s.addStore())
+		extra := s.awaitStart(s.addStore())
 		require.NoError(s.t, s.currentScheduler().DrainStore(s.follower.id()))
-		s.awaitStores(noticeLimit, s.leader, s.other, spare)
+		s.awaitStores(noticeLimit, s.leader, s.other, extra)
 	})
 }
 

@@ -115,8 +115,8 @@ func (p *patient) replaceAsItsStartSays() {
 	p.replace()
 }
 
-// addSpare starts a fourth store.
-func (p *patient) addSpare() *machine { return p.addMachine(4, p.faulty.cfg) }
+// addExtra starts a fourth store.
+func (p *patient) addExtra() *machine { return p.addMachine(4, p.faulty.cfg) }
 
 // slowDown makes each sync of the disk probe and each write of the raft log take d. It returns a
 // function that repairs the disk. For the log it uses a fail point: the log holds a mutex during a
@@ -375,7 +375,7 @@ var storeFaults = []fault{
 		cause: func(p *patient) func() {
 			require.NoError(p.t, p.currentScheduler().Configure(scheduler.Settings{"max-store-down-time": "20s"}))
 			p.discard(p.faulty)
-			p.addSpare()
+			p.addExtra()
 			return func() {
 				p.await(noticeLimit, func() error { return p.shell(p.fromRemedy(`(remove-store \d+)`)) })
 			}
@@ -503,7 +503,7 @@ var regionFaults = []fault{
 		says: "add a store",
 		cause: func(p *patient) func() {
 			require.NoError(p.t, p.currentScheduler().DrainStore(p.faulty.id()))
-			return func() { p.addSpare() }
+			return func() { p.addExtra() }
 		},
 	},
 	{
@@ -536,9 +536,9 @@ var regionFaults = []fault{
 		subject: wholeCluster,
 		cause: func(p *patient) func() {
 			id := p.regions()[0].Region.ID
-			spare := p.awaitStart(p.addSpare())
+			extra := p.awaitStart(p.addExtra())
 			_, err := p.currentScheduler().Schedule(func(state scheduler.State) ([]balance.Operator, error) {
-				return state.Balancer.MoveReplica(state.Cluster, id, noStore, spare.id(), state.Now)
+				return state.Balancer.MoveReplica(state.Cluster, id, noStore, extra.id(), state.Now)
 			})
 			require.NoError(p.t, err)
 			return p.wait
@@ -551,7 +551,7 @@ var regionFaults = []fault{
 		subject: itsRegions,
 		cause: func(p *patient) func() {
 			p.leader.pause("before-stream", faultTime)
-			p.moveTo(p.faulty, p.awaitStart(p.addSpare()))
+			p.moveTo(p.faulty, p.awaitStart(p.addExtra()))
 			return p.wait
 		},
 	},

@@ -491,7 +491,7 @@ var storeBugs = []injectedBug{
 	},
 	{
 		name:       "a removed peer comes back",
-		opts:       Options{Bias: BiasRegions, SpareStores: 2},
+		opts:       Options{Bias: BiasRegions, ExtraStores: 2},
 		invariants: []string{"data-removed"},
 		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {

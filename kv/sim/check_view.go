@@ -70,8 +70,8 @@ func (r *replicaState) publish(v *replica.View) {
 		r.leased = *v
 	}
 	// Report to the scheduler at once, because the next step of a peer's move waits for the report.
-	// Peers move only if there are spare stores.
-	if worthReporting && c.opts.SpareStores > 0 {
+	// Peers move only if there are extra stores.
+	if worthReporting && c.opts.ExtraStores > 0 {
 		r.report()
 	}
 	if c.opts.LogEvents {

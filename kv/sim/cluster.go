@@ -110,8 +110,8 @@ func newCluster(seed uint64, opts Options) *Cluster {
 		c.drawSwarm()
 	}
 	c.limits = c.drawLimits().WithDefaults()
-	c.network = newNetwork(c, opts.Stores+opts.SpareStores)
-	for id := range uint64(opts.Stores + opts.SpareStores) {
+	c.network = newNetwork(c, opts.Stores+opts.ExtraStores)
+	for id := range uint64(opts.Stores + opts.ExtraStores) {
 		c.processes = append(c.processes, newProcess(c, id+1))
 	}
 

@@ -30,7 +30,7 @@ func (c *Cluster) orderMove(regionID uint64) {
 // patrol lets the balancer start operators, and repeat the orders that had no result.
 func (c *Cluster) patrol() {
 	s := &c.scheduler
-	if !c.faults || c.opts.SpareStores == 0 {
+	if !c.faults || c.opts.ExtraStores == 0 {
 		return
 	}
 	if s.patrols {

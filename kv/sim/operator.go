@@ -17,9 +17,9 @@ func (c *Cluster) transferTo(regionID uint64, to *process) {
 }
 
 // changeMembers either moves a peer of the region, or adds, removes, promotes or demotes the
-// region's peer on the store p. Without spare stores it does nothing.
+// region's peer on the store p. Without extra stores it does nothing.
 func (c *Cluster) changeMembers(p *process, regionID uint64) {
-	if c.opts.SpareStores == 0 {
+	if c.opts.ExtraStores == 0 {
 		return
 	}
 	if c.oneIn(2) {

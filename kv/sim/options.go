@@ -16,9 +16,9 @@ import (
 // everything that the options leave open.
 type Options struct {
 	// Stores is the number of stores that have a peer of each region at the start; default 3.
-	// SpareStores is the number of further stores, which start empty. If there are spare stores,
+	// ExtraStores is the number of further stores, which start empty. If there are extra stores,
 	// peers are added, removed and moved.
-	Stores, SpareStores int
+	Stores, ExtraStores int
 	// Regions is the number of regions at the start; default 2. If MaxRegions is greater, regions
 	// are split until there are that many, and merged.
 	Regions, MaxRegions int
@@ -92,7 +92,7 @@ const (
 	// BiasClocks lets clocks drift as far as leases allow, pauses processes, and, without leases,
 	// lets clocks jump.
 	BiasClocks
-	// BiasRegions splits regions and moves their peers. It needs MaxRegions and SpareStores.
+	// BiasRegions splits regions and moves their peers. It needs MaxRegions and ExtraStores.
 	BiasRegions
 	// BiasDiskFailures has full disks, failing syncs and flipped bits. A minority of the stores may
 	// be lost.
@@ -103,7 +103,7 @@ const (
 	BiasAll
 	// BiasOneStore aims all faults at one store, while regions split and merge. Each seed chooses
 	// its faults, and the fields of Raft and Limits that are zero (swarm.go). It needs MaxRegions
-	// and SpareStores.
+	// and ExtraStores.
 	BiasOneStore
 )
 

@@ -17,7 +17,7 @@ import (
 var regionBugs = []injectedBug{
 	{
 		name:       "a removed peer counts towards the quorum",
-		opts:       Options{Bias: BiasRegions, SpareStores: 2},
+		opts:       Options{Bias: BiasRegions, ExtraStores: 2},
 		invariants: []string{"durable-quorum"},
 		// The leader also sends its appends to the removed peer. It then counts the removed peer's
 		// acknowledgements as if the region's first member had sent them.
@@ -49,7 +49,7 @@ var regionBugs = []injectedBug{
 	},
 	{
 		name:       "a destroyed peer returns",
-		opts:       Options{Bias: BiasRegions, SpareStores: 2},
+		opts:       Options{Bias: BiasRegions, ExtraStores: 2},
 		invariants: []string{"data-removed"},
 		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {
@@ -65,7 +65,7 @@ var regionBugs = []injectedBug{
 	},
 	{
 		name:       "a peer sends messages after its log was removed",
-		opts:       Options{Bias: BiasRegions, SpareStores: 2},
+		opts:       Options{Bias: BiasRegions, ExtraStores: 2},
 		invariants: []string{"removed-peer"},
 		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {
@@ -115,7 +115,7 @@ var regionBugs = []injectedBug{
 		name: "the log of a destroyed peer remains",
 		opts: Options{
 			Bias:        BiasRegions,
-			SpareStores: 2,
+			ExtraStores: 2,
 			Ticks:       100,
 			Limits:      replica.Limits{CompactEntries: 1 << 20},
 		},
@@ -130,7 +130,7 @@ var regionBugs = []injectedBug{
 	},
 	{
 		name:       "the published epoch decreases",
-		opts:       Options{Bias: BiasRegions, SpareStores: 2},
+		opts:       Options{Bias: BiasRegions, ExtraStores: 2},
 		invariants: []string{"epoch"},
 		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {
@@ -145,7 +145,7 @@ var regionBugs = []injectedBug{
 	},
 	{
 		name:       "the id of a peer is used again",
-		opts:       Options{Bias: BiasRegions, SpareStores: 2},
+		opts:       Options{Bias: BiasRegions, ExtraStores: 2},
 		invariants: []string{"valid-entry"},
 		store: faultyStore{
 			event: func(_ *faultyStore, e store.Event) eventList {
@@ -160,7 +160,7 @@ var regionBugs = []injectedBug{
 	},
 	{
 		name:       "data of a destroyed peer remains",
-		opts:       Options{Bias: BiasRegions, SpareStores: 2},
+		opts:       Options{Bias: BiasRegions, ExtraStores: 2},
 		invariants: []string{"data-removed"},
 		store: faultyStore{
 			turn: func(_ *faultyStore, effects effectList) effectList {
@@ -186,7 +186,7 @@ var regionBugs = []injectedBug{
 	},
 	{
 		name:       "a voter is replaced without a joint configuration",
-		opts:       Options{Bias: BiasAll, SpareStores: 1},
+		opts:       Options{Bias: BiasAll, ExtraStores: 1},
 		invariants: []string{"joint"},
 		store: faultyStore{
 			turn: func(_ *faultyStore, effects effectList) effectList {
@@ -232,12 +232,12 @@ var regionBugs = []injectedBug{
 	},
 	{
 		name:       "data without a peer",
-		opts:       Options{NoFaults: true, SpareStores: 1},
+		opts:       Options{NoFaults: true, ExtraStores: 1},
 		invariants: []string{"range"},
 		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {
-				const spareStore = 4
-				if f.p.id == spareStore && f.every(10) {
+				const extraStore = 4
+				if f.p.id == extraStore && f.every(10) {
 					f.p.put(engine.Raw, "key01", value(1))
 				}
 				return effects
@@ -391,7 +391,7 @@ func (f *faultyStore) lastRemoved(regionID uint64) (region.Peer, bool) {
 var (
 	swarmed = Options{
 		Bias:        BiasOneStore,
-		SpareStores: 1,
+		ExtraStores: 1,
 		Regions:     3,
 		MaxRegions:  7,
 		Clients:     1,

@@ -48,7 +48,7 @@ const (
 func newScheduler(c *Cluster) scheduler {
 	o := &c.opts
 	meta := cluster.Meta{ClusterID: clusterID, Bootstrapped: true}
-	for id := range uint64(o.Stores + o.SpareStores) {
+	for id := range uint64(o.Stores + o.ExtraStores) {
 		meta.Stores = append(meta.Stores, cluster.Store{ID: id + 1, Address: fmt.Sprintf("store%d:20160", id+1)})
 	}
 	view, err := cluster.New(meta, c.initialRegions())

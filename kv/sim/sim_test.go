@@ -25,13 +25,13 @@ var scenarios = []sim.Scenario{
 	{Name: "no faults", Options: sim.Options{NoFaults: true}},
 	{Name: "five", Options: sim.Options{Stores: 5, MaxRegions: 5}, MustCover: []string{"partition"}},
 	{Name: "one region", Options: sim.Options{Regions: 1}},
-	{Name: "lease", Options: sim.Options{Raft: raft.Config{ReadMode: raft.ReadLease}, SpareStores: 1, MaxRegions: 5},
+	{Name: "lease", Options: sim.Options{Raft: raft.Config{ReadMode: raft.ReadLease}, ExtraStores: 1, MaxRegions: 5},
 		MustCover: []string{"lease read", "membership change requested"}},
 	{Name: "leaders", Options: sim.Options{Bias: sim.BiasLeaderFaults, MaxRegions: 5},
 		MustCover: []string{"leader isolated", "messages to leader delayed"}},
 	{
 		Name: "leaders and leases",
-		Options: sim.Options{Bias: sim.BiasLeaderFaults, SpareStores: 1, MaxRegions: 5,
+		Options: sim.Options{Bias: sim.BiasLeaderFaults, ExtraStores: 1, MaxRegions: 5,
 			Raft: raft.Config{ReadMode: raft.ReadLease, MaxApplyBytes: 100}},
 		MustCover: []string{"leader isolated", "lease read"},
 	},
@@ -43,11 +43,11 @@ var scenarios = []sim.Scenario{
 	},
 	{
 		Name: "snapshots and leases",
-		Options: sim.Options{Bias: sim.BiasSnapshots, Stores: 5, SpareStores: 1, MaxRegions: 5,
+		Options: sim.Options{Bias: sim.BiasSnapshots, Stores: 5, ExtraStores: 1, MaxRegions: 5,
 			Raft: raft.Config{ReadMode: raft.ReadLease, EagerAppend: true}},
 		MustCover: []string{"snapshot installed", "lease read", "transfer to installing store", "forged snapshot"},
 	},
-	{Name: "slow disks", Options: sim.Options{Bias: sim.BiasSlowDisks, SpareStores: 1, MaxRegions: 5},
+	{Name: "slow disks", Options: sim.Options{Bias: sim.BiasSlowDisks, ExtraStores: 1, MaxRegions: 5},
 		MustCover: []string{"crash within a write"}},
 	{Name: "slow disks and leases", Options: sim.Options{Bias: sim.BiasSlowDisks, MaxRegions: 5,
 		Raft: raft.Config{ReadMode: raft.ReadLease, MaxApplyBytes: 100}}, MustCover: []string{"lease read"}},
@@ -61,13 +61,13 @@ var scenarios = []sim.Scenario{
 		Options:   sim.Options{Bias: sim.BiasClocks, MaxRegions: 5, Raft: raft.Config{ReadMode: raft.ReadLease}},
 		MustCover: []string{"lease read", "paused", "leader isolated", "transfer and isolate"},
 	},
-	{Name: "regions", Options: sim.Options{Bias: sim.BiasRegions, SpareStores: 2, MaxRegions: 12},
+	{Name: "regions", Options: sim.Options{Bias: sim.BiasRegions, ExtraStores: 2, MaxRegions: 12},
 		MustCover: []string{
 			"peer destroyed", "peer moved", "snapshot installed", "region created", "regions hibernate",
 		}},
 	{
 		Name: "many regions",
-		Options: sim.Options{Bias: sim.BiasRegions, Stores: 4, SpareStores: 1, Regions: 8, MaxRegions: 50, Clients: 8,
+		Options: sim.Options{Bias: sim.BiasRegions, Stores: 4, ExtraStores: 1, Regions: 8, MaxRegions: 50, Clients: 8,
 			Raft: raft.Config{ReadMode: raft.ReadLease}},
 		MustCover: []string{"region created", "call ended by a split"},
 	},
@@ -78,7 +78,7 @@ var scenarios = []sim.Scenario{
 		Raft:       raft.Config{ReadMode: raft.ReadLease},
 	},
 		MustCover: []string{"merge committed", "merge rolled back"}, Seeds: 40}, // one seed in five has a rollback
-	{Name: "transactions", Options: sim.Options{Transactors: 4, Clients: 1, SpareStores: 1, MaxRegions: 8},
+	{Name: "transactions", Options: sim.Options{Transactors: 4, Clients: 1, ExtraStores: 1, MaxRegions: 8},
 		MustCover: []string{
 			"transaction committed", "transactions conflict", "async commit", "commit in one phase",
 			"scheduler changes", "client of a transaction dies", "async commit resolved", "read meets a fast commit",
@@ -87,7 +87,7 @@ var scenarios = []sim.Scenario{
 	{
 		Name: "transactions and snapshots",
 		Options: sim.Options{Transactors: 2, CollectGarbage: true, Clients: 1, Bias: sim.BiasSnapshots,
-			SpareStores: 1, MaxRegions: 5},
+			ExtraStores: 1, MaxRegions: 5},
 		MustCover: []string{"garbage collected", "transaction too old", "snapshot installed"},
 	},
 	{Name: "transactions and merges", Options: sim.Options{
@@ -99,7 +99,7 @@ var scenarios = []sim.Scenario{
 		MaxRegions:     9,
 		Raft:           raft.Config{ReadMode: raft.ReadLease},
 	}, MustCover: []string{"transaction committed", "merge committed"}},
-	{Name: "plain Raft", Options: sim.Options{SpareStores: 1, MaxRegions: 5, Raft: raft.Config{
+	{Name: "plain Raft", Options: sim.Options{ExtraStores: 1, MaxRegions: 5, Raft: raft.Config{
 		DisablePreVote:     true,
 		DisableCheckQuorum: true,
 		EagerCommit:        true,
@@ -117,13 +117,13 @@ var scenarios = []sim.Scenario{
 		}}},
 	{
 		Name: "follower reads",
-		Options: sim.Options{Bias: sim.BiasSlowDisks, FollowerReaders: 2, SpareStores: 1, MaxRegions: 5,
+		Options: sim.Options{Bias: sim.BiasSlowDisks, FollowerReaders: 2, ExtraStores: 1, MaxRegions: 5,
 			Raft: raft.Config{ReadMode: raft.ReadLease, MaxApplyBytes: 100}},
 		MustCover: []string{"follower read", "lease read"},
 	},
 	{Name: "all", Options: sim.Options{
 		Bias:            sim.BiasAll,
-		SpareStores:     2,
+		ExtraStores:     2,
 		Regions:         16,
 		MaxRegions:      50,
 		Clients:         6,
@@ -139,7 +139,7 @@ var scenarios = []sim.Scenario{
 		}},
 	{
 		Name: "swarm",
-		Options: sim.Options{Bias: sim.BiasOneStore, SpareStores: 1, Regions: 3, MaxRegions: 6, Keys: 12, Clients: 2,
+		Options: sim.Options{Bias: sim.BiasOneStore, ExtraStores: 1, Regions: 3, MaxRegions: 6, Keys: 12, Clients: 2,
 			FollowerReaders: 1, Ticks: 600, LivenessTicks: 600},
 		Seeds: 12,
 		MustCover: []string{"messages held", "streams held", "installs held", "syncs held",

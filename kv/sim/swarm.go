@@ -46,8 +46,8 @@ var aimedFaults = []func(*Cluster, *process){
 func (c *Cluster) drawSwarm() {
 	o := &c.opts
 	s := swarm{
-		// The victim is the last store with initial peers, or the last spare store.
-		victim:   choose(c, uint64(o.Stores), uint64(o.Stores+o.SpareStores)),
+		// The victim is the last store with initial peers, or the last extra store.
+		victim:   choose(c, uint64(o.Stores), uint64(o.Stores+o.ExtraStores)),
 		pause:    choose(c, 3*tick, 6*tick, 12*tick),
 		longest:  choose(c, 50*tick, 200*tick, 200*tick),
 		slowAdds: c.rnd.IntN(4),

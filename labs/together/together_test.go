@@ -36,13 +36,13 @@ func survive(t *testing.T, options sim.Options) {
 
 func TestAllFaultsWithLeases(t *testing.T) {
 	survive(t, sim.Options{
-		Bias: sim.BiasAll, SpareStores: 2, Regions: 6, MaxRegions: 10, FollowerReaders: 1, Transactors: 1,
+		Bias: sim.BiasAll, ExtraStores: 2, Regions: 6, MaxRegions: 10, FollowerReaders: 1, Transactors: 1,
 		AsyncApply: sim.BySeed, Raft: raft.Config{ReadMode: raft.ReadLease},
 	})
 }
 
 func TestTransactionsWhileStoresFallBehind(t *testing.T) {
 	survive(t, sim.Options{
-		Bias: sim.BiasSnapshots, SpareStores: 1, MaxRegions: 5, Clients: 2, Transactors: 4, CollectGarbage: true,
+		Bias: sim.BiasSnapshots, ExtraStores: 1, MaxRegions: 5, Clients: 2, Transactors: 4, CollectGarbage: true,
 	})
 }

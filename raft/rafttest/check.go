@@ -180,7 +180,7 @@ func (c *Cluster) checkDurableQuorum(e *raft.Entry) {
 	if isFirst := c.noteApplied(e); !isFirst {
 		return
 	}
-	if c.opts.Spares > 0 {
+	if c.opts.Extra > 0 {
 		return // the configuration changes, so a majority of all nodes is not the quorum
 	}
 	copies := 0

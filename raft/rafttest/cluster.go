@@ -14,16 +14,16 @@ import (
 
 // Options configure a run. Zero fields have defaults. The seed determines everything else.
 type Options struct {
-	Nodes  int   // initial voters; default 3
-	Spares int   // nodes that can join later; if not 0, the run includes membership changes
-	Ticks  int64 // length of the phase with faults; default 400
+	Nodes int   // initial voters; default 3
+	Extra int   // nodes that can join later; if not 0, the run includes membership changes
+	Ticks int64 // length of the phase with faults; default 400
 
 	Config raft.Config // Raft options, the same for all nodes
 
 	NoFaults bool // messages are delayed, but nothing fails
 	// PartialNetwork cuts random links, each direction independently, in the phase after the
 	// faults. Clients must then make progress while some node can be elected. It needs a fixed
-	// configuration (Spares 0).
+	// configuration (Extra 0).
 	PartialNetwork bool
 	Bias           Bias // a kind of fault that occurs much more often
 	LogEvents      bool // fill the event log of the result; implies Record
@@ -54,7 +54,7 @@ const (
 	BiasLeases
 	// BiasChanges changes the configuration all the time. The faults go on after Options.Ticks,
 	// until one follower has applied a change: the leader then stays down, and its last messages
-	// are lost. It needs Spares.
+	// are lost. It needs Extra.
 	BiasChanges
 )
 
@@ -139,7 +139,7 @@ func emptyCluster(seed uint64, opts Options) *Cluster {
 		opts:     opts,
 		seed:     seed,
 		rnd:      rand.New(rand.NewPCG(seed, 0x5eed)),
-		net:      newNetwork(opts.Nodes + opts.Spares),
+		net:      newNetwork(opts.Nodes + opts.Extra),
 		checker:  newChecker(),
 		recorder: recorder{recording: opts.Record},
 		hash:     simkit.EmptyHash,
@@ -152,7 +152,7 @@ func emptyCluster(seed uint64, opts Options) *Cluster {
 	for range opts.Nodes {
 		c.addNode(initial)
 	}
-	for range opts.Spares {
+	for range opts.Extra {
 		c.addNode(raft.ConfState{})
 	}
 	return c

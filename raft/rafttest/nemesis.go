@@ -156,7 +156,7 @@ func (c *Cluster) transfer(n *node) {
 
 // changeConf proposes a random configuration change, which may be invalid.
 func (c *Cluster) changeConf(n *node) {
-	if c.opts.Spares == 0 {
+	if c.opts.Extra == 0 {
 		return
 	}
 	const transitions = 3 // auto, implicit and explicit; numbered from 0

@@ -70,7 +70,7 @@ func (c *Cluster) runUntilProgress() {
 	begin := c.now
 	electableSince := c.now
 	for !c.progressed() {
-		if c.opts.Spares > 0 {
+		if c.opts.Extra > 0 {
 			c.restoreMajorities()
 		}
 		if c.opts.PartialNetwork && !c.electable() {

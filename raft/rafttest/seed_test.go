@@ -60,22 +60,22 @@ var scenarios = []struct {
 	},
 	{
 		name:      "changing",
-		opts:      Options{Spares: 3, Ticks: 800},
+		opts:      Options{Extra: 3, Ticks: 800},
 		mustCover: []string{"joint configuration", "configuration changed", "snapshot installed"},
 	},
 	{
 		name:      "changing async lease",
-		opts:      Options{Spares: 3, Ticks: 800, Config: raft.Config{AsyncStorage: true, ReadMode: raft.ReadLease}},
+		opts:      Options{Extra: 3, Ticks: 800, Config: raft.Config{AsyncStorage: true, ReadMode: raft.ReadLease}},
 		mustCover: []string{"joint configuration"},
 	},
 	{
 		name:      "changing restarts",
-		opts:      Options{Nodes: 4, Spares: 2, Bias: BiasRestarts},
+		opts:      Options{Nodes: 4, Extra: 2, Bias: BiasRestarts},
 		mustCover: []string{"configuration changed", "log truncated"},
 	},
 	{
 		name:      "changing leader fails",
-		opts:      Options{Spares: 2, Ticks: 60, Bias: BiasChanges},
+		opts:      Options{Extra: 2, Ticks: 60, Bias: BiasChanges},
 		mustCover: []string{"configuration changed"},
 	},
 	{

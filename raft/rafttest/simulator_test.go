@@ -17,7 +17,7 @@ func BenchmarkSimulator(b *testing.B) {
 	}{
 		{"three", rafttest.Options{}},
 		{"five", rafttest.Options{Nodes: 5}},
-		{"changing", rafttest.Options{Spares: 3}},
+		{"changing", rafttest.Options{Extra: 3}},
 	} {
 		b.Run(scenario.name, func(b *testing.B) {
 			b.ReportAllocs()

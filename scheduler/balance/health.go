@@ -225,7 +225,7 @@ func (v *healthView) checkPeer(r *cluster.RegionInfo, p region.Peer) {
 	if s.lost || s.outOfSpace {
 		remedy := "the scheduler moves it"
 		needsReplacement := votes && len(r.Region.Peers) <= v.opts.Replicas
-		if needsReplacement && !v.all.hasSpare(r) {
+		if needsReplacement && !v.all.hasRoomFor(r) {
 			remedy = "no other store can take it: add a store"
 		}
 		add(cluster.OfflinePeer, warning, "must leave", remedy)

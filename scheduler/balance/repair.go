@@ -144,7 +144,7 @@ func (all *stores) checkAsIfLost(r *cluster.RegionInfo, s *store, settled bool) 
 // canReplaceInPlace reports whether s is the only store that could take a new replica of r, and
 // whether r can safely lose its present replica on s.
 func (b *Balancer) canReplaceInPlace(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, s *store, now int64) bool {
-	isOnlyPlace := s.accepts && !all.hasSpare(r)
+	isOnlyPlace := s.accepts && !all.hasRoomFor(r)
 	return isOnlyPlace && len(r.Learners) == 0 && b.isSafe(c, r, Step{Remove, s.id}, now)
 }
 
@@ -167,7 +167,7 @@ func (b *Balancer) whyLeave(c *cluster.Cluster, all *stores, r *cluster.RegionIn
 	case slices.Contains(r.Learners, p.ID):
 		t, ok := b.timeouts[r.Region.ID]
 		timedOut := ok && t.step == Step{AddLearner, p.StoreID}
-		if b.isHopeless(c, r, p.StoreID, now) || (timedOut && all.hasSpare(r)) {
+		if b.isHopeless(c, r, p.StoreID, now) || (timedOut && all.hasRoomFor(r)) {
 			return "remove a learner that doesn't catch up"
 		}
 	case isRetired(c, p):
@@ -180,8 +180,8 @@ func (b *Balancer) whyLeave(c *cluster.Cluster, all *stores, r *cluster.RegionIn
 	return ""
 }
 
-// hasSpare reports whether a store without a replica of the region accepts one.
-func (all *stores) hasSpare(r *cluster.RegionInfo) bool {
+// hasRoomFor reports whether a store without a replica of the region accepts one.
+func (all *stores) hasRoomFor(r *cluster.RegionInfo) bool {
 	for _, s := range all.accepting {
 		if _, has := r.Region.PeerOn(s.id); !has {
 			return true

@@ -155,8 +155,8 @@ func TestStoreWithAFlippedBitInItsLastRecordStopsWithTheRemedy(t *testing.T) {
 }
 
 // A drain of store 1 begins, and the only store that could take its replica has just died. The
-// scheduler begins to move the replica there. When a spare store joins, the scheduler must give
-// that move up and use the spare store.
+// scheduler begins to move the replica there. When an extra store joins, the scheduler must give
+// that move up and use the extra store.
 func TestDrainEndsAlthoughItsTargetIsDead(t *testing.T) {
 	p := newPatient(t)
 	dead, err := p.AddStore(step(t))
@@ -172,10 +172,10 @@ func TestDrainEndsAlthoughItsTargetIsDead(t *testing.T) {
 		return has
 	}
 	p.await(func(c *assert.CollectT) { assert.True(c, hasReplica(c, dead)) })
-	spare, err := p.AddStore(step(t))
+	extra, err := p.AddStore(step(t))
 	require.NoError(t, err)
 	p.await(func(c *assert.CollectT) {
-		assert.True(c, hasReplica(c, spare), p.regions(c))
+		assert.True(c, hasReplica(c, extra), p.regions(c))
 		assert.False(c, hasReplica(c, 1), p.regions(c))
 		assert.False(c, hasReplica(c, dead), p.regions(c))
 	})

@@ -18,7 +18,7 @@ import (
 // withLearner returns a cluster with voters on stores 1 to 3 and a learner on store 4. Store 1
 // leads.
 func withLearner(t *testing.T) (*storetest.Cluster, *storetest.Store) {
-	c := storetest.New(t, storetest.Options{Spares: 1})
+	c := storetest.New(t, storetest.Options{Extra: 1})
 	leader := c.Elect(1)
 	change(leader, raft.ConfChangeAddLearner, storetest.Peer(1, 4))
 	c.Tick(5)
@@ -26,7 +26,7 @@ func withLearner(t *testing.T) (*storetest.Cluster, *storetest.Store) {
 }
 
 func TestLearnerIsPendingUntilItHasInstalledTheSnapshotAndCaughtUp(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Spares: 1})
+	c := storetest.New(t, storetest.Options{Extra: 1})
 	leader := c.Elect(1)
 	learner := []uint64{storetest.Peer(1, 4).ID}
 	c.Store(4).HoldJobs = simstore.Is[store.Install]
@@ -210,7 +210,7 @@ func TestIDOfRemovedPeerIsRefused(t *testing.T) {
 // The learner acknowledges nothing during the installation. The leader must still keep the entries
 // that follow the snapshot. Otherwise a busy region would send snapshots for ever.
 func TestLogIsKeptForALearnerThatInstallsASnapshot(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Spares: 1, Config: tinyLogs})
+	c := storetest.New(t, storetest.Options{Extra: 1, Config: tinyLogs})
 	leader, learner := c.Elect(1), c.Store(4)
 	fill(c, leader, "k")
 	learner.HoldJobs = simstore.Is[store.Install]

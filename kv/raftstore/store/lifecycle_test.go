@@ -47,7 +47,7 @@ func logs(s *storetest.Store) []uint64 {
 }
 
 func TestNewPeerGetsSnapshot(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Spares: 1})
+	c := storetest.New(t, storetest.Options{Extra: 1})
 	leader, added := c.Elect(1), c.Store(4)
 	putMany(leader, 10)
 	change(leader, addNode, storetest.Peer(1, 4))
@@ -64,7 +64,7 @@ func TestNewPeerGetsSnapshot(t *testing.T) {
 }
 
 func TestLearnerIsPromoted(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Spares: 1})
+	c := storetest.New(t, storetest.Options{Extra: 1})
 	leader := c.Elect(1)
 	leader.MustPut("k", "v")
 	change(leader, addLearner, storetest.Peer(1, 4))
@@ -227,7 +227,7 @@ func TestOnlyCredibleMessagesReplacePeer(t *testing.T) {
 // without data: regions 50, 51 and 52 get a peer.
 func TestUnknownRegions(t *testing.T) {
 	c := storetest.New(t, storetest.Options{
-		Spares: 1,
+		Extra:  1,
 		Config: func(cfg *store.Config) { cfg.Limits.MaxUninitialized = 3 },
 	})
 	s := c.Store(4)
@@ -249,7 +249,7 @@ func TestUnknownRegions(t *testing.T) {
 
 // A peer without data must not vote twice in a term, although the store has no record of it.
 func TestVoteOfUninitializedPeerSurvivesCrash(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Spares: 1})
+	c := storetest.New(t, storetest.Options{Extra: 1})
 	c.Network = storetest.DropAll
 	s := c.Store(4)
 	for _, candidate := range []uint64{1, 2} {
@@ -324,7 +324,7 @@ func TestSnapshotOfDestroyedPeerIsNotInstalled(t *testing.T) {
 	// restart. With later = 1, the snapshot is for the next peer id, and the store must have one
 	// peer, one job and one log.
 	for _, later := range []int{0, 1} {
-		c := storetest.New(t, storetest.Options{Spares: 1})
+		c := storetest.New(t, storetest.Options{Extra: 1})
 		s := c.Store(4)
 		destroyed := storetest.Peer(1, 4)
 		receiver := region.Peer{ID: destroyed.ID + uint64(later), StoreID: 4}
@@ -398,7 +398,7 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := storetest.New(t, storetest.Options{Spares: 1})
+			c := storetest.New(t, storetest.Options{Extra: 1})
 			leader, s := c.Elect(1), c.Store(4)
 			putMany(leader, 5)
 			before := leader.View().Region // from before the peer was added, so it proves nothing

@@ -39,7 +39,7 @@ func TestCommitOfAMembershipChangeSurvivesAPowerFailure(t *testing.T) {
 func TestRegionElectsALeaderIfANewVoterDoesNotKnowOfItsPromotion(t *testing.T) {
 	for _, change := range []string{"a move", "a promotion"} {
 		t.Run(change, func(t *testing.T) {
-			c := storetest.New(t, storetest.Options{Spares: 1})
+			c := storetest.New(t, storetest.Options{Extra: 1})
 			s1 := c.Elect(1)
 			learner := storetest.Peer(1, 4)
 			c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, learner))

@@ -91,7 +91,7 @@ func TestWrongMessagesAreRefused(t *testing.T) {
 // A peer without data could apply a log that starts at index 1, but would not learn its region's
 // range and peers from that log. So it must refuse the entries, and wait for a snapshot.
 func TestUninitializedPeerAcceptsNoEntries(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Stores: 1, Spares: 1})
+	c := storetest.New(t, storetest.Options{Stores: 1, Extra: 1})
 
 	// The heartbeat is not refused, and creates a peer without data.
 	heartbeat := storetest.Message(1, 2, raft.Message{Type: raft.MsgHeartbeat, Term: 3})

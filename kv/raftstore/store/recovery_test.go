@@ -35,7 +35,7 @@ func tinyLogs(cfg *store.Config) {
 // applies the split and crashes. The split must not bring peer 24 back. Otherwise peer 24 and the
 // outdated peer 22 would form a second majority of region 2.
 func TestSplitDoesNotReviveDestroyedPeerAfterCrash(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Spares: 2})
+	c := storetest.New(t, storetest.Options{Extra: 2})
 	s1 := c.Elect(1)
 	s2 := c.Store(2)
 	s4 := c.Store(4)
@@ -261,7 +261,7 @@ func askForVote(s *storetest.Store, candidate, peerID, confVer uint64) bool {
 // Peer 99 has no data, so only the log knows of it. Its predecessor, peer 24, must not take over
 // that log. Otherwise the removal of peer 24 would delete the vote of peer 99.
 func TestPeerWithoutDataKeepsItsVoteWhenAnOlderPeerIsAddressed(t *testing.T) {
-	s := storetest.New(t, storetest.Options{Spares: 1}).Store(4)
+	s := storetest.New(t, storetest.Options{Extra: 1}).Store(4)
 	require.True(t, askForVote(s, 1, 99, 3))
 	s.Restart(storetest.LoseUnsynced)
 	assert.False(t, askForVote(s, 1, 24, 1), "peer 24 was removed before peer 99 was added")
@@ -271,7 +271,7 @@ func TestPeerWithoutDataKeepsItsVoteWhenAnOlderPeerIsAddressed(t *testing.T) {
 // Peer 99 repeats the vote that it has inherited from peer 24, so its hard state doesn't change. It
 // must still record in the log that it is the owner now.
 func TestPeerWithoutDataOwnsTheLogThatItHasInherited(t *testing.T) {
-	s := storetest.New(t, storetest.Options{Spares: 1}).Store(4)
+	s := storetest.New(t, storetest.Options{Extra: 1}).Store(4)
 	require.True(t, askForVote(s, 1, 24, 1))
 	s.Restart(storetest.LoseUnsynced)
 	require.True(t, askForVote(s, 1, 99, 3))
@@ -285,7 +285,7 @@ func TestPeerWithoutDataOwnsTheLogThatItHasInherited(t *testing.T) {
 // delete the keys of region 2.
 func TestSplitDoesNotReplaceALaterPeerWithoutData(t *testing.T) {
 	for _, restart := range []bool{false, true} {
-		c := storetest.New(t, storetest.Options{Spares: 1})
+		c := storetest.New(t, storetest.Options{Extra: 1})
 		leader, s := c.Elect(1), c.Store(4)
 		leader.MustPut("h", "1")
 		require.True(t, askForVote(s, 1, 99, 3))
@@ -312,7 +312,7 @@ func TestSplitDoesNotReplaceAPeerThatAcceptsASnapshotInTheSameTurn(t *testing.T)
 }
 
 func splitAndSnapshotInOneTurn(t *testing.T, snapshotFirst bool) {
-	c := storetest.New(t, storetest.Options{Spares: 1})
+	c := storetest.New(t, storetest.Options{Extra: 1})
 	leader, s := c.Elect(1), c.Store(4)
 	c.MustSucceed(leader.Split(1, "t"))
 	change(leader, addNode, storetest.Peer(1, 4))
@@ -418,7 +418,7 @@ func TestFrozenSourceEndsAlthoughItHasALeader(t *testing.T) {
 // peer of region 2 has no data, and can get no snapshot while the peer of region 1 has its keys. So
 // a refused snapshot of region 2 must end the peer of region 1.
 func TestPeerWithoutDataDoesNotKeepAMergedRegionAlive(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Spares: 1})
+	c := storetest.New(t, storetest.Options{Extra: 1})
 	leader, s := c.Elect(1), c.Store(4)
 	require.True(t, askForVote(s, 1, 24, 1))
 	change(leader, addNode, storetest.Peer(1, 4))

@@ -168,8 +168,7 @@ const (
 )
 
 // plantSpare restarts a store with a spare copy: a replica that serves nothing, and that a recovery
-// has left as a backup. The copy covers all keys, and has a value for the key "a". (Options.Spares
-// is unrelated: it counts stores that begin without a peer.)
+// has left as a backup. The copy covers all keys, and has a value for the key "a".
 func plantSpare(t *testing.T, s *storetest.Store) {
 	peer := region.Peer{ID: sparePeer, StoreID: s.ID}
 	start := replica.InitialPosition
@@ -196,7 +195,7 @@ func plantSpare(t *testing.T, s *storetest.Store) {
 // Store 2 has a spare copy of all keys, and region 1 has only one replica. The spare copy must
 // survive the scheduler's report, and must give way to the first snapshot of region 1.
 func TestSpareStaysUntilItsStoreAcceptsASnapshot(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Stores: 1, Spares: 1})
+	c := storetest.New(t, storetest.Options{Stores: 1, Extra: 1})
 	s1, s2 := c.Elect(1), c.Store(2)
 	s1.MustPut("a", "new")
 	forgetMerges(t, s1, 1, 10) // only to raise the Version above the spare's SpareUntil

@@ -126,7 +126,7 @@ func TestSecondOfTwoSplitsFails(t *testing.T) {
 // A split has one new peer id for each peer that the region had at the time of the proposal. So the
 // split must fail if a membership change is applied before it.
 func TestSplitAfterMembershipChangeFails(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Spares: 1})
+	c := storetest.New(t, storetest.Options{Extra: 1})
 	leader := c.Elect(1)
 	added := leader.ChangePeer(addLearner, storetest.Peer(1, 4))
 	split := leader.Split(1, "g")
@@ -513,7 +513,7 @@ func TestSnapshotAfterSplitDeletesKeysOutside(t *testing.T) {
 // A message of region 2 creates a peer without data on store 4. Later, store 4 gets region 1 and
 // applies the split that creates region 2. The peer must keep its term and its vote.
 func TestSplitKeepsVoteOfUninitializedPeer(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Spares: 1})
+	c := storetest.New(t, storetest.Options{Extra: 1})
 	leader, s := c.Elect(1), c.Store(4)
 	// vote returns a vote request of term 9 for region 2. The argument candidate is the id of the
 	// sender's store.

@@ -21,7 +21,7 @@ import (
 // storePlayer drives a storetest.Cluster with the verbs of rafttest.Script. Messages wait in the
 // network until a command delivers them. S is a store, and R a region.
 //
-//	cluster N [--spares=N --regions=N --compact=ENTRIES --splits=KEY --syncs --no-prevote --no-checkquorum]
+//	cluster N [--extra=N --regions=N --compact=ENTRIES --splits=KEY --syncs --no-prevote --no-checkquorum]
 //	elect S                            makes S the leader, and delivers the messages of the election
 //	tick S N [--hold]                  gives S N ticks; without --hold, settle runs after each tick
 //	timeout S                          gives S ticks until it campaigns
@@ -104,7 +104,7 @@ func (p *storePlayer) start(stores int, options map[string]string) {
 	p.syncs = map[uint64]int{}
 	p.lastPeer = 100 // above the ids of the bootstrapped peers, which are 10*region + store
 	p.Cluster = storetest.New(harness{}, storetest.Options{
-		Stores: stores, Spares: int(option("spares")), Regions: int(option("regions")),
+		Stores: stores, Extra: int(option("extra")), Regions: int(option("regions")),
 		Quiet: true,
 		Config: func(c *store.Config) {
 			c.Raft.DisablePreVote = option("no-prevote") > 0

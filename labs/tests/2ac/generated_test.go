@@ -13,7 +13,7 @@ import (
 // Inputs between Ready and Advance, writes that end late, old reports, and restarts.
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
-		Stage: "2ac", Spares: 1,
+		Stage: "2ac", Extra: 1,
 		Rules: []explain.Rule{
 			asksOnly, once, hardState, mustSync, promises, inOrder, durable, immutable, restart, storageErrors,
 			continues, together,

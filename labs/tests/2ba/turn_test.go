@@ -277,7 +277,7 @@ func TestNextTurnContinuesWithoutTick(t *testing.T) {
 
 // Raft accepts a membership change only when it knows that the previous one is applied.
 func TestMembershipChangesFollowEachOther(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: concluded, Spares: 2})
+	c := storetest.New(t, storetest.Options{Rule: concluded, Extra: 2})
 	leader := c.Elect(1)
 	for _, id := range []uint64{4, 5} {
 		r := leader.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(1, id))
@@ -324,7 +324,7 @@ func TestEffectsAreCarriedOutOnce(t *testing.T) {
 }
 
 func TestMessagesNamePeersAndEpoch(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: addressed, Regions: 2, Spares: 1})
+	c := storetest.New(t, storetest.Options{Rule: addressed, Regions: 2, Extra: 1})
 	leader := c.Elect(1)
 	leader.MustPut("a", "1")
 	leader.MustPut("b", "1")

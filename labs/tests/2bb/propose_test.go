@@ -107,7 +107,7 @@ func TestEpochIsCheckedBeforeLeadership(t *testing.T) {
 
 // An uninitialized peer waits for its first snapshot. It has no region to compare a request with.
 func TestUninitializedPeerRefusesWrites(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: admitted, Spares: 1})
+	c := storetest.New(t, storetest.Options{Rule: admitted, Extra: 1})
 	leader := c.Elect(1)
 	c.Network = storetest.DropTypes(raft.MsgSnap)
 	leader.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(1, 4))
@@ -443,7 +443,7 @@ func TestProposalsDuringTransferAreBusy(t *testing.T) {
 // A membership change is answered when its entry is applied. While it is pending, raft refuses a
 // second one, which is answered at once and not again later.
 func TestMembershipChangeWaitsForItsEntry(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: waits, Spares: 2})
+	c := storetest.New(t, storetest.Options{Rule: waits, Extra: 2})
 	leader := c.Elect(1)
 	c.Network = storetest.DropAll
 	r := leader.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(1, 4))

@@ -13,7 +13,7 @@ import (
 // Snapshots that are lost, late, repeated or unavailable, for members old and new.
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
-		Stage: "2ca", Spares: 1,
+		Stage: "2ca", Extra: 1,
 		Rules: []explain.Rule{sends, oneAtATime, goesOn, onlyForward, replaces, answers, compacts, own, together},
 		// An event that is listed more often is drawn more often.
 		Events: []h.Event{

@@ -35,7 +35,7 @@ func TestNewMembersGetSnapshots(t *testing.T) {
 		Seeds:     15,
 		Rules:     rules,
 		MustCover: []string{"snapshot installed", "configuration changed"},
-		Options:   rafttest.Options{Spares: 2, Ticks: 600},
+		Options:   rafttest.Options{Extra: 2, Ticks: 600},
 	})
 }
 

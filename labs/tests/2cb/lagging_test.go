@@ -292,7 +292,7 @@ func TestSilentFollowerDoesNotDelayCompaction(t *testing.T) {
 
 // Compaction waits for learners as it does for voters.
 func TestCompactionWaitsForLearner(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: neededEntries, Spares: 1, Config: shortLogs()})
+	c := storetest.New(t, storetest.Options{Rule: neededEntries, Extra: 1, Config: shortLogs()})
 	checkTruncations(c)
 	leader, late := c.Elect(1), c.Store(4)
 	writePairs(c, leader, 0, 3)

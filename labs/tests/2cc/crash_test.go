@@ -203,7 +203,7 @@ func TestInstallationCompleteBeforeCrashIsKept(t *testing.T) {
 func TestFirstSnapshotSurvivesCrashes(t *testing.T) {
 	for _, keep := range keeps {
 		for steps := range 3 {
-			c := newCluster(t, crashIsSafe, storetest.Options{Spares: 1})
+			c := newCluster(t, crashIsSafe, storetest.Options{Extra: 1})
 			leader, s := c.Elect(1), c.Store(4)
 			putMany(c, leader, 10)
 			s.HoldJobs = isEffect[store.Install]

@@ -443,7 +443,7 @@ func TestAcceptedSnapshotDecidesPendingWrites(t *testing.T) {
 
 // A store without a peer of the region gets its first state by a snapshot.
 func TestNewPeerStartsWithSnapshot(t *testing.T) {
-	c := newCluster(t, logContinues, storetest.Options{Spares: 1})
+	c := newCluster(t, logContinues, storetest.Options{Extra: 1})
 	leader, s := c.Elect(1), c.Store(4)
 	putMany(c, leader, 10)
 	r := leader.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(1, s.ID))
@@ -463,7 +463,7 @@ func TestNewPeerStartsWithSnapshot(t *testing.T) {
 // A snapshot may be the first message that a store gets for a region. The store's log then has no
 // state for that region yet.
 func TestSnapshotCreatesPeer(t *testing.T) {
-	c := newCluster(t, acceptedByOneWrite, storetest.Options{Spares: 1})
+	c := newCluster(t, acceptedByOneWrite, storetest.Options{Extra: 1})
 	c.Elect(1)
 	s := c.Store(4)
 	c.Isolate(s)
@@ -490,7 +490,7 @@ func TestSnapshotCreatesPeer(t *testing.T) {
 // messages. It must still answer a snapshot from the leader of an earlier term, so that this leader
 // steps down.
 func TestSnapshotSenderGetsResponse(t *testing.T) {
-	c := newCluster(t, wrongSnapshotIsRefused, storetest.Options{Spares: 1})
+	c := newCluster(t, wrongSnapshotIsRefused, storetest.Options{Extra: 1})
 	c.Elect(1)
 	s := c.Store(4)
 	candidate := storetest.Message(2, 4, raft.Message{Type: raft.MsgVote, Term: 9, Index: 90, LogTerm: 8})

@@ -101,7 +101,7 @@ func TestSnapshotPositionMatchesItsData(t *testing.T) {
 // Raft asks for a snapshot in the middle of a turn, when the peer has a membership change in memory
 // that is not in the data store yet.
 func TestSnapshotMembersMatchItsData(t *testing.T) {
-	c, leader, away := laggingCluster(t, headerMatchesData, storetest.Options{Spares: 1, Config: eagerAppend})
+	c, leader, away := laggingCluster(t, headerMatchesData, storetest.Options{Extra: 1, Config: eagerAppend})
 	sent := recordStreams(c, leader)
 	holdResponses(c, leader, away)
 	proposeDuringTurn(c, leader)

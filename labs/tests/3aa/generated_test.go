@@ -13,7 +13,7 @@ import (
 // Transfers that overlap with each other, with proposals, reads and membership changes.
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
-		Stage: "3aa", Spares: 1, Leases: true,
+		Stage: "3aa", Extra: 1, Leases: true,
 		Rules: []explain.Rule{
 			electsTarget, wholeLog, noProposals, timesOut, latestRequest, targets, forwards, obeysLeader, overrides,
 			lease, successor, safety,

@@ -320,7 +320,7 @@ func TestTransfersUnderFaults(t *testing.T) {
 		},
 		{
 			Name:      "changing",
-			Options:   rafttest.Options{Bias: rafttest.BiasTransfers, Spares: 2, Ticks: 600},
+			Options:   rafttest.Options{Bias: rafttest.BiasTransfers, Extra: 2, Ticks: 600},
 			MustCover: []string{"leadership handed over"},
 		},
 	} {

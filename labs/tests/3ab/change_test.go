@@ -485,17 +485,17 @@ func TestChangesUnderFaults(t *testing.T) {
 	for _, scenario := range []rafttest.Scenario{
 		{
 			Name:      "changing",
-			Options:   rafttest.Options{Spares: 3, Ticks: 800},
+			Options:   rafttest.Options{Extra: 3, Ticks: 800},
 			MustCover: []string{"configuration changed", "joint configuration"},
 		},
 		{
 			Name:      "restarts",
-			Options:   rafttest.Options{Nodes: 4, Spares: 2, Bias: rafttest.BiasRestarts},
+			Options:   rafttest.Options{Nodes: 4, Extra: 2, Bias: rafttest.BiasRestarts},
 			MustCover: []string{"configuration changed"},
 		},
 		{
 			Name:      "lease",
-			Options:   rafttest.Options{Spares: 2, Ticks: 600, Config: raft.Config{ReadMode: raft.ReadLease}},
+			Options:   rafttest.Options{Extra: 2, Ticks: 600, Config: raft.Config{ReadMode: raft.ReadLease}},
 			MustCover: []string{"configuration changed"},
 		},
 	} {

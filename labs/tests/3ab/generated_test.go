@@ -13,7 +13,7 @@ import (
 // Simple, joint and impossible changes, during elections, transfers and reads.
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
-		Stage: "3ab", Spares: 1, Leases: true,
+		Stage: "3ab", Extra: 1, Leases: true,
 		Rules: []explain.Rule{
 			arithmetic, whenApplied, oneAtATime, refused, both, leaves, follows, outside, frozen, safety,
 		},

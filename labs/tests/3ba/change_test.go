@@ -56,7 +56,7 @@ func TestImpossibleChangesAreRefused(t *testing.T) {
 // The test makes five changes, one after the other. After each change, every member must publish
 // and record the same region.
 func TestChangesReachAllReplicas(t *testing.T) {
-	c := newCluster(t, sameEverywhere, storetest.Options{Spares: 2})
+	c := newCluster(t, sameEverywhere, storetest.Options{Extra: 2})
 	leader := c.Elect(1)
 	leader.MustPut("k", "v")
 	newOnStore2 := region.Peer{ID: 99, StoreID: 2}

@@ -26,7 +26,7 @@ var (
 // A peer is added on a store that has none. The store creates the peer and gets the region's data.
 func TestNewPeerGetsTheData(t *testing.T) {
 	for _, kind := range []raft.ConfChangeType{addNode, addLearner} {
-		c := newCluster(t, created, storetest.Options{Spares: 1})
+		c := newCluster(t, created, storetest.Options{Extra: 1})
 		leader, s := c.Elect(1), c.Store(4)
 		putMany(leader, 5)
 		change(leader, kind, storetest.Peer(1, 4))
@@ -71,7 +71,7 @@ func TestEpochFarAheadIsRefused(t *testing.T) {
 // Store 4 gets one message of each type, each for another region that it doesn't have. Only
 // heartbeats and vote requests create a peer.
 func TestOnlyLeadersAndCandidatesCreatePeers(t *testing.T) {
-	c := newCluster(t, created, storetest.Options{Spares: 1})
+	c := newCluster(t, created, storetest.Options{Extra: 1})
 	c.Network = storetest.DropAll
 	s := c.Store(4)
 	for i, tt := range []struct {

@@ -248,7 +248,7 @@ func TestLeaseEndsBeforeDataIsDeleted(t *testing.T) {
 // A peer is removed while it installs a snapshot. The installation still writes data of the region,
 // so the store destroys the peer only after the installation has ended.
 func TestInstallationEndsBeforePeerIsDestroyed(t *testing.T) {
-	c := newCluster(t, stillVotes, storetest.Options{Spares: 1})
+	c := newCluster(t, stillVotes, storetest.Options{Extra: 1})
 	leader, s := c.Elect(1), c.Store(4)
 	putMany(leader, 5)
 	s.HoldJobs = simstore.Is[store.Install]
@@ -274,7 +274,7 @@ func TestInstallationEndsBeforePeerIsDestroyed(t *testing.T) {
 
 // A snapshot arrives in the same turn of the store's loop in which the receiving peer is destroyed.
 func TestReceivedSnapshotIsDeletedWithItsPeer(t *testing.T) {
-	c := newCluster(t, nothingLeft, storetest.Options{Spares: 1})
+	c := newCluster(t, nothingLeft, storetest.Options{Extra: 1})
 	leader, s := c.Elect(1), c.Store(4)
 	putMany(leader, 5)
 	leader.HoldJobs = simstore.Is[store.Stream]

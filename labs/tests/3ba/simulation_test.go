@@ -30,12 +30,12 @@ var rules = map[string]string{
 	"converge":             together.Headline(),
 }
 
-// Peers move to spare stores and are destroyed, while stores crash.
+// Peers move to extra stores and are destroyed, while stores crash.
 func TestMovesUnderFaults(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds:     12,
 		Rules:     rules,
-		Options:   sim.Options{SpareStores: 2, Ticks: 250, Bias: sim.BiasRegions},
+		Options:   sim.Options{ExtraStores: 2, Ticks: 250, Bias: sim.BiasRegions},
 		MustCover: []string{"peer moved", "peer destroyed", "crash"},
 	})
 }
@@ -45,7 +45,7 @@ func TestMovesWithLeases(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds: 8,
 		Rules: rules,
-		Options: sim.Options{SpareStores: 1, Ticks: 250, Bias: sim.BiasRegions,
+		Options: sim.Options{ExtraStores: 1, Ticks: 250, Bias: sim.BiasRegions,
 			Raft: raft.Config{ReadMode: raft.ReadLease}},
 		MustCover: []string{"peer destroyed", "lease read"},
 	})

@@ -77,7 +77,7 @@ func TestOnlyProofReplacesPeer(t *testing.T) {
 // already knows that it was removed. On store 4, the old peer has no data, and the message has a
 // later ConfVer than any that the peer has heard of.
 func TestRemovedOrEmptyPeerIsReplacedAtOnce(t *testing.T) {
-	c := newCluster(t, replaced, storetest.Options{Spares: 1})
+	c := newCluster(t, replaced, storetest.Options{Extra: 1})
 	leader, s := c.Elect(1), c.Store(3)
 	change(leader, removeNode, storetest.Peer(1, 3))
 	c.Tick(2)
@@ -121,7 +121,7 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 			leader.Cluster.Isolate(s)
 		}},
 	} {
-		c := newCluster(t, silentLearns, storetest.Options{Spares: 1})
+		c := newCluster(t, silentLearns, storetest.Options{Extra: 1})
 		c.Logf("%s", tt.name)
 		leader, s := c.Elect(1), c.Store(4)
 		putMany(leader, 5)

@@ -283,7 +283,7 @@ func hasRoles(rec replica.Record, voters, learners []uint64) bool {
 // Region 1 has learners on the stores 2 and 4 when it is split. The new region must have its
 // learners on the same stores.
 func TestNewPeersKeepTheirRoles(t *testing.T) {
-	c := newCluster(t, sameStores, storetest.Options{Spares: 1})
+	c := newCluster(t, sameStores, storetest.Options{Extra: 1})
 	leader := c.Elect(1)
 	putKeys(leader, "a", "h")
 	c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 4)))

@@ -124,7 +124,7 @@ func TestNewRegionKeepsItsVoteWhenDataIsLost(t *testing.T) {
 // the keys of region 2. Afterwards the network drops all messages of region 2.
 func earlyPeer(t *testing.T, requests ...replica.Message) (c *storetest.Cluster, leader, s *storetest.Store) {
 	t.Helper()
-	c = newCluster(t, ownLog, storetest.Options{Spares: 1})
+	c = newCluster(t, ownLog, storetest.Options{Extra: 1})
 	leader, s = c.Elect(1), c.Store(4)
 	putKeys(leader, "a", "h")
 	for _, m := range requests {

@@ -121,7 +121,7 @@ func TestSecondSplitChangesNothing(t *testing.T) {
 // membership change is applied first, those ids may no longer fit. So the split must have no
 // effect.
 func TestSplitBehindMembershipChangeChangesNothing(t *testing.T) {
-	c := newCluster(t, oneWins, storetest.Options{Spares: 1})
+	c := newCluster(t, oneWins, storetest.Options{Extra: 1})
 	leader := c.Elect(1)
 	c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 4)))
 	c.Tick(5)

@@ -36,7 +36,7 @@ func TestSplitsUnderFaults(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds: 12,
 		Rules: rules,
-		Options: sim.Options{Regions: 1, MaxRegions: 10, SpareStores: 1, Ticks: 250,
+		Options: sim.Options{Regions: 1, MaxRegions: 10, ExtraStores: 1, Ticks: 250,
 			Bias: sim.BiasRegions},
 		MustCover: []string{"split", "region created", "call ended by a split", "crash"},
 	})

@@ -30,7 +30,7 @@ func TestMergesUnderFaults(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds: 8,
 		Rules: rules,
-		Options: sim.Options{Regions: 6, MaxRegions: 7, SpareStores: 1, Ticks: 200,
+		Options: sim.Options{Regions: 6, MaxRegions: 7, ExtraStores: 1, Ticks: 200,
 			Bias: sim.BiasAll, Raft: raft.Config{ReadMode: raft.ReadLease}},
 		MustCover: []string{"merge committed", "merge rolled back", "crash", "lease read"},
 	})

@@ -81,7 +81,7 @@ func TestTransactionsInACluster(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds:     10,
 		Rules:     rules,
-		Options:   sim.Options{Transactors: 4, Clients: 1, SpareStores: 1, MaxRegions: 6, Ticks: 250},
+		Options:   sim.Options{Transactors: 4, Clients: 1, ExtraStores: 1, MaxRegions: 6, Ticks: 250},
 		MustCover: []string{"transaction committed", "transactions conflict", "async commit", "commit in one phase"},
 	})
 }

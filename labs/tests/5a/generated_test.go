@@ -13,7 +13,7 @@ import (
 // Batches and windows among lost, late and repeated messages.
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
-		Stage: "5a", Spares: 1,
+		Stage: "5a", Extra: 1,
 		Rules: []explain.Rule{noDelay, forwards, acks, window, recovers, safety},
 		// An event that is listed several times is more likely.
 		Events: []h.Event{h.SlowDisk, h.SlowDisk, h.Unreachable, h.Reconfigure, h.Read},

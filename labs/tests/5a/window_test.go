@@ -120,5 +120,5 @@ func TestLostWindowIsSentAgain(t *testing.T) {
 
 func TestPipelineUnderFaults(t *testing.T) {
 	rafttest.RunSeeds(t, rafttest.Scenario{Seeds: 10, Rules: map[string]string{"": safety.Headline()},
-		Options: rafttest.Options{Spares: 1, Config: raft.Config{MaxInflightMessages: 6, MaxInflightBytes: 400}}})
+		Options: rafttest.Options{Extra: 1, Config: raft.Config{MaxInflightMessages: 6, MaxInflightBytes: 400}}})
 }

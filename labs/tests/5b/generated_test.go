@@ -13,7 +13,7 @@ import (
 // Writes that end late, one by one, or never.
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
-		Stage: "5b", Spares: 1,
+		Stage: "5b", Extra: 1,
 		Rules: []explain.Rule{once, promises, counts, commits, replaced, safety},
 		// An event that is listed several times is more likely.
 		Events: []h.Event{

@@ -15,7 +15,7 @@ import (
 // Read indexes on all nodes, among late responses, restarts and new leaders.
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
-		Stage: "5c", Spares: 1, Leases: true,
+		Stage: "5c", Extra: 1, Leases: true,
 		Rules:  []explain.Rule{oneAnswer, later, fresh},
 		Events: []h.Event{h.Read, h.Read, h.Read, h.Read, h.Read, h.Read, h.SlowDisk, h.Transfer, h.Reconfigure},
 	}.Run(t)

@@ -31,7 +31,7 @@ func TestAsyncApplyUnderFaults(t *testing.T) {
 			AsyncLogWrites:  sim.BySeed,
 			Regions:         4,
 			MaxRegions:      6,
-			SpareStores:     1,
+			ExtraStores:     1,
 			FollowerReaders: 1,
 			Ticks:           200,
 			Bias:            sim.BiasAll,

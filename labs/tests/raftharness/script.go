@@ -24,8 +24,8 @@ type Script struct {
 	// Events are added to ticks, campaigns, proposals, restarts and faults of the network. Repeat
 	// one to make it more likely.
 	Events []Event
-	// Spares is the number of nodes that begin outside the configuration.
-	Spares int
+	// Extra is the number of nodes that begin outside the configuration.
+	Extra int
 	// Leases lets half of the cases use ReadLease.
 	Leases bool
 }
@@ -195,7 +195,7 @@ func (w *world) drawConfig() (options string) {
 	if option("ReadLease", 2, w.script.Leases) {
 		w.cfg.ReadMode = raft.ReadLease
 	}
-	needsCheckQuorum := w.script.Spares > 0 || w.cfg.ReadMode == raft.ReadLease
+	needsCheckQuorum := w.script.Extra > 0 || w.cfg.ReadMode == raft.ReadLease
 	w.cfg.DisableCheckQuorum = option("DisableCheckQuorum", 2, !needsCheckQuorum)
 	if option(fmt.Sprint("MaxMessageBytes ", fewBytes), 2, always) {
 		w.cfg.MaxMessageBytes = fewBytes
@@ -212,14 +212,14 @@ func (w *world) drawConfig() (options string) {
 	return options
 }
 
-// startMembers starts the members of a configuration, and the spare nodes.
+// startMembers starts the members of a configuration, and the extra nodes.
 func (w *world) startMembers(conf raft.ConfState) {
 	founders := uint64(len(members(conf)))
-	bootstrap := w.script.Spares > 0 // nodes that join learn the configuration from a snapshot
+	bootstrap := w.script.Extra > 0 // nodes that join learn the configuration from a snapshot
 	if bootstrap {
 		w.committed = append(w.committed, raft.Entry{Index: 1, Term: 1}) // Bootstrap's snapshot covers it
 	}
-	for id := uint64(1); id <= founders+uint64(w.script.Spares); id++ {
+	for id := uint64(1); id <= founders+uint64(w.script.Extra); id++ {
 		m := &member{world: w, id: id, MemoryStorage: raft.NewMemoryStorage(), batches: map[uint64]uint64{}}
 		if !bootstrap {
 			m.SetConfState(conf)

@@ -118,7 +118,7 @@ func (w *world) drawOptions() storetest.Options {
 	}
 	return storetest.Options{
 		Stores:     stores,
-		Spares:     1,
+		Extra:      1,
 		Regions:    cmp.Or(w.size.regions, explain.Pick(w.c, 1, 2, 2, 3)),
 		CacheBytes: explain.Pick[uint64](w.c, 0, 1, 150), // the default, next to no cache, or a few entries
 		Rule:       reporter{w},

@@ -34,7 +34,7 @@ const (
 // Options describe a cluster. The zero value is three stores and one region.
 type Options struct {
 	Stores  int // stores that have a peer of each region: 1 to 5; default 3
-	Spares  int // further stores, which start with empty disks
+	Extra   int // further stores, which start with empty disks
 	Regions int // default 1. Region 2 starts at key "b", region 3 at "c", and so on; region 27 at "z00027"
 	// CacheBytes is the size of the raft log's cache; default 1 MiB. With the value 1, nearly every
 	// read goes to the disk.
@@ -99,7 +99,7 @@ func New(t testing.TB, options Options) *Cluster {
 	for id := range uint64(options.Regions) {
 		c.regions = append(c.regions, c.firstRegion(id+1))
 	}
-	for id := range uint64(options.Stores + options.Spares) {
+	for id := range uint64(options.Stores + options.Extra) {
 		s := newStore(c, id+1)
 		c.Stores = append(c.Stores, s)
 		s.Start()
@@ -129,7 +129,7 @@ func (c *Cluster) printHistory() {
 	})
 }
 
-// firstRegion returns a region as it is bootstrapped: with a peer on each store that is no spare.
+// firstRegion returns a region as it is bootstrapped: with a peer on each store but the extra ones.
 func (c *Cluster) firstRegion(id uint64) region.Region {
 	r := region.Region{ID: id, Epoch: region.Epoch{ConfVer: 1, Version: 1}}
 	if id > 1 {
