@@ -344,7 +344,7 @@ func TestLearnerIsToldTheRuleOfTheCheckThatFailed(t *testing.T) {
 	for _, c := range []struct{ id, mistake, test, says string }{
 		{"2ac", "advance_covers_what_came_later", "TestInputBetweenReadyAndAdvance", "INV-2ac.7 is broken"},
 		{"4d", "any_answer_is_a_rollback", "TestLostCommitOfThePrimaryIsUndetermined", "a response was lost"},
-		{"6b", "commit_takes_any_lock", "TestSmallWorlds", "INV-6b.3 is broken"},
+		{"6b", "commit_ignores_a_rollback_record", "TestSmallWorlds", "INV-6b.3 is broken"},
 	} {
 		t.Run(c.id, func(t *testing.T) {
 			l := newLearner(t, c.id)

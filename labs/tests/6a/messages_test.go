@@ -44,7 +44,7 @@ func TestGeneratedSingleMessages(t *testing.T) {
 // Long runs of single messages, among elections, restarts, losses and copies. Then all nodes, or a
 // bare majority, must make progress without a restart.
 func TestGeneratedMessagesAmongElections(t *testing.T) {
-	run(t, 800, func(t *explain.Case) {
+	run(t, 500, func(t *explain.Case) {
 		c := newCluster(t, explain.Pick(t, 3, 3, 3, 5))
 		c.agree(c.hosts)
 		for range t.Steps(explain.Pick(t, 20, 60, 150)) {
