@@ -48,7 +48,7 @@ func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 			skipping = !endsTransaction
 			continue
 		}
-		inTransaction := s.txn != nil || name == "begin"
+		inTransaction := skipping || s.txn != nil || name == "begin"
 		err := s.RunLine(ctx, l.text)
 		if errors.Is(err, errQuit) {
 			return summary(failed, lineNumber)
@@ -73,8 +73,9 @@ func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 	}
 }
 
-// commandName returns the name of the shell's command that a line means, or "". The line may have
-// a typo: the puts after "begn" were not meant to write raw pairs either.
+// commandName returns the name of the shell's command that a line means, or "". It guesses only at
+// a begin: the puts after "begn" were not meant to write raw pairs either. A wrong guess at a
+// commit would end the skipping too early.
 func (s *Shell) commandName(line string) string {
 	if s.opts.Language != nil {
 		// The language has its own begin and commit. The shell's commands follow a backslash.
@@ -95,7 +96,7 @@ func (s *Shell) commandName(line string) string {
 	if c, err := s.table.find(words[0].Text); err == nil {
 		return c.name
 	}
-	if near, ok := s.table.nearest(words[0].Text); ok {
+	if near, ok := s.table.nearest(strings.ToLower(words[0].Text)); ok && near == "begin" {
 		return near
 	}
 	return ""

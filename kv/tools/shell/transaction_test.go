@@ -146,15 +146,16 @@ func TestFailureInAPipeSkipsTheRestOfItsTransaction(t *testing.T) {
 	s := newTransactionShells(t, &out, "one")["one"]
 	tooLong := strings.Repeat("k", txn.MaxKeySize+1)
 	for name, script := range map[string]string{
-		"wrong arguments":    "begin; put a 1; put b 1 50; put c 1; commit",
-		"an open quote":      `begin; put a 1; put b "1; put c 1; commit`,
-		"a failed lock":      "begin; put a 1; lock " + tooLong + "; put c 1; commit",
-		"a second begin":     "begin; put a 1; begin; put c 1; commit",
-		"a failed begin":     "begin now; put a 1; commit",
-		"a misspelt begin":   "begn; put a 1; commit",
-		"a misspelt commit":  "begin; put a 1; comit",
-		"a failed commit":    "begin; put a 1; commit --die-after lunch",
-		"up to the rollback": "begin; put a; put c 1; rollback",
+		"wrong arguments":     "begin; put a 1; put b 1 50; put c 1; commit",
+		"an open quote":       `begin; put a 1; put b "1; put c 1; commit`,
+		"a failed lock":       "begin; put a 1; lock " + tooLong + "; put c 1; commit",
+		"a second begin":      "begin; put a 1; begin; put c 1; commit",
+		"a failed begin":      "begin now; put a 1; commit",
+		"a misspelt begin":    "begn; put a 1; commit",
+		"a begin in capitals": "BEGIN; put a 1; commit",
+		"almost a commit":     "begin; put a 1; comment x; put c 1; commit",
+		"a failed commit":     "begin; put a 1; commit --die-after lunch",
+		"up to the rollback":  "begin; put a; put c 1; rollback",
 	} {
 		out.Reset()
 		script += "; begin; put next 1; commit; scan; begin; scan; delete next; commit"
@@ -170,4 +171,12 @@ func TestQuitEndsAPipeThatSkipsATransaction(t *testing.T) {
 	s := newTransactionShells(t, &out, "one")["one"]
 	err := s.RunPipe(t.Context(), strings.NewReader("begin\nput a\nquit\ncommit\nput b 1\n"))
 	assert.ErrorContains(t, err, "1 of 3 lines")
+}
+
+func TestFailedQuitDoesNotEndTheSkipping(t *testing.T) {
+	var out bytes.Buffer
+	s := newTransactionShells(t, &out, "one")["one"]
+	err := s.RunPipe(t.Context(), strings.NewReader("begin\nput a\nquit now\nput b 1\ncommit\nscan\n"))
+	assert.ErrorContains(t, err, "2 of 6 lines")
+	assert.Contains(t, out.String(), "(0 pairs)")
 }
