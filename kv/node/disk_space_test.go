@@ -126,11 +126,13 @@ func TestRestartNeedsSnapshotsOnlyIfADiskLacksRoom(t *testing.T) {
 	const plentyMiB, nearlyFullMiB = 90 << 10, 1000
 	for name, test := range map[string]struct {
 		runningMiB, stoppedMiB uint64 // the free space of the two running stores, and of the third
+		schedulerRestarts      bool   // and so forgets the disks
 		needsSnapshots         bool
 	}{
-		"large disks":          {plentyMiB, plentyMiB, false},
-		"nearly full disks":    {nearlyFullMiB, plentyMiB, true},
-		"a small disk returns": {plentyMiB, nearlyFullMiB, true},
+		"large disks":             {plentyMiB, plentyMiB, false, false},
+		"nearly full disks":       {nearlyFullMiB, plentyMiB, false, true},
+		"a small disk returns":    {plentyMiB, nearlyFullMiB, false, true},
+		"an unknown disk returns": {plentyMiB, nearlyFullMiB, true, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -140,9 +142,17 @@ func TestRestartNeedsSnapshotsOnlyIfADiskLacksRoom(t *testing.T) {
 				s.follower.setFree(test.stoppedMiB)
 				time.Sleep(heartbeatInterval + 5*time.Second)
 
-				s.follower.takeDown(10*time.Second, (*process).terminate)
+				pause := time.Second
+				if test.schedulerRestarts {
+					pause += heartbeatInterval + 5*time.Second // the leaders hear from the new scheduler
+				}
+				s.follower.takeDown(pause+9*time.Second, (*process).terminate)
 				time.Sleep(time.Second)
 				s.follower.setFree(plentyMiB)
+				if test.schedulerRestarts {
+					s.restartScheduler(nil)
+				}
+				time.Sleep(pause - time.Second)
 				value := make([]byte, 256<<10)
 				for i := range 4 * 128 {
 					require.NoError(s.t, s.kv.Raw().Put(s.ctx, []byte{byte('a' + i%8), 'x'}, value))

@@ -398,7 +398,16 @@ func TestMachinesWithFullDisksSurviveTheDeletionOfData(t *testing.T) {
 
 // While a store is down, the test overwrites 20 MB in 64 regions, with 800 MB in all.
 func TestMachinesLimitTheirLogsWhileAStoreIsDown(t *testing.T) {
-	c, disks := newClusterOnDisks(t, 700, 700, 700)
+	overwriteWhileAStoreIsDown(t, 700, 700, 700)
+}
+
+// The leader has room for long logs, but the follower that it needs for a majority has not.
+func TestMachinesLimitTheirLogsForAFollowerWithASmallDisk(t *testing.T) {
+	overwriteWhileAStoreIsDown(t, 2000, 700, 700)
+}
+
+func overwriteWhileAStoreIsDown(t *testing.T, sizesMiB ...int) {
+	c, disks := newClusterOnDisks(t, sizesMiB...)
 	cluster, err := client.New(client.Options{Scheduler: []string{c.SchedulerAddr()}})
 	require.NoError(t, err)
 	defer cluster.Close()
