@@ -56,7 +56,7 @@ func (f Figure) challengeHTML() string {
 	var c canvas
 	c.add(`<figure class="scene challenge" tabindex="-1" aria-label="%v" id="%v" `, f.Title, f.Name)
 	c.add(`data-name="%v" data-start="%v" data-next="%v">`, f.Name, f.Challenge.Start(), f.Next)
-	c.add(`<p class="goal"><b>%v</b> <small>It can be won in %v moves.</small></p><dl>`,
+	c.add(`<p class="goal"><b>%v</b> <small>Our solution takes %v moves.</small></p><dl>`,
 		f.Challenge.Goal, len(f.Challenge.Moves))
 	story := f.challengeStory()
 	for _, line := range story[:len(story)-1] { // the goal is above them

@@ -83,7 +83,11 @@ func (b board) addNetwork(c *canvas) {
 		}
 	}
 	if len(b.Offered) > 0 && !slices.ContainsFunc(b.slots, func(s slot) bool { return !s.isFree() }) {
-		c.add(`<p class="quiet">No message is in flight.</p>`)
+		c.add(`<p class="quiet">No message is in flight.`)
+		if b.challenge.Goal != "" && b.moves > 0 {
+			c.add(`<br>Stuck? Undo, or reset.`)
+		}
+		c.add(`</p>`)
 	}
 	if b.moves > 0 {
 		b.addArrivals(c)

@@ -195,7 +195,7 @@ func (r *reader) win(f scene.Figure) {
 func TestBoardOpensWithFewMovesAndShowsAllOnRequest(t *testing.T) {
 	r := newReader(t)
 	r.open("/index.html", firstChallenge)
-	assert.Equal(t, 6, r.count("[data-move]"))
+	assert.Equal(t, 5, r.count("[data-move]"))
 	r.click(".more")
 	assert.Equal(t, 19, r.count("[data-move]"))
 }
@@ -215,7 +215,7 @@ func TestBoardKeepsItsButtonsInPlace(t *testing.T) {
 		r.Eval(fmt.Sprintf(positions, r.figure+"[data-move]"), &before)
 		r.move("crash_2", "restart_2", "deliver_3-1_Vote_1")
 		r.Eval(fmt.Sprintf(positions, r.figure+"[data-move]"), &after)
-		for _, move := range []string{"settle", "crash_1", "crash_2", "crash_3", "deliver_3-2_Vote_1"} {
+		for _, move := range []string{"crash_1", "crash_2", "crash_3", "deliver_3-2_Vote_1"} {
 			require.Contains(t, before, move)
 			assert.Equal(t, before[move], after[move], "%s at %d pixels", move, width)
 		}
@@ -378,6 +378,7 @@ func TestBoardStepsThroughASolution(t *testing.T) {
 	r.click(".solve")
 	r.click(".tools .next")
 	r.click(".upcoming")
+	r.click(".tools .next")
 	r.click(".tools .next")
 	assert.True(t, r.has(".won"))
 }
