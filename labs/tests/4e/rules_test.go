@@ -14,7 +14,7 @@ var (
 	newest = explain.Rule{ID: "INV-4e.2",
 		Says: "a transaction gets a lock only together with the newest value of the key"}
 	ended = explain.Rule{ID: "INV-4e.3",
-		Says: "a request that is late or repeated brings back no lock, and takes nothing from a newer one"}
+		Says: "a request that is late or repeated brings back no lock, and takes nothing from a newer lock"}
 	released = explain.Rule{ID: "INV-4e.4",
 		Says: "a release removes the pessimistic locks that it names, and nothing else"}
 	byRank = explain.Rule{ID: "INV-4e.5",
