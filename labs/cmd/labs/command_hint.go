@@ -131,7 +131,8 @@ func readHints(here *workspace.Tree, stage course.Stage) (all stageHints, err er
 }
 
 func listHints(w io.Writer, stage course.Stage, all stageHints, seen hint.Seen) error {
-	hints, walkthroughs, words := all.hints, all.walkthroughs, all.words
+	hints, walkthroughs := all.hints, all.walkthroughs
+	words := all.words
 	if len(hints) == 0 {
 		_, err := fmt.Fprintf(w, "There are no hints for stage %s. See %s.\n", stage.ID, all.file)
 		return err

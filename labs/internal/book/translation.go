@@ -79,7 +79,7 @@ var (
 	fencedBlock = regexp.MustCompile("(?ms)^```.*?^```$")
 	// lineComment matches the comment after a command or a statement, which is prose.
 	lineComment = regexp.MustCompile(` +(#|//) .*`)
-	// stageOfTitle matches the title of a handout: "# 2aa. Leader election". Its group is the stage.
+	// stageOfTitle matches a title such as "# 2aa. Leader election". Its group is the stage.
 	stageOfTitle = regexp.MustCompile(`(?m)^# (\d[a-z]+)\. `)
 )
 
@@ -117,8 +117,8 @@ func compare(page string, text, english []byte) (problems []string) {
 	for _, k := range kept {
 		want, got := k.find(english), k.find(text)
 		if missing, extra := without(want, got), without(got, want); len(missing)+len(extra) > 0 {
-			problems = append(problems, fmt.Sprintf("%s and %s differ in their %s: the translation lacks %q and adds %q",
-				original(page), page, k.what, missing, extra))
+			const format = "%s and %s differ in their %s: the translation lacks %q and adds %q"
+			problems = append(problems, fmt.Sprintf(format, original(page), page, k.what, missing, extra))
 		}
 	}
 	return problems

@@ -26,7 +26,7 @@ func TestEachExperimentHasASwitchInRealStores(t *testing.T) {
 	settings := func(w *sim.Workload) []any {
 		flags := serveFlags(w)
 		slices.Sort(flags)
-		return []any{flags, w.FollowerReads, w.Commit}
+		return []any{flags, w.FollowerReads, w.LogReads, w.Commit}
 	}
 	for _, e := range realMode().Experiments {
 		if e.Name == separation.Name || e.Name == segmentedLog.Name {

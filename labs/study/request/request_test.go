@@ -25,7 +25,7 @@ func TestSweepHasItsValuesInOrderAndOnce(t *testing.T) {
 
 func TestWrongSweepGetsTheValidChoices(t *testing.T) {
 	for text, want := range map[string]string{
-		"regions=1,2": "network, disk, clients or value",
+		"regions=1,2": "network, disk, clients, value, writes or stores",
 		"clients":     "from 1 to 1024",
 		"clients=4,4": "2 to 12 different values",
 		"disk=1ms,5":  "disk=5: use a time",
@@ -35,10 +35,9 @@ func TestWrongSweepGetsTheValidChoices(t *testing.T) {
 }
 
 func TestContradictoryFlagsAreRefused(t *testing.T) {
-	leases := []string{"leases"}
 	for want, r := range map[string]Request{
 		"either --clients or a sweep": {Setting: Setting{Clients: 1}, Sweep: Sweep{Name: "clients"}},
-		"either --with leases":        {Setting: Setting{With: leases, Without: leases}},
+		"has three replicas":          {Setting: Setting{Stores: 5}, Real: true},
 		"only virtual time":           {Setting: Setting{Disk: time.Millisecond}, Real: true},
 		"only a sweep has a picture":  {Real: true, SVG: "a.svg"},
 		"either --json or --csv":      {JSON: true, CSV: true},
