@@ -29,15 +29,16 @@ const (
 	maxPlaces = 3
 )
 
-// Enforce returns immediately. When the heap exceeds limitMiB, it calls cleanUp unless that is nil,
-// prints one line to standard error, and exits with status 2. A limit of 0 means none. Enforce also
-// exits if Variable is set and not a number.
+// Enforce returns immediately. When the heap exceeds limitMiB, it prints one line to standard
+// error, calls cleanUp unless that is nil, and exits with status 2. A limit of 0 means none.
+// Enforce also exits if Variable is set and not a number.
 func Enforce(limitMiB int, cleanUp func()) {
 	exit := func(format string, args ...any) {
+		// The line comes first, because cleanUp may make the program end with another error.
+		fmt.Fprintf(os.Stderr, format+"\n", args...)
 		if cleanUp != nil {
 			cleanUp()
 		}
-		fmt.Fprintf(os.Stderr, format+"\n", args...)
 		os.Exit(2)
 	}
 	if text := os.Getenv(Variable); text != "" {
