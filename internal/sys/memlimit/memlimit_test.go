@@ -49,7 +49,8 @@ func run(t *testing.T, program, limit string) (string, error) {
 func TestGrowingHeapEndsTheProcessAndNamesItsOrigin(t *testing.T) {
 	output, err := run(t, "loop", "")
 	require.Error(t, err)
-	assert.Regexp(t, `^out of memory: more than 64 MiB, most of it from \S*memlimit_test.go:20,.*\ncleaned up\n$`, output)
+	const want = `^out of memory: more than 64 MiB, most of it from \S*memlimit_test.go:20,.*\ncleaned up\n$`
+	assert.Regexp(t, want, output)
 }
 
 func TestGarbageDoesNotCount(t *testing.T) {
