@@ -37,6 +37,11 @@ func (p *prover) starterNames() (*nameTable, error) {
 	}
 	tree := stubs.Over(p.Reference)
 	maps.DeleteFunc(tree, func(file string, _ []byte) bool { return !workspace.IsHandedOut(file) })
+	for _, s := range p.Table { // a learner gets the walkthroughs from the archive
+		if text, ok := p.Reference[s.Walkthroughs()]; ok {
+			tree[s.Walkthroughs()] = text
+		}
+	}
 
 	absent := map[string][]string{}
 	for _, s := range p.Table {

@@ -29,6 +29,10 @@ func small(t *testing.T) (overlay.Files, []course.Stage) {
 	for _, f := range archive.Files {
 		tree[f.Name] = f.Data
 	}
+	for _, name := range []string{"labs/go.mk", "labs/go.sh"} { // a workspace's Makefile needs them
+		tree[name], err = os.ReadFile("../../../" + name)
+		require.NoError(t, err)
+	}
 	return tree, []course.Stage{
 		{
 			ID: "1a", Project: 1, Title: "Add", Handout: "labs/handouts/1a.md", TestDir: "labs/tests/1a",
