@@ -214,11 +214,9 @@ function perform(figure, action) {
 // A won challenge gets a tick, and so does each link to the heading above it.
 function tick(figure) {
   figure.classList.add("solved");
-  const heading = figure.previousElementSibling;
-  const anchor = heading?.previousElementSibling?.querySelector("a[id]"); // a translation keeps the English name
-  const targets = [heading, anchor].filter((element) => element?.id).map((element) => "#" + element.id);
+  const heading = figure.previousElementSibling?.id;
   for (const link of document.querySelectorAll("a[href^='#']")) {
-    if (targets.includes(link.getAttribute("href"))) link.classList.add("solved");
+    if (heading && link.getAttribute("href") === "#" + heading) link.classList.add("solved");
   }
 }
 

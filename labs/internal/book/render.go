@@ -28,7 +28,7 @@ import (
 // <details>.
 var markdown = goldmark.New(
 	goldmark.WithExtensions(extension.GFM),
-	goldmark.WithParserOptions(parser.WithAutoHeadingID()),
+	goldmark.WithParserOptions(parser.WithAutoHeadingID(), parser.WithHeadingAttribute()),
 	goldmark.WithRendererOptions(gmhtml.WithUnsafe(),
 		renderer.WithNodeRenderers(util.Prioritized(codeRenderer{}, 100))),
 )
@@ -37,11 +37,18 @@ var markdown = goldmark.New(
 // <source srcset="b.png. Pages use raw HTML for a picture that has a light and a dark version.
 var htmlImage = regexp.MustCompile(`<(img src|source srcset)="[^"]+`)
 
+// namedHeading matches a heading below an anchor, as translations have them. Its groups are the
+// anchor's name and the heading.
+var namedHeading = regexp.MustCompile(`(?m)^<a id="([^"]+)"></a>\n\n(#+ .*)$`)
+
 // render returns the HTML of a page, and its sections for the search index. It rewrites the page's
 // links so that they lead to files of the site.
 func (b *builder) render(c chapter, l language) (string, []entry, error) {
+	// The heading itself gets the name, so that it is the target of a link in every language.
+	text := namedHeading.ReplaceAll(c.Text, []byte("$2 {#$1}"))
+
 	// The Markdown parser doesn't look into raw HTML, so those links are rewritten in the text.
-	text := htmlImage.ReplaceAllFunc(c.Text, func(found []byte) []byte {
+	text = htmlImage.ReplaceAllFunc(text, func(found []byte) []byte {
 		start, link, _ := bytes.Cut(found, []byte(`="`))
 		return slices.Concat(start, []byte(`="`+b.target(string(link), c, l)))
 	})
