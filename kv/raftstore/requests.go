@@ -218,6 +218,10 @@ func (s *RaftStore) ReportDiskSpace(hasRoom bool) { s.report(store.DiskSpace{Has
 // propose queues a request and waits for its answer. bytes is the size of the request's data, for
 // the limit of the queue. When ctx ends, propose cancels the request, and waits for the outcome.
 func (s *RaftStore) propose(ctx context.Context, e store.Event, bytes int) error {
+	if err := s.proposals.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer s.proposals.Release(1)
 	c := newCaller(false)
 	if err := s.queue.add(queued{event: e, caller: c, kind: request, bytes: bytes}); err != nil {
 		return err

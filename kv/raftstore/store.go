@@ -5,10 +5,13 @@ package raftstore
 import (
 	"context"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"tinykv/internal/sys/clock"
 	"tinykv/internal/sys/failpoint"
@@ -77,6 +80,10 @@ const (
 	defaultHeartbeatTicks = 2
 	// transferLimit bounds how long Close waits for other stores to take over its leaderships.
 	transferLimit = 500 * time.Millisecond
+	// outcomeLimit bounds how long Close then waits for the outcomes of the proposals in flight.
+	outcomeLimit = time.Second
+	// allProposals is the size of RaftStore.proposals. It is no limit: the queue has that.
+	allProposals = math.MaxInt64
 )
 
 func (o Options) withDefaults() Options {
@@ -123,6 +130,7 @@ type RaftStore struct {
 	log       *slog.Logger
 
 	queue      *queue
+	proposals  *semaphore.Weighted // each proposal in flight holds one unit, and Close takes all
 	views      *views
 	background *background
 	checksums  sync.Map               // region id -> its last *checksumJob
@@ -173,6 +181,7 @@ func newRaftStore(o Options) *RaftStore {
 		metrics:    o.Metrics,
 		log:        o.Logger,
 		queue:      newQueue(o.RequestBytes, o.MessageBytes),
+		proposals:  semaphore.NewWeighted(allProposals),
 		views:      newViews(),
 		background: newBackground(),
 		stopped:    make(chan struct{}),
@@ -228,13 +237,25 @@ func (s *RaftStore) View(regionID uint64) *replica.View { return s.views.of(regi
 // epoch, or number of learners, pending peers or down peers.
 func (s *RaftStore) Changed() <-chan struct{} { return *s.views.changed.Load() }
 
-// Close transfers the leaderships of this store to other stores, if they accept them soon. Then it
-// answers all requests, and returns when everything has stopped.
+// Close transfers the leaderships of this store to other stores, if they accept them soon, and
+// waits briefly for the outcomes of its proposals. Then it answers all requests that are left, and
+// returns when everything has stopped.
 func (s *RaftStore) Close() {
 	s.closing.Do(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), transferLimit)
 		s.transferLeaders(ctx)
 		cancel()
+
+		// A leader may step down before its last entries are committed. It learns their outcome
+		// from the next leader. If it stopped now, it would have to answer "undetermined".
+		ctx, cancel = context.WithTimeout(context.Background(), outcomeLimit)
+		defer cancel()
+		if err := s.proposals.Acquire(ctx, allProposals); err != nil {
+			s.log.Warn("stopping with proposals whose outcome is unknown", "waited", outcomeLimit)
+		} else {
+			defer s.proposals.Release(allProposals)
+		}
+
 		s.report(store.Stop{})
 		<-s.stopped
 		s.background.stop()

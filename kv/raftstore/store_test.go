@@ -196,7 +196,7 @@ func TestCloseAnswersAllRequestsAndTransfersLeadership(t *testing.T) {
 			for _, request := range []func() error{write, read} {
 				requests.Go(func() {
 					err := request()
-					documented := isNotLeader(err) || isUndetermined(err) || isBusy(err) || isStale(err)
+					documented := isNotLeader(err) || isBusy(err) || isStale(err)
 					assert.True(c, err == nil || documented, "%v", err)
 				})
 			}
@@ -206,6 +206,38 @@ func TestCloseAnswersAllRequestsAndTransfersLeadership(t *testing.T) {
 		requests.Wait()
 		c.leader(c.others(leader.id)...)
 		assert.LessOrEqual(c, time.Since(begun), 9*tick, "the others waited for an election timeout")
+	})
+}
+
+// The followers are out of reach for so long that Close gives up the transfer. The write is still
+// not committed then.
+func TestCloseWaitsForTheOutcomeOfAProposal(t *testing.T) {
+	runCluster(t, nil, func(c *cluster) {
+		leader := c.leader(1, 2, 3)
+		closing := *leader // a copy, because stop sets leader.store to nil
+		c.cut(leader.id)
+		outcome := make(chan error, 1)
+		go func() { outcome <- closing.write("k", "v") }()
+		synctest.Wait()
+		go closing.store.Close()
+		time.Sleep(transferLimit + tick)
+		c.heal(leader.id)
+		assert.NoError(c, <-outcome)
+	})
+}
+
+func TestCloseWithoutAQuorumAnswersUndetermined(t *testing.T) {
+	runCluster(t, nil, func(c *cluster) {
+		leader := c.leader(1, 2, 3)
+		closing := *leader // a copy, because stop sets leader.store to nil
+		c.cut(leader.id)
+		outcome := make(chan error, 1)
+		go func() { outcome <- closing.write("k", "v") }()
+		synctest.Wait()
+		begun := time.Now()
+		leader.stop()
+		assert.LessOrEqual(c, time.Since(begun), transferLimit+outcomeLimit, "the time of the stop")
+		assert.ErrorAs(c, <-outcome, new(*region.UndeterminedError))
 	})
 }
 
