@@ -12,8 +12,9 @@
 //
 //  1. All listeners of a Limit together have at most the number of connections that NewLimit was
 //     given.
-//  2. After Close of a listener, none of its connections is in a handshake. A gRPC server waits for
-//     handshakes when it stops, so a client that never sends anything would delay the stop.
+//  2. Half a second after Close of a listener, none of its connections is in a handshake. A gRPC
+//     server waits for handshakes when it stops, so a client that never sends anything would delay
+//     the stop.
 //
 // # Example
 //

@@ -13,6 +13,9 @@ import (
 // ConnectionTimeout: a client that connects and stays silent then loses its connection.
 const HandshakeTimeout = 10 * time.Second
 
+// closeGrace is how long a handshake may go on after the Close of its listener.
+const closeGrace = 500 * time.Millisecond
+
 // warningInterval is the shortest time between two log lines about refused connections.
 const warningInterval = 10 * time.Second
 
@@ -118,16 +121,27 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements net.Listener. It also closes the connections that are in a handshake.
+// Close implements net.Listener. It returns at once, and closes the connections whose handshake is
+// not over after closeGrace.
+//
+// A handshake ends earlier for the client than for the server, so a request may be on its way
+// already. If its connection were closed now, the client could not know that it never began.
 func (l *listener) Close() error {
 	err := l.Listener.Close()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed = true
+	time.AfterFunc(closeGrace, l.closeHandshakes)
+	return err
+}
+
+// closeHandshakes closes the connections that are in a handshake.
+func (l *listener) closeHandshakes() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for c := range l.handshakes {
 		_ = c.Conn.Close() // its server reads an error, and then calls Close
 	}
-	return err
 }
 
 // begin records that the handshake of c has begun. If Close was called meanwhile, it closes c.

@@ -117,6 +117,33 @@ func TestSilentConnectionsDoNotDelayGracefulStop(t *testing.T) {
 	assert.Zero(t, limit.Open())
 }
 
+// pipeListener accepts one connection, again and again.
+type pipeListener struct {
+	net.Listener
+	conn net.Conn
+}
+
+func (l pipeListener) Accept() (net.Conn, error) { return l.conn, nil }
+func (l pipeListener) Close() error              { return nil }
+
+func TestHandshakeThatEndsSoonAfterCloseKeepsItsConnection(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		client, server := net.Pipe()
+		defer client.Close()
+		lis := NewLimit(1, nil).Wrap(pipeListener{conn: server})
+		accepted := accept(t, lis)
+
+		require.NoError(t, lis.Close())
+		time.Sleep(closeGrace / 2)
+		require.NoError(t, accepted.SetDeadline(time.Time{}), "the end of the handshake")
+		time.Sleep(closeGrace)
+
+		go io.Copy(io.Discard, client)
+		_, err := accepted.Write([]byte("a response"))
+		assert.NoError(t, err)
+	})
+}
+
 func TestConnectionsLeaveDescriptorsForTheEngines(t *testing.T) {
 	// Between the two bounds, want is (descriptors - engineFiles) / 2.
 	for _, c := range []struct {
