@@ -209,17 +209,24 @@ func TestCloseAnswersAllRequestsAndTransfersLeadership(t *testing.T) {
 	})
 }
 
+// writeWhileCutOff cuts a leader off, and returns when it has proposed a write. The channel gets
+// the outcome.
+func (n *node) writeWhileCutOff() <-chan error {
+	n.c.cut(n.id)
+	writer := *n // a copy, because stop sets n.store to nil
+	outcome := make(chan error, 1)
+	go func() { outcome <- writer.write("k", "v") }()
+	synctest.Wait()
+	return outcome
+}
+
 // The followers are out of reach for so long that Close gives up the transfer. The write is still
 // not committed then.
 func TestCloseWaitsForTheOutcomeOfAProposal(t *testing.T) {
 	runCluster(t, nil, func(c *cluster) {
 		leader := c.leader(1, 2, 3)
-		closing := *leader // a copy, because stop sets leader.store to nil
-		c.cut(leader.id)
-		outcome := make(chan error, 1)
-		go func() { outcome <- closing.write("k", "v") }()
-		synctest.Wait()
-		go closing.store.Close()
+		outcome := leader.writeWhileCutOff()
+		go leader.store.Close()
 		time.Sleep(transferLimit + tick)
 		c.heal(leader.id)
 		assert.NoError(c, <-outcome)
@@ -229,11 +236,7 @@ func TestCloseWaitsForTheOutcomeOfAProposal(t *testing.T) {
 func TestCloseWithoutAQuorumAnswersUndetermined(t *testing.T) {
 	runCluster(t, nil, func(c *cluster) {
 		leader := c.leader(1, 2, 3)
-		closing := *leader // a copy, because stop sets leader.store to nil
-		c.cut(leader.id)
-		outcome := make(chan error, 1)
-		go func() { outcome <- closing.write("k", "v") }()
-		synctest.Wait()
+		outcome := leader.writeWhileCutOff()
 		begun := time.Now()
 		leader.stop()
 		assert.LessOrEqual(c, time.Since(begun), transferLimit+outcomeLimit, "the time of the stop")
