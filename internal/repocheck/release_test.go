@@ -40,8 +40,10 @@ func TestPublishedTreeWorks(t *testing.T) {
 	}
 	assert.Regexp(t, `^\w+\.[\w.]+/`, outputOf(t, dir, "go list -m"), "a public path begins with a host")
 
+	// An operator builds in a shell, where -buildvcs=auto is Go's default. The flags of make, which
+	// runs this test, or those of go env -w may leave the commit out.
+	version := outputOf(t, dir, "go build -trimpath -buildvcs=auto -o bin/ ./kv/cmd/tinykv; bin/tinykv --version")
 	tagged := strings.TrimSpace(outputOf(t, dir, "git rev-list --tags --max-count=1"))
-	version := outputOf(t, dir, "go build -o bin/ ./kv/cmd/tinykv; bin/tinykv --version")
 	assert.Contains(t, version, newestRelease(t)+" (commit "+tagged[:12]+",")
 
 	for _, check := range []string{
