@@ -71,8 +71,8 @@ type Finding struct {
 var (
 	// failure matches the first line of a failure in the output of a test program.
 	failure = regexp.MustCompile(`(?m)^\s*(--- FAIL|panic:)`)
-	// failedSeed matches "seed 7" and "seed=7".
-	failedSeed = regexp.MustCompile(`seed[ =](\d+)`)
+	// failedSeed matches "seed 7", "seed=7", and the "SEED=7" of a stage's replay command.
+	failedSeed = regexp.MustCompile(`(?i)seed[ =](\d+)`)
 )
 
 // Search builds the bug's test with the bug, and runs it until it fails or passes, for the time
