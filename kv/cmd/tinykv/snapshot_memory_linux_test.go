@@ -42,10 +42,12 @@ func TestSnapshotMemory(t *testing.T) {
 	c := newCluster(t, regionSize, "--block-cache-size=16MiB")
 	kv := connect(t, c.SchedulerAddr())
 	random := rand.New(rand.NewPCG(*seed, 5))
+	const pairsPerMiB = 256 // a value has 4 KiB
+	key := func(i, j int) []byte { return fmt.Appendf(nil, "%06d/%03d", i, j) }
 	for i := range *snapshotMiB {
-		pairs := make([]client.Pair, 256) // 256 values of 4 KiB are 1 MiB
+		pairs := make([]client.Pair, pairsPerMiB)
 		for j := range pairs {
-			pairs[j] = client.Pair{Key: fmt.Appendf(nil, "%06d/%03d", i, j), Value: randomBytes(random, 4<<10)}
+			pairs[j] = client.Pair{Key: key(i, j), Value: randomBytes(random, 4<<10)}
 		}
 		require.NoError(t, kv.BatchPut(step(t), pairs))
 	}
@@ -54,6 +56,16 @@ func TestSnapshotMemory(t *testing.T) {
 	}
 	require.NoError(t, c.AwaitReplicas(step(t)))
 	sender := leader(t, c)
+	// Any read fills the sender's block cache, so that happens before the measurement. While the
+	// memtables are small, the cache takes their share too: 64 MiB more than its size.
+	for i := range *snapshotMiB {
+		keys := make([][]byte, pairsPerMiB)
+		for j := range keys {
+			keys[j] = key(i, j)
+		}
+		_, err := kv.BatchGet(step(t), keys)
+		require.NoError(t, err)
+	}
 	receiver, err := c.AddStore(step(t))
 	require.NoError(t, err)
 
