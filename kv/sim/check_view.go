@@ -154,7 +154,6 @@ func (p *process) checkFresh(a *attempt) {
 				p.c.describeCall(a), r.applied, acked.index)
 		}
 	}
-	if a.anyReplica() && a.term == 0 { // later reads must see what a follower has returned
-		p.c.acknowledge(a.region, p.replica(a.region).applied)
-	}
+	// Later reads must see what this read could return, whichever peer serves them.
+	p.c.acknowledge(a.region, p.replica(a.region).applied)
 }

@@ -63,7 +63,7 @@
 //	range                 a store has no data outside the ranges of its peers
 //	swap-atomic           no write comes between the read and the write of a swap
 //	atomic-batch          a batch is visible completely or not at all
-//	fresh                 a lease, and every read, covers all acknowledged writes, and all writes that a follower read
+//	fresh                 a lease, and every read, covers all acknowledged writes, and all writes that an earlier read
 //	                      has seen; no lease outlives a split or merge
 //	isolation             transactions see snapshots and lose no updates: see package isolation
 //	safe-point            a store has the safe point of every collection in its data, also after a snapshot, split,

@@ -5,9 +5,8 @@
 package sim
 
 import (
-	"time"
-
 	"slices"
+	"time"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/replica"
