@@ -95,11 +95,12 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 
 // byLease tries to serve a read with the leader's lease, without the store's loop. The result is a
 // [regionSnapshot] with the view's region and term. It has every write that was acknowledged before
-// the call, and all data of the region.
+// the call, and all data of the region. It has no write that a later leader has proposed.
 //
-// The loop runs concurrently, and can split the region or install a snapshot at any moment. byLease
-// returns false and leaves nothing open if it can't be sure of its result, if the engine fails, or
-// if rc doesn't fit this store's cluster, peer, epoch or term. The caller then asks the loop.
+// The loop runs concurrently. At any moment it can split the region, install a snapshot, or apply
+// the entries of a new leader. byLease returns false and leaves nothing open if it can't be sure of
+// its result, if the engine fails, or if rc doesn't fit this store's cluster, peer, epoch or term.
+// The caller then asks the loop.
 //
 // See [replica.View], s.views, s.opts.Data, [contextOf] and [RaftStore.now].
 func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {

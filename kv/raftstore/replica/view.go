@@ -11,7 +11,7 @@ import (
 	"tinykv/raft"
 )
 
-// publish stores the peer's present view in r.next, and adds that view to w if it differs from
+// publish stores the peer's current view in r.next, and adds that view to w if it differs from
 // r.published, the view that readers have now. publish runs at the end of the peer's work in each
 // turn. It doesn't change r.published; [Replica.Done] does that.
 //
@@ -40,9 +40,9 @@ func (r *Replica) RevokeLease(w *Work) {
 }
 
 // withdrawView stops all reads that rely on the published view, before this turn writes data.
-// Revoking the lease is not enough, because a reader may have checked the lease long ago, and may
-// take its engine snapshot only now. So withdrawView also raises View.Installs, which the reader
-// compares after it has taken the snapshot (View.Unchanged).
+// A reader may have checked the lease long ago, and may take its engine snapshot only now. So
+// withdrawView revokes the lease and raises View.Installs. The reader looks at both after it has
+// taken the snapshot (View.Unchanged).
 func (r *Replica) withdrawView(w *Work) {
 	if r.published.Peer.ID == raft.None || r.published.Installs != r.next.Installs {
 		return // no view is published yet, or this turn has withdrawn the view already

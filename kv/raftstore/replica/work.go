@@ -84,8 +84,8 @@ type Answer struct {
 // value; its slices are immutable.
 //
 // A reader may use an engine snapshot without asking the peer if View.Serves and View.Unchanged
-// allow it. The lease may end in between: the engine snapshot still holds every write that was
-// acknowledged before the read began.
+// allow it. The lease may expire between the two checks: the engine snapshot still holds every
+// write that was acknowledged before the read began.
 type View struct {
 	Region region.Region
 	Peer   region.Peer

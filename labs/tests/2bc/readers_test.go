@@ -210,6 +210,29 @@ func TestInstallationDuringLeaseRead(t *testing.T) {
 	})
 }
 
+// A reader checks the view and is paused. Meanwhile the peer becomes a follower, and applies a
+// write of the new leader. That leader may apply the write later, and serve the old value by its
+// own lease until then. So the reader must not return the new value.
+func TestNewLeaderDuringLeaseRead(t *testing.T) {
+	onServer(t, readerRule, 3, func(s *server) {
+		s.waitForLease()
+		s.mustPut("a", "1")
+		synctest.Wait()
+		last := s.view().Applied
+		term, index := last.Term+1, last.Index+2
+		s.data.beforeSnapshot = func() {
+			s.logf("a reader finds a valid lease, and is paused before it takes its engine snapshot")
+			s.receive(raft.Message{Type: raft.MsgApp, Term: term, Index: last.Index, LogTerm: last.Term, Commit: index,
+				Entries: []raft.Entry{{Index: index - 1, Term: term}, s.entry(index, term, "a", "2")}})
+			s.logf("store 1 follows store 2, and applies a=2; the reader continues")
+		}
+		result := <-s.startRead(s.context())
+		defer result.close()
+		s.check(result.err != nil, "the read fails, because the new leader may still serve a=1 to a later reader",
+			"it is served: a=%s", result.get("a"))
+	})
+}
+
 // A reader checks the view and is paused. Meanwhile the region splits, and the new region leaves
 // the store.
 func TestSplitDuringLeaseRead(t *testing.T) {
