@@ -19,22 +19,32 @@ import (
 	"tinykv/raft"
 )
 
-// The region has two voters, and the peer on store 1 is removed. The leader, store 2, crashes
-// before it has durably recorded that the removal is committed. After its restart it has the old
-// configuration again, so it needs the vote of the removed peer.
+// The region has four voters, and the peer on store 4 is removed. Only that peer learns that the
+// removal is committed, and then the leader crashes. Stores 2 and 3 still have the old
+// configuration, in which an election needs three votes. So they need the removed peer.
 func TestRemovedPeerStillVotes(t *testing.T) {
-	c := newCluster(t, stillVotes, storetest.Options{Stores: 2})
-	leader, removed := c.Elect(2), c.Store(1)
-	change(leader, removeNode, storetest.Peer(1, 1))
-	c.Tick(2)
-	c.Check(removed.View().Removed, "store 1 knows that its peer was removed", "%s", removed)
-	leader.CrashDisks(storetest.LoseUnsynced, storetest.LoseUnsynced)
-	leader.Start()
-	for range 30 {
-		c.Tick(1)
+	c := newCluster(t, stillVotes, storetest.Options{Stores: 4})
+	leader, removed := c.Elect(1), c.Store(4)
+	committedBefore := leader.Applied().Index
+	c.Logf("from now on, messages that tell stores 2 and 3 a new commit index are lost")
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.From.StoreID == 1 && m.To.StoreID != 4 && m.Raft.Commit > committedBefore {
+			return storetest.Drop
+		}
+		return storetest.Deliver
 	}
-	c.Check(leader.Leads(), "store 2 is elected with the vote of the removed peer", "%s", c)
-	leader.MustPut("k", "v")
+	change(leader, removeNode, storetest.Peer(1, 4))
+	c.Tick(2)
+	c.Check(removed.View().Removed, "store 4 knows that its peer was removed", "%s", removed)
+	for _, s := range []*storetest.Store{c.Store(2), c.Store(3)} {
+		c.Check(len(s.View().Region.Peers) == 4, "stores 2 and 3 still have a region of four peers", "%s", s)
+	}
+
+	leader.Crash(storetest.LoseUnsynced)
+	c.Heal()
+	c.Tick(destroyTicks)
+	c.Check(c.Store(2).Leads() || c.Store(3).Leads(),
+		"store 2 or 3 is elected, because the removed peer answers their vote requests", "%s", c)
 }
 
 // A removed peer serves no requests. The store keeps it for a while, and then destroys it.
