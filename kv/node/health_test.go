@@ -515,6 +515,19 @@ func TestOneOrderChangesTheVotersOfAHibernatingRegion(t *testing.T) {
 	})
 }
 
+// The scheduler needs seconds to notice that a store has stopped, and may order a transfer to that
+// store meanwhile. A leader accepts no writes while a transfer is under way.
+func TestLeaderRefusesATransferToAStoppedStore(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		r := s.regions()[0].Region
+		peer, _ := r.PeerOn(s.follower.id())
+		s.follower.takeDown(time.Hour, (*process).kill)
+		time.Sleep(time.Second)
+		order := pd.Order{RegionID: r.ID, Epoch: r.Epoch, Kind: pd.TransferLeader, Peer: peer}
+		assert.ErrorContains(s.t, s.leader.store().execute(s.ctx, order), "can't be reached")
+	})
+}
+
 // The regions are small enough in bytes to merge, but a merged region would exceed RegionMaxKeys.
 // Each split or merge raises a version, so equal versions show that neither has happened.
 func TestRegionsDoNotMergeIfTheyWouldSplitAgain(t *testing.T) {

@@ -106,6 +106,22 @@ func TestReconnectsToANewAddress(t *testing.T) {
 	})
 }
 
+func TestStoreIsFailingUntilANewStreamIsOpen(t *testing.T) {
+	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
+		one, two := cluster.start(1), cluster.start(2)
+		assert.False(t, one.Failing(2), "before the first stream")
+		one.connectTo(t, two)
+		two.close()
+		await(t, "loss of the stream", func() bool {
+			one.sendOne(2, 1)
+			return one.losses(2) > 0
+		})
+		assert.True(t, one.Failing(2), "after store 2 has stopped")
+		one.connectTo(t, cluster.start(2))
+		assert.False(t, one.Failing(2), "after store 2 has restarted")
+	})
+}
+
 // An inbound stream shows that the store is reachable again, so the sender reconnects without
 // waiting.
 func TestInboundStreamEndsTheBackoff(t *testing.T) {
