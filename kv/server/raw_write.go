@@ -71,7 +71,7 @@ func (s *Server) RawDeleteRange(
 	return &kvrpcpb.RawDeleteRangeResponse{}, err
 }
 
-// RawCompareAndSwap sets a key to a value if the key's present value is previous_value. With
+// RawCompareAndSwap sets a key to a value if the key's current value is previous_value. With
 // previous_not_exist, it sets the key only if the key has no value. The response says whether the
 // key was set (succeed), and always has the previous value of the key.
 func (s *Server) RawCompareAndSwap(ctx context.Context, req *kvrpcpb.RawCASRequest) (*kvrpcpb.RawCASResponse, error) {

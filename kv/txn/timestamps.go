@@ -104,7 +104,7 @@ const maxFutureMillis = 60_000
 // Admit calls Observe, unless the command's timestamp is far in the future. After observing such a
 // timestamp, the store could make no fast commit until that time.
 //
-// expected is an estimate of the scheduler's present timestamp, or 0. If the command is far beyond
+// expected is an estimate of the scheduler's current timestamp, or 0. If the command is far beyond
 // the estimate, Admit calls allocate to learn the scheduler's real timestamp. If allocate is nil,
 // there is no scheduler, and every command is admitted.
 //

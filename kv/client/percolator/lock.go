@@ -155,5 +155,5 @@ func (t *Transaction) ttl(fromNow time.Duration) uint64 {
 	return uint64((age + fromNow).Milliseconds())
 }
 
-// estimatedNow estimates the scheduler's present timestamp, without a request.
+// estimatedNow estimates the scheduler's current timestamp, without a request.
 func (t *Transaction) estimatedNow() uint64 { return t.TS + t.ttl(0)<<logicalBits }

@@ -12,7 +12,7 @@ import (
 	"tinykv/raft"
 )
 
-// Propose asks raft to replicate batch, as a command.Write of the region's present epoch. The
+// Propose asks raft to replicate batch, as a command.Write of the region's current epoch. The
 // caller must not change batch afterwards. A later turn answers the request id, unless Propose
 // returns an error or done is true. done means that the write was valid and empty, and needs no
 // entry.

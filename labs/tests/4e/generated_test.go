@@ -171,7 +171,7 @@ func TestGeneratedQueues(t *testing.T) {
 			ts := explain.Pick(c, transactions...)
 			switch explain.Pick(c, "add", "add", "add", "released", "remove", "remove", "locked") {
 			case "add":
-				// The request usually names the key's present holder, and sometimes a new one.
+				// The request usually names the key's current holder, and sometimes a new one.
 				holder := explain.Pick(c, m.holder[key], m.holder[key], 0)
 				anyTransaction := explain.Pick(c, transactions...)
 				if holder == 0 {

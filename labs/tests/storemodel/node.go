@@ -234,7 +234,7 @@ func (n *node) checkAnswer(a *replica.Answer) {
 	r := n.requests[a.ID]
 	mustRefuse := r.refusal != nil && r.at == n.Clock()
 	if mustRefuse && !r.refusal.matches(a.Err) {
-		want := fmt.Sprintf("%s fails with %s, for the store's present view", r.Name, r.refusal.name)
+		want := fmt.Sprintf("%s fails with %s, for the store's current view", r.Name, r.refusal.name)
 		n.failf(r.refusal.rules, want, "%v", r.Request)
 	}
 	r.answered(a)

@@ -32,7 +32,7 @@ func (r *Request) Answered() bool { return r.answer != nil }
 // OK reports whether the request succeeded.
 func (r *Request) OK() bool { return r.answer != nil && r.answer.Err == nil }
 
-// Err returns the error of the answer; nil also if there is no answer yet.
+// Err returns the error of the answer, or nil if there is no answer yet.
 func (r *Request) Err() error {
 	if r.answer == nil {
 		return nil
