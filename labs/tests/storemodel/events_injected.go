@@ -4,6 +4,8 @@
 package storemodel
 
 import (
+	"slices"
+
 	"tinykv/internal/explain"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/command"
@@ -110,6 +112,11 @@ func Repeat(w *world) {
 		return
 	}
 	e := explain.Pick(w.c, candidates...)
+	// No leader appends a membership change before it has applied the previous one. A restart
+	// relies on that: it takes a second change in the log as proof that the first is committed.
+	if e.Type == raft.EntryConfChange && n.hasUnappliedChange(h.ID) {
+		return
+	}
 	w.sayf("store %d appends the command of entry %d to region %d again, and restarts; %d ticks",
 		n.ID, e.Index, h.ID, 2*electionTicks)
 	v := n.View(h.ID)
@@ -129,6 +136,15 @@ func Repeat(w *world) {
 		}
 	}
 	w.tick(2 * electionTicks)
+}
+
+// hasUnappliedChange reports whether a region's log has a membership change that the store has not
+// applied yet.
+func (n *node) hasUnappliedChange(regionID uint64) bool {
+	applied := n.View(regionID).Applied.Index
+	return slices.ContainsFunc(n.Entries(regionID), func(e raft.Entry) bool {
+		return e.Type == raft.EntryConfChange && e.Index > applied
+	})
 }
 
 // drawRepeatable returns the entries of a region that have taken effect. It usually leaves out the
