@@ -17,8 +17,9 @@ import "fmt"
 // The last change proves that this one is committed. A Storage error is wrapped.
 func (l *raftLog) commitEarlierChanges(maxBytes uint64) error {
 	var previousChange uint64
-	for next := l.committed + 1; next <= l.last(); {
-		entries, err := l.slice(next, l.last()+1, maxBytes)
+	end := l.last() + 1
+	for next := l.committed + 1; next < end; {
+		entries, err := l.slice(next, end, maxBytes)
 		if err != nil {
 			return fmt.Errorf("raft: uncommitted entries from %d on: %w", next, err)
 		}

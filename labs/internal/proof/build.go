@@ -116,6 +116,10 @@ func checkEmpty(ctx context.Context, p *prover, s course.Stage) ([]string, error
 		if t.Points > 0 {
 			return t.Test + " passes with empty functions: let it check that its scenario was reached"
 		}
+		// An empty function has no loop, so the learner would wait for a hang in our code.
+		if t.Outcome == grade.TimedOut {
+			return t.Test + " hangs with empty functions: " + oneLine(t.Message)
+		}
 		return ""
 	})
 }

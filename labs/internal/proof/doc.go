@@ -19,7 +19,7 @@
 //	starter     the stages' packages pass go vet with stubs, and compile with the outlines; runs once for all stages
 //	red         with stubs for this stage alone, each of its tests fails at a stub; in an optimization, the slow stubs
 //	            miss each budget, and pass all other tests
-//	empty       with functions that do nothing and return zero values, no test passes; not for project 5
+//	empty       with functions that do nothing and return zero values, no test passes or hangs; not for project 5
 //	first       the handout's first test needs only the functions that the handout names before that test
 //	steps       if the handout lists a test for each function: each test needs only the functions up to its row
 //	green       on the reference, the stage's tests pass, and it costs what the tests with a budget say it costs
