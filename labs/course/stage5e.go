@@ -6,9 +6,9 @@ var stage5e = Stage{
 	Handout: "labs/handouts/5e.md", TestDir: "labs/tests/5e",
 	Functions: []Function{
 		{"kv/raftstore/replica/hibernate.go", "Replica.CanHibernate"},
-		{"kv/raftstore/replica/hibernate.go", "Replica.CanFollow"},
 		{"kv/raftstore/replica/hibernate.go", "Replica.IsWokenBy"},
 		{"kv/raftstore/replica/hibernate.go", "Replica.Wake"},
+		{"kv/raftstore/replica/hibernate.go", "Replica.CanFollow"},
 		{"kv/raftstore/store/hibernate.go", "Store.heardFrom"},
 		{"kv/raftstore/store/hibernate.go", "Store.tickRemotes"},
 	},

@@ -905,10 +905,10 @@ var stages = []Stage{
 		ID: "3ca", Project: 3, Title: "Region heartbeats",
 		Handout: "labs/handouts/3ca.md", TestDir: "labs/tests/3ca",
 		Functions: []Function{
-			{"scheduler/cluster/regions.go", "regions.update"},
 			{"scheduler/cluster/regions.go", "regions.byKey"},
 			{"scheduler/cluster/regions.go", "regions.scan"},
 			{"scheduler/cluster/regions.go", "regions.previous"},
+			{"scheduler/cluster/regions.go", "regions.update"},
 		},
 		Tests: []Test{
 			{Name: "TestRegionIsFoundByItsKeys", Points: 8},
@@ -934,8 +934,8 @@ var stages = []Stage{
 		ID: "3cb", Project: 3, Title: "Balancing regions",
 		Handout: "labs/handouts/3cb.md", TestDir: "labs/tests/3cb",
 		Functions: []Function{
-			{"scheduler/balance/placement.go", "stores.operator"},
 			{"scheduler/balance/placement.go", "stores.check"},
+			{"scheduler/balance/placement.go", "stores.operator"},
 		},
 		Tests: []Test{
 			{Name: "TestMissingReplicasAreAdded", Points: 6},

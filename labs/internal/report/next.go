@@ -11,13 +11,18 @@ import (
 )
 
 // NextFunction returns a line that names the first stub of a stage, and the command that tests it.
-// It returns "" if the stage has no stub, or if a test has failed: the failure comes first.
+// If the learner has run a single test, the line names the stub at which that test has stopped,
+// unless the stage prescribes the order of its functions.
+// The result is "" if the stage has no stub, or if a test has failed: the failure comes first.
 func NextFunction(s grade.StageResult) string {
 	if !hasStubs(s) || HasFailure(s) {
 		return ""
 	}
-	isFirstStub := func(f course.Function) bool { return f.String() == s.Unimplemented[0] }
-	i := slices.IndexFunc(s.Stage.Functions, isFirstStub)
+	stub := s.Unimplemented[0]
+	if len(s.Tests) == 1 && len(s.Tests[0].Unimplemented) > 0 && !s.Stage.Stepwise {
+		stub = s.Tests[0].Unimplemented[0]
+	}
+	i := slices.IndexFunc(s.Stage.Functions, func(f course.Function) bool { return f.String() == stub })
 	if i < 0 {
 		return ""
 	}

@@ -41,6 +41,13 @@ func TestNextFunctionOfAnotherStageHasTheWholeStage(t *testing.T) {
 	assert.Equal(t, "next: write Get, then run make project1a", report.NextFunction(s))
 }
 
+func TestNextFunctionIsTheOneThatTheSelectedTestNeeds(t *testing.T) {
+	s := halfWritten(
+		grade.TestResult{Test: "TestScan", Outcome: grade.NotImplemented, Unimplemented: []string{"Scan in a.go"}},
+	)
+	assert.Equal(t, "next: write Scan, then run make project1a", report.NextFunction(s))
+}
+
 func TestNoNextFunctionAfterAFailure(t *testing.T) {
 	assert.Empty(t, report.NextFunction(halfWritten(grade.TestResult{Test: "TestPut", Outcome: grade.Failed})))
 }
