@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -22,6 +23,9 @@ func statusCommand() *cobra.Command {
 		Use:   "status [STAGE...]",
 		Short: "Show the points of all stages, from the last run of each test",
 		Long: `Show the points of all stages, from the last run of each test. Nothing is built or run.
+
+A project whose stages are all in the same state gets one row, unless you are working on it. If you
+name projects or stages, each of their stages gets a row, and the functions to write are listed.
 
 "edited since" means that a file of the stage or of its tests has changed since the last run, and
 "from the reference" that the workspace begins with a later stage. Results are not committed, so in
@@ -51,10 +55,12 @@ afterwards. Run the stage again to see whether that mistake is gone.`,
 				fmt.Fprintln(out,
 					"This is the reference. Create a workspace with make start DIR=../my-tinykv.")
 			}
-			if err := report.Board(out, lines); err != nil {
-				return err
+			if len(args) == 0 {
+				err = printOverview(out, lines)
+			} else {
+				err = errors.Join(report.Board(out, lines), printStubs(out, stages, here.Unimplemented))
 			}
-			if err := printStubs(out, stages, here.Unimplemented); err != nil {
+			if err != nil {
 				return err
 			}
 			if slices.ContainsFunc(lines, func(l report.Line) bool { return l.Written }) {
@@ -70,6 +76,19 @@ afterwards. Run the stage again to see whether that mistake is gone.`,
 			return nil
 		},
 	}
+}
+
+// printOverview prints the board of the whole course, folded so that it fits on a screen.
+func printOverview(out io.Writer, lines []report.Line) error {
+	if err := report.Board(out, report.FoldProjects(lines)); err != nil {
+		return err
+	}
+	example := lines[0]
+	if i := slices.IndexFunc(lines, report.Line.Open); i >= 0 {
+		example = lines[i]
+	}
+	_, err := fmt.Fprintf(out, "for the details of a project or a stage: make status STAGE=%s\n", example.Stage)
+	return err
 }
 
 // printStubs lists the stubs of the first stage that has any, and counts the stubs of the other

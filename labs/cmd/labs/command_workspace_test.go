@@ -77,9 +77,13 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	assert.NotContains(t, readFile(t, file), course.PanicText(first.ID, function))
 	assert.NotContains(t, overlaid(t), file, "an implemented stage is the learner's")
 
-	out, err = typed(t, statusCommand(), "")
+	out, err = typed(t, statusCommand(), "", second.ID)
 	require.NoError(t, err, out)
 	assert.Contains(t, out, "not implemented in "+second.ID)
+
+	out, err = typed(t, statusCommand(), "")
+	require.NoError(t, err, out)
+	assert.Contains(t, out, "make status STAGE="+second.ID)
 	assert.Contains(t, out, "written, not run here", "as in a clone, the first stage has code and no results")
 	assert.Contains(t, out, "next: make project"+second.ID)
 

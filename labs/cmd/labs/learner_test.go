@@ -150,8 +150,9 @@ func TestLearnerWalksProjectsOneToFour(t *testing.T) {
 		endsProject := course.HasEnding(s.Project) && next.Project != s.Project
 		assert.Equal(t, endsProject, strings.Contains(output, "make soak STAGE=all"), output)
 
+		assert.Regexp(t, s.ID+` .* 100/100 .* passed`, l.succeeds("make status STAGE="+s.ID))
 		status := l.succeeds("make status")
-		assert.Regexp(t, s.ID+` .* 100/100 .* passed`, status)
+		assert.Less(t, strings.Count(status, "\n"), 24, "the status and the prompt fit into 24 rows:\n%s", status)
 		assert.Contains(t, status, "next: make project"+next.ID)
 		assert.NotContains(t, status, "edited since")
 	}
