@@ -222,6 +222,10 @@ func TestPageHasEachNameThatTheStageReliesOnWithItsComment(t *testing.T) {
 	}
 }
 
+func TestDiagramInACommentKeepsItsLayout(t *testing.T) {
+	assert.Regexp(t, "compaction.\n//\n//\ttruncated +target +last\n//\t │ to truncate", textOf(t, "2cb"))
+}
+
 func TestErrorTypeSaysWhetherItIsAPointer(t *testing.T) {
 	assert.Contains(t, textOf(t, "2bb"), "// The error is a pointer: *StaleCommandError.")
 }

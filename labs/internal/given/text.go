@@ -162,11 +162,14 @@ func (s selection) neededValues(d *ast.GenDecl) Declaration {
 
 // aligned returns code as gofmt formats it.
 func aligned(code string) string {
-	formatted, err := format.Source([]byte(code))
+	// Without a package clause, format.Source puts one on the first line. That cuts this line off
+	// from the rest of the doc comment, and a diagram in that rest loses its indentation.
+	const clause = "package p\n\n"
+	formatted, err := format.Source([]byte(clause + code))
 	if err != nil {
 		return code // only the columns are off
 	}
-	return string(formatted)
+	return strings.TrimSpace(strings.TrimPrefix(string(formatted), clause))
 }
 
 // fieldText returns a field with the comments above it and after it.
