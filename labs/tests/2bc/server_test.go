@@ -52,6 +52,7 @@ type server struct {
 
 // onServer runs a test, in virtual time, on a server whose region has this many peers.
 func onServer(t *testing.T, rule explain.Rule, peers uint64, test func(s *server)) {
+	checkLoopCanSleep(t)
 	virtualtime.Test(t, func(t *testing.T) {
 		s := &server{t: t, rule: rule, began: time.Now()}
 		s.region = region.Region{
@@ -67,6 +68,17 @@ func onServer(t *testing.T, rule explain.Rule, peers uint64, test func(s *server
 		defer s.close()
 		test(s)
 	})
+}
+
+// checkLoopCanSleep ends the test if Store.tick leaves a tick due. The real loop sleeps until the
+// next tick, so it would spin, and the test would hang instead of naming the mistake.
+func checkLoopCanSleep(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Rule: leaseEnds, Stores: 1})
+	c.Tick(1)
+	s := c.Store(1)
+	next := s.Core.NextTick()
+	c.Check(next > s.Clock(), fmt.Sprintf("after Store.tick at %v, the next tick is due later", s.Clock()),
+		"it is due at %v", next)
 }
 
 func newEngine(seed uint64) engine.Engine {
