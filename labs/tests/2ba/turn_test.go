@@ -134,8 +134,9 @@ func TestOnePromiseSyncsTheWholeTurn(t *testing.T) {
 				writes = append(writes, w.Durability)
 			}
 		}
-		c.Check(len(writes) == 1 && writes[0] == engine.Synced, "store 2 writes the log once in this turn, Synced",
-			"%d writes: %v (0 is Buffered, 1 is Synced)", len(writes), writes)
+		c.Check(len(writes) == 1, "store 2 writes the log once in its next turn", "%d writes", len(writes))
+		c.Check(writes[0] == engine.Synced, "store 2's next write is Synced, because one of its regions needs a sync",
+			"the write is Buffered")
 		s.FinishTurn()
 		c.Run()
 	}

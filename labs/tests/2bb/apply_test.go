@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"tinykv/internal/explain"
@@ -197,15 +198,16 @@ func TestLargeEntriesNeedSeveralBatches(t *testing.T) {
 			applied := s.Applied().Index
 			keyAtIndex := map[uint64]string{5: "", 6: "", 7: "a", 8: "b", 9: "c", 10: "c"}
 			want := keyAtIndex[applied]
-			got := ""
+			var keys []string
 			for _, key := range []string{"a", "b", "c"} {
 				if s.Get(key) != storetest.NoValue {
-					got += key
+					keys = append(keys, key)
 				}
 			}
+			got := strings.Join(keys, ", ")
 			c.Check(got == want,
-				fmt.Sprintf("with applied index %d, store 2 has %q of the keys a, b and c", applied, want),
-				"%q", got)
+				fmt.Sprintf("of the keys a, b and c, store 2 has {%s} at applied index %d", want, applied),
+				"it has {%s}", got)
 			deliverAppend(c, s, 6, 10, 6, 10)
 		} else if batches < 2 {
 			c.Fail("store 2 writes the entries in several batches", "%d", batches)

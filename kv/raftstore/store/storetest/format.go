@@ -139,10 +139,15 @@ func plural(n int, noun string) string {
 // formatBytes shows a key or value: as it is if it is short and printable, otherwise quoted and
 // cut.
 func formatBytes(p []byte) string {
+	needsQuotes := func(c byte) bool { return c <= ' ' || c > '~' }
 	switch {
 	case len(p) > maxShown:
-		return fmt.Sprintf("%q… (%d bytes)", p[:maxShown/2], len(p))
-	case len(p) == 0 || slices.ContainsFunc(p, func(c byte) bool { return c <= ' ' || c > '~' }):
+		head := p[:maxShown/2]
+		if slices.ContainsFunc(head, needsQuotes) {
+			head = head[:len(head)/4] // a byte such as \x00 takes four columns
+		}
+		return fmt.Sprintf("%q… (%d bytes)", head, len(p))
+	case len(p) == 0 || slices.ContainsFunc(p, needsQuotes):
 		return fmt.Sprintf("%q", p)
 	}
 	return string(p)
