@@ -14,7 +14,7 @@ type Ready struct {
 	// SoftState is set if the role or the known leader has changed.
 	SoftState *SoftState
 
-	// HardState is set if it has changed. It belongs to the same atomic write as Entries.
+	// HardState is set if it has changed. It belongs to the same write as Entries.
 	HardState HardState
 
 	// Entries must be appended to the log in Storage. If they begin before its end, they replace

@@ -9,7 +9,8 @@ import (
 	"tinykv/kv/region"
 )
 
-// Command is what one log entry asks every replica to do.
+// Command is what one log entry asks every replica to do. It holds a value, such as a [Write], and
+// never a pointer.
 type Command interface{ command() }
 
 // Write applies a batch. Epoch is the region's epoch when the write was proposed. The region may

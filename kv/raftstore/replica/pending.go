@@ -23,8 +23,10 @@ type proposal struct {
 // decrease, and indexes increase within a term. Two proposals of different terms may have the same
 // index. Which of the two is committed becomes known when an entry at that index is applied.
 type proposalQueue struct {
-	queue     []proposal
-	cancelled int // an upper bound of the cancelled proposals in the queue
+	queue []proposal
+	// cancelled is at least the number of cancelled proposals in the queue. The methods cancel and
+	// add raise it.
+	cancelled int
 }
 
 func (q *proposalQueue) len() int { return len(q.queue) }

@@ -27,9 +27,9 @@ type Work struct {
 	// Log is written.
 	Immediate []Message
 
-	// Log is one atomic write to the raft log for all replicas. It is synced if Durability says so.
-	// That is the case if a promise (see Deferred) depends on any part of the write. An empty Log
-	// is not written.
+	// Log is one write to the raft log for all replicas. It is synced if Durability says so. That
+	// is the case if a promise (see Deferred) depends on any part of the write. An empty Log is not
+	// written. The write is atomic unless it is very large; then a crash can leave a prefix of it.
 	Log        raftlog.Batch
 	Durability engine.Durability
 	// CommitsChange says that Log may have the commit of a membership change. All later effects

@@ -43,8 +43,8 @@ type Publish struct{ Views []replica.View }
 // notices a loss, it reports the event Unreachable. The store reuses the slice after Done.
 type Send struct{ Messages []replica.Message }
 
-// WriteLog writes a batch to the raft log atomically. With Synced it must be durable before the
-// next effect. The store reuses the batch after Done.
+// WriteLog writes a batch to the raft log. With Synced it must be durable before the next effect.
+// The store reuses the batch after Done.
 type WriteLog struct {
 	Batch      *raftlog.Batch
 	Durability engine.Durability
