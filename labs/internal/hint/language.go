@@ -46,7 +46,7 @@ var English = Language{
 	LastHints:     "The last hints are the walkthroughs. Each gives away the steps of a function.",
 	NextTier:      "Still stuck? The %s",
 	NoMoreTiers:   "Still stuck? %s lists what gives away more.",
-	Scene:         "**%s.** `make book` draws each step, and `make scenes STAGE=%s` runs them on your code.",
+	Scene:         "Scene: **%s.** `make book` draws each step, and `make scenes STAGE=%s` runs them on your code.",
 	Challenges:    "`make book` has the challenges.",
 	OtherLanguage: "中文：`LANG=zh_CN.UTF-8 make read STAGE=%s`",
 }
@@ -67,7 +67,7 @@ var chinese = Language{
 	LastHints:     "最后一级提示是分步讲解（英文），每篇给出一个函数的实现步骤。",
 	NextTier:      "还没解决？查看%s",
 	NoMoreTiers:   "还没解决？%s 会列出更详细的提示。",
-	Scene:         "**%s**。`make book` 会画出每一步，`make scenes STAGE=%s` 会用你的代码运行这些步骤。",
+	Scene:         "场景：**%s**。`make book` 会画出每一步，`make scenes STAGE=%s` 会用你的代码运行这些步骤。",
 	Outdated:      "**英文原文已更新，本页译文可能已过时**。查看原文：`LC_ALL=C make read STAGE=%s`",
 	Challenges:    "运行 `make book` 即可打开这些挑战。",
 	OtherLanguage: "English: `LC_ALL=C make read STAGE=%s`",
