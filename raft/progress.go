@@ -5,10 +5,13 @@ import "slices"
 // ProgressState is the way in which a leader replicates its log to one follower.
 //
 //	probe ---------------> replicate   the follower acknowledges the probe
-//	replicate -----------> probe       the follower rejects an append, or is reported as unreachable
-//	probe or replicate --> snapshot    the follower needs compacted entries, or asks for a snapshot
+//	replicate -----------> probe       the follower rejects an append,
+//	                                   or is reported as unreachable
+//	probe or replicate --> snapshot    the follower needs compacted entries,
+//	                                   or asks for a snapshot
 //	snapshot ------------> replicate   the follower acknowledges the snapshot
-//	snapshot ------------> probe       the caller reports that the snapshot has arrived or failed
+//	snapshot ------------> probe       the caller reports that the snapshot
+//	                                   has arrived or failed
 type ProgressState uint8
 
 const (

@@ -20,7 +20,9 @@ type readBatch struct {
 
 // pendingReads holds reads on their way through three queues:
 //
-//	queued ──(Ready: ReadIndex)──► requested ──(ReadState)──► confirmed ──(index applied)──► answered
+//	queued ─────► requested   Ready calls ReadIndex for a batch of reads
+//	requested ──► confirmed   raft returns the ReadState of the batch
+//	confirmed ──► answered    the replica has applied the index of the batch
 type pendingReads struct {
 	queued    []uint64 // the ids of the clients' requests
 	requested []readBatch
