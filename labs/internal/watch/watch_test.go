@@ -153,6 +153,9 @@ func (w watched) reported() (names []string) {
 		case name := <-w.changes:
 			names = append(names, name)
 		case <-time.After(time.Second):
+			// A look at the files is due at this same instant. It must end before the test changes
+			// files again, or it would see only a part of those changes.
+			synctest.Wait()
 			return names
 		}
 	}
