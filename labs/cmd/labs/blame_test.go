@@ -6,6 +6,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -101,6 +102,36 @@ func TestFailureNamesTheStageAtFault(t *testing.T) {
 	}
 }
 
+func TestLaterStageCostsNoPointsInAnEarlierOne(t *testing.T) {
+	for name, c := range map[string]struct {
+		code        stack
+		isOwnDesign bool
+	}{
+		"a helper in the file of a wrong stage": {
+			code: stack{"return same(n)", "return 0 }\nfunc same(n int) int { return n", "return 0"},
+		},
+		"a needless helper that does not compile": {
+			code: stack{"same := n; return same", "return 0 }\nfunc same() int { return x", "return 0"},
+		},
+		"state that a later stage keeps": {
+			code:        stack{"C(n); return last }\nvar last int\nfunc _() {", "return n", "last = n; return 2 * n"},
+			isOwnDesign: true,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			reference, table := stack{"return n", "return n", "return 2 * n"}.write(t)
+			learner, _ := c.code.write(t)
+			var out bytes.Buffer
+			r, err := gradeTree(t.Context(), &out,
+				gradeJob{course: reference, learner: learner, table: table, stages: table[:1]})
+			require.NoError(t, err)
+			assert.True(t, r.Passed(), out.String())
+			assert.Equal(t, c.isOwnDesign, strings.Contains(out.String(), "with your own code"), out.String())
+		})
+	}
+}
+
 func TestOneMistakeCostsPointsInOneStage(t *testing.T) {
 	reference, table := referenceStack.write(t)
 	learner, _ := stack{"return 0", "return A(n) + 0", "return B(n) + B(n)"}.write(t)
@@ -147,7 +178,7 @@ func TestOnlyAStagesOwnFilesMakeItsResultStale(t *testing.T) {
 	before, table := referenceStack.write(t)
 	after, _ := stack{referenceStack.a, "return n", referenceStack.c}.write(t)
 	for _, s := range table {
-		isStale := grade.Fingerprint(before, s) != grade.Fingerprint(after, s)
+		isStale := grade.Fingerprint(before, table, s) != grade.Fingerprint(after, table, s)
 		assert.Equal(t, s.ID == "9b", isStale, s.ID)
 	}
 }

@@ -132,29 +132,16 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 		return nil, err
 	}
 
+	reference, err := starter.Read(job.course, job.table...)
+	if err != nil {
+		return nil, err
+	}
 	display := report.ProgressOptions{Live: canMoveCursor(w), Verbose: job.flags.verbose}
 	progress := report.NewProgress(w, stages, nil /* all tests */, display)
-	reference, learner, err := stageFiles(job, root)
-	if err != nil {
-		return nil, err
-	}
-	// changes has the files that are laid over the tree while a stage is tested: the reference's
-	// files that complete the learner's code, and the hidden tests.
-	changes := map[string]overlay.Files{}
-	for _, s := range stages {
-		fromReference := starter.Complete(learner, reference, job.table, grade.AboutStage(s.ID))
-		changes[s.ID] = hidden[s.ID].Over(fromReference)
-	}
-	fallback, err := ownCode(root, changes)
-	if err != nil {
-		return nil, err
-	}
-
 	r, err = grade.Run(ctx, grade.Options{
 		Root: root, Stages: stages, Jobs: job.flags.jobs, Untrusted: true, Observe: progress.Observe,
-		Overlay:  func(stage string) overlay.Files { return changes[stage] },
-		Fallback: fallback,
-		Table:    job.table, Reference: reference,
+		Overlay: func(stage string) overlay.Files { return hidden[stage] },
+		Table:   job.table, Reference: reference,
 		Hidden: isHidden,
 		Replay: func(stage, test string) string {
 			if isHidden(stage) {
@@ -174,19 +161,6 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	}
 	r.Notices = append(r.Notices, notices...)
 	return r, cmp.Or(progress.Summary(r), job.flags.writeReports(r))
-}
-
-// stageFiles reads the files of all stages from the course and from the tree at root.
-func stageFiles(job gradeJob, root string) (reference, learner overlay.Files, err error) {
-	var files []string
-	for _, s := range job.table {
-		files = append(files, s.Files()...)
-	}
-	if reference, err = overlay.ReadFiles(job.course, files); err != nil {
-		return nil, nil, err
-	}
-	learner, err = overlay.ReadFiles(root, files)
-	return reference, learner, err
 }
 
 // addPacks returns job.stages, followed by the stages of the hidden packs. hidden maps the id of

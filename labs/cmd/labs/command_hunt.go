@@ -219,7 +219,7 @@ func huntOrder(s course.Stage, all bool) []course.Test {
 // firstFailure runs tests in the scratch copy until one fails, and returns its result. It returns
 // nil if all pass.
 func (h *hunt) firstFailure(ctx context.Context, order []course.Test) (*grade.TestResult, error) {
-	opts, err := withReference(h.scratch, []course.Stage{h.stage}, grade.Options{TraceDir: traceDir})
+	opts, err := withReference(h.scratch, grade.Options{TraceDir: traceDir})
 	if err != nil {
 		return nil, err
 	}

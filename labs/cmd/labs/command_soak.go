@@ -152,7 +152,7 @@ func soakStages(ctx context.Context, w io.Writer, here *workspace.Tree, stages [
 func buildStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course.Stage, opts grade.Options) (
 	*grade.Tests, error,
 ) {
-	opts, err := withReference(here, []course.Stage{s}, opts)
+	opts, err := withReference(here, opts)
 	if err != nil {
 		return nil, err
 	}

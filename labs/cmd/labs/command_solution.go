@@ -29,7 +29,7 @@ func solutionCommand() *cobra.Command {
 		Use:   "solution STAGE | solution --show STAGE [FUNCTION]",
 		Short: "Replace your functions by the reference's, or show them",
 		Long: `Replace the files of a stage by the reference's. The command asks first, and copies your versions to
-.labs/backup.
+.labs/backup. A declaration that your other files use stays.
 
 With --show it prints the functions of the stage, or the named one, and changes nothing.`,
 		Args: cobra.RangeArgs(1, 2),
@@ -128,7 +128,7 @@ func writeSolution(cmd *cobra.Command, here *workspace.Tree, stages []course.Sta
 		fmt.Fprintln(out, "Nothing to do: the files are the reference's.")
 		return nil
 	}
-	fmt.Fprintln(out, "These files will be replaced by the reference's:")
+	fmt.Fprintln(out, "These files will get the reference's code:")
 	for _, name := range solution.Changes.Paths() {
 		fmt.Fprintln(out, "  "+name)
 	}

@@ -27,7 +27,7 @@ func statusCommand() *cobra.Command {
 A project whose stages are all in the same state gets one row, unless you are working on it. If you
 name projects or stages, each of their stages gets a row, and the functions to write are listed.
 
-"edited since" means that a file of the stage or of its tests has changed since the last run, and
+"edited since" means that the stage, its tests or a function that it calls has changed since, and
 "from the reference" that the workspace begins with a later stage. Results are not committed, so in
 a clone of your workspace a stage without stubs is "written, not run here".
 
@@ -65,6 +65,11 @@ afterwards. Run the stage again to see whether that mistake is gone.`,
 			}
 			if slices.ContainsFunc(lines, func(l report.Line) bool { return l.Written }) {
 				fmt.Fprintln(out, "for the points of the stages that have not run here: make test")
+			}
+			for _, notice := range redeclaredNotices(here) {
+				if err := report.Note(out, notice); err != nil {
+					return err
+				}
 			}
 			for _, l := range lines {
 				if l.Open() {

@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,9 +19,7 @@ import (
 	"tinykv/internal/screen"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
-	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/report"
-	"tinykv/labs/internal/starter"
 	"tinykv/labs/internal/workspace"
 )
 
@@ -168,7 +168,7 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	for _, s := range opts.Stages {
 		sources[s.ID] = fingerprint(here, s)
 	}
-	if opts, err = withReference(here, opts.Stages, opts); err != nil {
+	if opts, err = withReference(here, opts); err != nil {
 		return nil, err
 	}
 
@@ -192,6 +192,8 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	}
 	if here.Learner {
 		r.Notices = append(r.Notices, grade.Unused(root, opts.Reference, opts.Table, opts.Stages)...)
+		r.Notices = append(r.Notices, redeclaredNotices(here)...)
+		r.Notices = append(r.Notices, staleNotices(here, last, opts.Stages[0])...)
 	}
 	progress.Finish(r)
 
@@ -204,61 +206,49 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	return r, cmp.Or(progress.Summary(r), report.Record(root, r, sources, began), f.writeReports(r))
 }
 
-// ownCode returns a [grade.Options.Fallback] if the learner has implemented all stages, except
-// perhaps for optimizations. Otherwise it returns nil.
-//
-// Normally each stage is tested with an overlay: files that replace or add to the learner's, mostly
-// from the reference. But a learner's code may declare different types than the reference, so that
-// the two don't compile together. The fallback then tests all stages with the learner's code. Its
-// overlays keep only the hidden tests and the optimizations that the learner has not implemented.
-func ownCode(root string, overlays map[string]overlay.Files) (func(stage string) overlay.Files, error) {
-	var own []string // the files of the stages that the learner has implemented
-	for _, s := range course.Stages() {
-		files, err := overlay.ReadFiles(root, s.Files())
-		if err != nil {
-			return nil, err
-		}
-		if len(starter.Unimplemented(files, s)) == 0 {
-			own = append(own, s.Files()...)
-		} else if !s.IsOptimization() {
-			return nil, nil // this stage needs the reference
+// redeclaredNotices warns a learner who has changed a given name or signature.
+func redeclaredNotices(here *workspace.Tree) []string {
+	redeclared, err := here.Redeclared()
+	if err != nil {
+		return []string{err.Error()}
+	}
+	if len(redeclared) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("you have changed the name or the type of %s. The reference relies on it, so "+
+		"finished stages can lose their points: restore it.", redeclared[0])}
+}
+
+// staleNotices warns a learner who has edited code of passed stages that come before a stage.
+func staleNotices(here *workspace.Tree, last *report.Last, s course.Stage) []string {
+	passed := slices.DeleteFunc(course.Before(course.Stages(), s.ID), func(s course.Stage) bool {
+		return !last.Passed(s)
+	})
+	var targets []string
+	for _, l := range last.Lines(passed, func(s course.Stage) string { return fingerprint(here, s) }) {
+		if l.Note == report.EditedSince {
+			targets = append(targets, "project"+l.Stage)
 		}
 	}
-	return func(stage string) overlay.Files {
-		changes := overlays[stage].Over(nil) // a copy
-		for _, file := range own {
-			delete(changes, file)
-		}
-		return changes
-	}, nil
+	if len(targets) == 0 {
+		return nil
+	}
+	return []string{"code of an earlier stage has changed. To check its points: make " + strings.Join(targets, " ")}
 }
 
 // fingerprint returns a hash of the files and the tests of a stage.
 func fingerprint(here *workspace.Tree, s course.Stage) string {
-	return grade.Fingerprint(here.Root, s)
+	return grade.Fingerprint(here.Root, course.Stages(), s)
 }
 
 // withReference returns opts with the tree and its reference set. The tests of each stage then run
 // on the tree's own code, and the reference supplies what the learner has not implemented.
-func withReference(here *workspace.Tree, stages []course.Stage, opts grade.Options) (grade.Options, error) {
-	overlays := map[string]overlay.Files{}
-	for _, s := range stages {
-		changes, err := here.Overlay(s.ID)
-		if err != nil {
-			return opts, err
-		}
-		overlays[s.ID] = changes
-	}
+func withReference(here *workspace.Tree, opts grade.Options) (_ grade.Options, err error) {
 	opts.Root = here.Root
-	opts.Overlay = func(stage string) overlay.Files { return overlays[stage] }
-	var err error
 	if here.Learner {
 		opts.Table = course.Stages()
-		if opts.Reference, err = here.Reference(); err != nil {
-			return opts, err
-		}
+		opts.Reference, err = here.Reference()
 	}
-	opts.Fallback, err = ownCode(here.Root, overlays)
 	return opts, err
 }
 

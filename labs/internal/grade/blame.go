@@ -26,7 +26,6 @@ import (
 	"time"
 
 	"tinykv/labs/course"
-	"tinykv/labs/internal/overlay"
 )
 
 // Blame names an earlier stage whose code makes a test fail.
@@ -87,10 +86,10 @@ func (r *runner) blame(ctx context.Context, s *stageRun) {
 		return
 	}
 	in := r.newInvestigation(s)
-	if len(in.suspects) == 0 {
+	r.observe(Event{Stage: s.ID, Blaming: true})
+	if s.binary != nil && in.passesWithOwnDesign(ctx) {
 		return
 	}
-	r.observe(Event{Stage: s.ID, Blaming: true})
 	for i, test := range s.tests {
 		result := &s.results[i]
 		if !s.isSuspicious(*result) {
@@ -122,9 +121,9 @@ func (r *runner) newInvestigation(s *stageRun) *investigation {
 	}
 	imports := r.importedBy(s)
 	for _, other := range r.opts.Table {
-		files, _ := overlay.ReadFiles(r.opts.Root, other.Files()) // a file that can't be read differs
+		isSupplied := slices.ContainsFunc(s.supplied, func(s course.Stage) bool { return s.ID == other.ID })
 		isOwn := func(file string) bool {
-			return imports(file) && !s.changes.Has(file) && !bytes.Equal(files[file], r.opts.Reference[file])
+			return imports(file) && !isSupplied && !bytes.Equal(s.learner[file], r.opts.Reference[file])
 		}
 		if other.ID == AboutStage(s.ID) {
 			in.tested = append(in.tested, other)
@@ -159,12 +158,15 @@ func (r *runner) importedBy(s *stageRun) func(file string) bool {
 
 // explain returns the stage that makes a test fail, and whether the test earns its points.
 func (in *investigation) explain(ctx context.Context, test course.Test) (blame Blame, earnsPoints bool) {
-	alone := in.mix(ctx, in.suspects)
-	if in.fails(ctx, alone, test) {
+	if len(in.suspects) == 0 {
 		return Blame{}, false
 	}
-	// The tested stage may call helpers of the learner's earlier stages. Then it doesn't compile
-	// alone, and has neither failed nor passed so far.
+	// The tested stage may call helpers of the learner's earlier stages. Then it isn't quite alone
+	// in this mix, and a failure proves nothing.
+	alone := in.mix(ctx, in.suspects)
+	if in.fails(ctx, alone, test) && !alone.isAdapted {
+		return Blame{}, false
+	}
 	passesAlone := in.passes(ctx, alone, test)
 	for _, id := range in.likely {
 		if passesAlone && in.fails(ctx, in.mixWithOnly(ctx, id), test) {
@@ -230,18 +232,15 @@ func (in *investigation) bisect(ctx context.Context, test course.Test, replaced 
 // no binary if they don't compile.
 func (in *investigation) mix(ctx context.Context, replaced []course.Stage) *stageRun {
 	name := ""
-	changes := in.stage.changes.Over(nil) // a copy
 	for _, s := range replaced {
 		name += " " + s.ID
-		for _, file := range s.Files() {
-			changes[file] = in.runner.opts.Reference[file]
-		}
 	}
 	if in.mixes[name] == nil {
-		mix := &stageRun{Stage: in.stage.Stage, changes: changes}
+		s := in.stage
+		mix := &stageRun{Stage: s.Stage, changes: s.changes, learner: s.changes.Over(s.learner), supplied: replaced}
 		out := filepath.Join(in.runner.scratch, fmt.Sprintf("mix%d.test", len(in.mixes)))
 		var err error
-		mix.binary, mix.buildErr, err = compile(ctx, in.runner.opts, mix, out)
+		mix.binary, mix.buildErr, err = in.runner.compileReplaced(ctx, mix, out)
 		in.fault = cmp.Or(in.fault, err)
 		in.mixes[name] = mix
 	}

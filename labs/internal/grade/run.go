@@ -37,11 +37,9 @@ type Options struct {
 	First   func(stage, test string) bool    // these tests run first; the order of the report does not change
 	Jobs    int                              // tests at a time; 0: DefaultJobs
 	Overlay func(stage string) overlay.Files // changes laid over the tree for a stage; nil: none
-	// If a stage does not compile with the files from Overlay, it is built again with the files
-	// from Fallback instead; nil: no second attempt.
-	Fallback func(stage string) overlay.Files
-	// Table is the whole course, and Reference has the reference's files of its stages. With them,
-	// Run looks for the stage at fault after a failure (blame.go). Both may be nil.
+	// Table is the whole course, and Reference has the reference's files of its packages. With them,
+	// the reference completes the tree (complete.go), and Run looks for the stage at fault after a
+	// failure (blame.go). Both may be nil.
 	Table     []course.Stage
 	Reference overlay.Files
 	// Failed reports whether a stage has failed its last run. That search tries such stages first.
@@ -121,6 +119,9 @@ func (o Options) withDefaults() Options {
 	if o.StartLimit <= 0 {
 		o.StartLimit = DefaultStartLimit
 	}
+	if o.Overlay == nil {
+		o.Overlay = func(string) overlay.Files { return nil }
+	}
 	if o.Hidden == nil {
 		o.Hidden = func(string) bool { return false }
 	}
@@ -150,13 +151,16 @@ type runner struct {
 // stageRun is the state of a stage.
 type stageRun struct {
 	course.Stage
-	tests    []course.Test // the tests that Options.Only selects
-	binary   *binary       // nil unless the tests have been compiled
-	buildErr string        // the compiler's messages
-	changes  overlay.Files // laid over the tree for the build: from Options.Overlay or Options.Fallback
-	note     string        // a notice about how it was built
-	stubs    []string      // the functions that are not implemented
-	results  []TestResult  // parallel to tests; without an outcome until the test has run
+	tests     []course.Test  // the tests that Options.Only selects
+	binary    *binary        // nil unless the tests have been compiled
+	buildErr  string         // the compiler's messages
+	changes   overlay.Files  // laid over the tree for the build
+	learner   overlay.Files  // the tree's packages with exercises, if the reference completes them
+	supplied  []course.Stage // the stages that the reference completes
+	isAdapted bool           // the reference's files had to be adapted to the learner's code
+	note      string         // a notice about how it was built
+	stubs     []string       // the functions that are not implemented
+	results   []TestResult   // parallel to tests; without an outcome until the test has run
 	// unexplained is set if the search for the stage at fault has not come to its end.
 	unexplained bool
 
@@ -197,41 +201,13 @@ func (r *runner) build(ctx context.Context) error {
 	return nil
 }
 
-// compile compiles a stage's tests with opts.Overlay or, if that fails, with opts.Fallback.
-func (r *runner) compile(ctx context.Context, s *stageRun, out string) (*binary, string, error) {
-	binary, buildErr, err := compile(ctx, r.opts, s, out)
-	codeIsAtFault := err == nil && buildErr != "" && ctx.Err() == nil
-	if !codeIsAtFault {
-		return binary, buildErr, err
-	}
-	explained := r.explainBuild(buildErr, s)
-	if r.opts.Fallback == nil {
-		return nil, explained, nil
-	}
-	fallback := r.opts.Fallback(s.ID)
-	if fallback == nil || len(fallback.Changes(s.changes)) == 0 {
-		return nil, explained, nil // a second attempt would compile the same files
-	}
-	s.changes = fallback
-	binary, fallbackBuildErr, err := compile(ctx, r.opts, s, out)
-	if err == nil && fallbackBuildErr == "" {
-		s.note = fmt.Sprintf(
-			"stage %s was tested with your own code for the later stages, because it does not compile with "+
-				"the reference's:\n%s", s.ID, explained)
-	}
-	return binary, r.explainBuild(fallbackBuildErr, s), err
-}
-
 // newStage returns the state of a stage before it is built.
 func (r *runner) newStage(stage course.Stage) *stageRun {
 	s := &stageRun{Stage: stage}
 	// A file that can't be read has no stubs, and does not compile.
-	files, _ := overlay.ReadFiles(r.opts.Root, stage.Files())
+	files, _ := starter.Read(r.opts.Root, stage)
 	for _, f := range starter.Unimplemented(files, stage) {
 		s.stubs = append(s.stubs, f.String())
-	}
-	if r.opts.Overlay != nil {
-		s.changes = r.opts.Overlay(stage.ID)
 	}
 	for _, t := range stage.Tests {
 		if r.opts.Only == nil || r.opts.Only.MatchString(t.Name) {

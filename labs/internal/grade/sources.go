@@ -21,6 +21,7 @@ import (
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/starter"
 )
 
 // Sources returns the directories of the module's packages that the tests in testDir import,
@@ -173,26 +174,28 @@ func parse(name string, content []byte, mode parser.Mode) (*ast.File, error) {
 	return file, err
 }
 
-// Fingerprint returns a hash of a stage's own files and of its tests, or "" if they can't be read.
-// Other files are left out: work on a later stage changes the same packages, and adds fields to the
-// given types, but it is no reason to test this stage again.
-func Fingerprint(root string, s course.Stage) string {
-	_, files, err := Sources(root, s.TestDir)
-	if err != nil {
+// Fingerprint returns a hash of a stage's own files, of its tests, and of the functions that it
+// reaches in the files of no stage. It returns "" if they can't be read. The rest is left out: work
+// on a later stage adds fields and helpers to the same packages, but that is no reason to test this
+// stage again.
+func Fingerprint(root string, table []course.Stage, s course.Stage) string {
+	files, err := starter.Read(root, s)
+	tests, testsErr := readPackage(root, s.TestDir, true, nil)
+	if !s.InDatabase() { // the learner writes the whole package, and those below it
+		files, err = overlay.Read(filepath.Join(root, path.Dir(s.Files()[0])))
+	}
+	if err != nil || testsErr != nil {
 		return ""
 	}
-	own := s.Files()
 	h := sha256.New()
-	for _, name := range files {
-		inOwnPackage := !s.InDatabase() && within(name, path.Dir(own[0])) // the learner writes all of it
-		if !slices.Contains(own, name) && !inOwnPackage && path.Dir(name) != s.TestDir {
-			continue
-		}
-		sum, err := sumFile(filepath.Join(root, filepath.FromSlash(name)))
-		if err != nil {
-			return ""
-		}
-		fmt.Fprintf(h, "%s %x\n", name, sum)
+	for _, name := range tests.files.Paths() {
+		h.Write(tests.files[name])
 	}
+	for _, name := range files.Paths() {
+		if slices.Contains(s.Files(), name) || !s.InDatabase() && isSource(name) {
+			h.Write(files[name])
+		}
+	}
+	h.Write(starter.Reached(files, table, s))
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"tinykv/labs/internal/overlay"
@@ -24,12 +25,19 @@ const (
 	maxDepth     = 20       // nested directories
 )
 
-// ErrSubmission means that the learner has handed in something that can't be graded. Unlike a
-// fault of the machine, it costs the points.
-var ErrSubmission = errors.New("hand in your workspace or the Go files that you changed, in their folders, " +
-	"as a directory or a zip file")
+// whatToHandIn ends each error about a submission.
+const whatToHandIn = "hand in your workspace or the Go files that you changed, in their folders, " +
+	"as a directory or a zip file"
 
-var errTooLarge = errors.New("too large")
+// ErrSubmission means that the grader has read a submission, and found no code of the course. That
+// costs the points. A submission that can't be read gets no grade instead: it may be correct.
+var ErrSubmission = errors.New(whatToHandIn)
+
+var errTooLarge = fmt.Errorf("it has more than %d files or %d MiB of Go code", maxEntries, maxTreeBytes>>20)
+
+func unreadable(err error) error {
+	return fmt.Errorf("the submission can't be read (%w): %s", err, whatToHandIn)
+}
 
 // readSubmission reads the Go files and build files of a directory or a zip file.
 func readSubmission(name string) (files overlay.Files, notices []string, err error) {
@@ -43,18 +51,36 @@ func readSubmission(name string) (files overlay.Files, notices []string, err err
 			return nil, nil, fmt.Errorf("read the submission: %w", err)
 		}
 		defer root.Close()
-		return readTree(root.FS())
+		return readTree(anyNames{root})
 	}
 	archive, err := zip.OpenReader(name)
-	if _, machineIsAtFault := errors.AsType[*fs.PathError](err); machineIsAtFault {
-		return nil, nil, fmt.Errorf("read the submission: %w", err)
-	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("the submission can't be unpacked (%v): %w", err, ErrSubmission)
+		return nil, nil, unreadable(err)
 	}
 	defer archive.Close()
+	byName := map[string]*zip.File{} // a file that was added again replaces its earlier version
+	for _, file := range archive.File {
+		file.Name = portable(file.Name)
+		byName[file.Name] = file
+	}
+	archive.File = slices.DeleteFunc(archive.File, func(file *zip.File) bool { return byName[file.Name] != file })
 	return readTree(archive)
 }
+
+// anyNames is a directory as an fs.FS. Unlike os.Root.FS, it accepts names that are not UTF-8.
+type anyNames struct{ *os.Root }
+
+func (dir anyNames) Open(name string) (fs.File, error) { return dir.Root.Open(name) }
+
+// portable turns a path from Windows into one that package fs accepts. Windows separates folders by
+// backslashes, and writes names in a local encoding such as GBK. Their bytes are spelled out.
+func portable(name string) string {
+	name = strings.ReplaceAll(name, `\`, "/")
+	return strings.ReplaceAll(strings.Trim(strconv.Quote(name), `"`), `\`, "")
+}
+
+// archiveExtensions are the extensions of files that may contain the learner's code.
+var archiveExtensions = []string{".zip", ".rar", ".7z", ".tar", ".gz", ".tgz", ".bz2", ".xz"}
 
 // readTree reads the Go files and build files of a tree. It follows no symbolic link.
 func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
@@ -69,8 +95,7 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 
 		switch {
 		case err != nil:
-			ignored = append(ignored, p+" (can't be read)")
-			return nil
+			return err
 		case p == ".":
 			return nil
 		case d.IsDir():
@@ -81,25 +106,35 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 		case d.Type()&fs.ModeSymlink != 0 && mayBeDir(tree, p):
 			ignored = append(ignored, p+" (a symbolic link, which is not followed: put the files themselves there)")
 			return nil
-		case skippedByGo(d.Name()) || !isGoOrBuildFile(d.Name()):
+		case slices.ContainsFunc(strings.Split(portable(p), "/"), skippedByGo):
+			return nil
+		case slices.Contains(archiveExtensions, strings.ToLower(path.Ext(p))):
+			ignored = append(ignored, portable(p)+" (an archive, which is not unpacked)")
+			return nil
+		case !isGoOrBuildFile(path.Base(portable(p))):
 			return nil
 		}
 
-		content, problem := readSmall(tree, p, d)
-		if problem != "" {
-			ignored = append(ignored, p+" ("+problem+")")
+		if problem := whyIgnored(d); problem != "" {
+			ignored = append(ignored, portable(p)+" ("+problem+")")
 			return nil
+		}
+		content, err := fs.ReadFile(tree, p)
+		if err != nil {
+			return fmt.Errorf("%s: %w", portable(p), err)
 		}
 		total += len(content)
 		if total > maxTreeBytes {
 			return errTooLarge
 		}
-		files[p] = content
+		files[portable(p)] = append([]byte{}, content...) // never nil, which means a deleted file
 		return nil
 	})
-	if err != nil { // errTooLarge is the only error of the walk
-		return nil, nil, fmt.Errorf("the submission has more than %d files or %d MiB of Go code: %w",
-			maxEntries, maxTreeBytes>>20, ErrSubmission)
+	if err == nil && len(files) == 0 && len(ignored) > 0 {
+		err = errors.New(ignored[0])
+	}
+	if err != nil {
+		return nil, nil, unreadable(err)
 	}
 	return files, notice("ignored", ignored), nil
 }
@@ -110,7 +145,7 @@ func isGoOrBuildFile(name string) bool {
 
 // skippedByGo reports whether the go command looks for no package in a file or directory.
 func skippedByGo(name string) bool {
-	return name[0] == '.' || name[0] == '_' || name == "testdata" || name == "vendor"
+	return name == "" || name[0] == '.' || name[0] == '_' || name == "testdata" || name == "vendor"
 }
 
 // mayBeDir reports whether a symbolic link points to a directory or out of the tree.
@@ -119,20 +154,16 @@ func mayBeDir(tree fs.FS, link string) bool {
 	return err != nil || info.IsDir()
 }
 
-// readSmall reads a regular file of limited size. problem explains why it could not.
-func readSmall(tree fs.FS, p string, d fs.DirEntry) (content []byte, problem string) {
+// whyIgnored returns "" for a regular file of limited size, and otherwise what is wrong with it.
+func whyIgnored(d fs.DirEntry) string {
 	if !d.Type().IsRegular() {
-		return nil, "not a regular file"
+		return "not a regular file"
 	}
 	// A zip file may claim a size so large that it becomes negative as an int64.
 	if info, err := d.Info(); err != nil || info.Size() < 0 || info.Size() > maxFileBytes {
-		return nil, fmt.Sprintf("larger than %d KiB", maxFileBytes>>10)
+		return fmt.Sprintf("larger than %d KiB", maxFileBytes>>10)
 	}
-	content, err := fs.ReadFile(tree, p)
-	if err != nil {
-		return nil, "can't be read"
-	}
-	return append([]byte{}, content...), "" // never nil, which means a deleted file in overlay.Files
+	return ""
 }
 
 // locate returns the submitted files under the paths that they have in the course. dirs are the

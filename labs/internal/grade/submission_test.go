@@ -6,6 +6,7 @@ import (
 	"archive/zip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -87,10 +88,17 @@ func TestEveryFormOfASubmissionGivesTheSameTree(t *testing.T) {
 			"old/go.mod":        "module tiny\n",
 			"old/kv/box/get.go": "package box\n",
 		},
-		"a package": {"box/get.go": ownGet},
-		"a file":    {"get.go": ownGet},
+		"a report with a name in GBK": {"kv/box/get.go": ownGet, "\xb1\xa8.pdf": "", "\xd7\xf7.pdf": ""},
+		"a folder with a name in GBK": {"\xd5\xc5\xc8\xfd/kv/box/get.go": ownGet},
+		"backslashes":                 {`my\`: "", `my\kv\`: "", `my\kv\box\get.go`: ownGet, `my\.labs\kv\box\get.go`: "old"},
+		"a package":                   {"box/get.go": ownGet},
+		"a file":                      {"get.go": ownGet},
 	} {
-		for _, submission := range []string{asDirectory(t, files), asZip(t, files)} {
+		submissions := []string{asZip(t, files)}
+		if runtime.GOOS == "linux" || !strings.Contains(name, "GBK") { // macOS has only names in UTF-8
+			submissions = append(submissions, asDirectory(t, files))
+		}
+		for _, submission := range submissions {
 			got, notices := assemble(t, submission)
 			assert.Empty(t, got.Changes(want).Paths(), name)
 			assert.Empty(t, notices, name)
@@ -126,16 +134,35 @@ func TestProject6MayHavePackagesOfItsOwn(t *testing.T) {
 }
 
 func TestUselessSubmissionIsTheLearnersFault(t *testing.T) {
-	notZip := filepath.Join(asDirectory(t, map[string]string{"a.zip": "text"}), "a.zip")
 	for name, submission := range map[string]string{
 		"empty":             t.TempDir(),
-		"no zip":            notZip,
 		"a foreign package": asZip(t, map[string]string{"main.go": "package main\n"}),
 		"either package":    asZip(t, map[string]string{"more.go": "package box\n"}),
 	} {
 		_, err := grade.Pristine(asDirectory(t, smallCourse), submission, t.TempDir(), smallTable, nil)
 		assert.ErrorIs(t, err, grade.ErrSubmission, name)
 	}
+}
+
+func TestUnreadableSubmissionIsNotGraded(t *testing.T) {
+	packed := asDirectory(t, map[string]string{"a.rar": "Rar!"})
+	corrupt := asZip(t, map[string]string{"get.go": ownGet})
+	content, err := os.ReadFile(corrupt)
+	require.NoError(t, err)
+	const headerBytes = 30 + len("get.go")
+	content[headerBytes+5]++
+	require.NoError(t, os.WriteFile(corrupt, content, 0o644))
+
+	for _, submission := range []string{packed, filepath.Join(packed, "a.rar"), corrupt} {
+		_, err := grade.Pristine(asDirectory(t, smallCourse), submission, t.TempDir(), smallTable, nil)
+		assert.ErrorContains(t, err, "can't be read", submission)
+		assert.NotErrorIs(t, err, grade.ErrSubmission, submission)
+	}
+}
+
+func TestSecondWorkspaceIsNoted(t *testing.T) {
+	_, notices := assemble(t, asZip(t, map[string]string{"a/kv/box/get.go": ownGet, "b/kv/box/get.go": ownGet}))
+	assert.Equal(t, "ignored, because a/ was graded: b/kv/box/get.go", notices)
 }
 
 func TestMissingSubmissionIsNotTheLearnersFault(t *testing.T) {

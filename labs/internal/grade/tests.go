@@ -62,9 +62,6 @@ func (t *Tests) Blame(ctx context.Context, test course.Test, args ...string) Bla
 	r := runner{opts: t.runner.opts, scratch: t.runner.scratch}
 	r.opts.Args = append(slices.Clone(r.opts.Args), args...)
 	in := r.newInvestigation(t.stage)
-	if len(in.suspects) == 0 {
-		return Blame{}
-	}
 	blame, _ := in.explain(ctx, test)
 	if ctx.Err() != nil || in.fault != nil {
 		return Blame{}

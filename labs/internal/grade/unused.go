@@ -6,7 +6,6 @@ package grade
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"slices"
 
 	"tinykv/labs/course"
@@ -19,7 +18,7 @@ import (
 func Unused(root string, reference overlay.Files, table, tested []course.Stage) []string {
 	a := newAssembly(reference, table)
 	var err error
-	if a.learner, _, err = readTree(os.DirFS(root)); err != nil {
+	if a.learner, _, err = readSubmission(root); err != nil {
 		return []string{"a grader would refuse this workspace: " + err.Error()}
 	}
 

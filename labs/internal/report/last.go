@@ -147,6 +147,9 @@ func (l *Last) passedSince(stage string, since time.Time) bool {
 	return !l.StageFailed(stage) && slices.ContainsFunc(slices.Collect(maps.Values(l.Tests[stage])), isLater)
 }
 
+// EditedSince is the Line.Note of a stage whose fingerprint has changed since its last run.
+const EditedSince = "edited since"
+
 // Lines returns a Line for each stage. The argument sources returns a stage's current fingerprint.
 func (l *Last) Lines(stages []course.Stage, sources func(course.Stage) string) []Line {
 	var lines []Line
@@ -189,7 +192,7 @@ func (l *Last) Lines(stages []course.Stage, sources func(course.Stage) string) [
 		case known == 0:
 			line.State = notRunYet
 		case stale:
-			line.Note = "edited since"
+			line.Note = EditedSince
 		}
 		lines = append(lines, line)
 	}

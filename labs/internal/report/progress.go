@@ -146,7 +146,7 @@ func (p *Progress) Observe(e grade.Event) {
 	case e.Done != nil:
 		p.done(e.Done, e.Open)
 	case e.Blaming:
-		p.status = "checking whether an earlier stage fails the tests of " + e.Stage
+		p.status = "checking whether another stage fails the tests of " + e.Stage
 	}
 	p.live()
 }

@@ -28,6 +28,6 @@
 //  3. A use in a test file doesn't count for invariant 2. A test file that needs a helper is left
 //     out of the starter.
 //  4. The stubs of a stage do not depend on other stages. Since a file belongs to one stage, the
-//     files of any stages can come from the starter, from the reference or from a learner, and
-//     compile together.
+//     files of any stages can come from the starter or from the reference, and compile together.
+//     A learner's files may depend on each other, and [Replace] allows for that.
 package starter

@@ -3,9 +3,10 @@
 package starter
 
 import (
-	"bytes"
 	"fmt"
 	"go/ast"
+	"io/fs"
+	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -140,12 +141,25 @@ func Unimplemented(tree overlay.Files, s course.Stage) []course.Function {
 	return stubs
 }
 
-// isStub reports whether a function still has the body that it has in the starter.
+// isStub reports whether a function still has the body that it has in the starter. The learner may
+// have moved it to another file of its package.
 func isStub(tree overlay.Files, s course.Stage, f course.Function) bool {
-	text := string(tree[f.File])
-	body := stubBody(s, f.Name)
+	for name, text := range tree.Dir(path.Dir(f.File)) {
+		if path.Ext(name) == ".go" && !isTest(name) && hasStub(string(text), s, f.Name) {
+			return true
+		}
+	}
+	return false
+}
+
+// anyComment matches a comment of either form.
+var anyComment = regexp.MustCompile(`//.*|(?s:/\*.*?\*/)`)
+
+func hasStub(text string, s course.Stage, function string) bool {
+	body := stubBody(s, function)
 	if !s.IsOptimization() {
-		return strings.Contains(text, body)
+		// Some learners turn the panic into a comment. The first condition only saves time.
+		return strings.Contains(text, body) && strings.Contains(anyComment.ReplaceAllString(text, ""), body)
 	}
 	// The starter is formatted, so its white space may differ from the table's.
 	label, code, _ := strings.Cut(body, "\n")
@@ -158,35 +172,47 @@ var bodyBegins = regexp.MustCompile(`\{(\s*//.*\n)*\s*$`)
 
 func withoutSpaces(text string) string { return strings.Join(strings.Fields(text), "") }
 
-// Complete returns the files of the reference that are compiled in place of a learner's when a
-// stage is tested. These are:
-//   - The files of all later stages. So the stage's tests may use the whole system, and a mistake
-//     in later code costs no points.
-//   - The files of earlier stages that are not implemented in full.
-//
-// The files of all optimizations, except the tested stage, come from the reference too. Their slow
-// stubs could make the tested stage exceed a budget for its costs.
+// Read returns the Go files of the stages' packages in the tree at root. A file of a stage that the
+// learner has removed is recorded as deleted.
+func Read(root string, stages ...course.Stage) (overlay.Files, error) {
+	missing := overlay.Files{}
+	var names []string
+	for _, s := range stages {
+		for _, file := range s.Files() {
+			missing.Delete(file)
+			found, err := fs.Glob(os.DirFS(root), path.Dir(file)+"/[^._]*.go")
+			if err != nil {
+				return nil, err
+			}
+			names = append(names, found...)
+		}
+	}
+	slices.Sort(names)
+	files, err := overlay.ReadFiles(root, slices.Compact(names))
+	return files.Over(missing), err
+}
+
+// Supplied returns the stages that the reference supplies when a stage is tested. These are:
+//   - All later stages. So the stage's tests may use the whole system, and a mistake in later code
+//     costs no points.
+//   - The earlier stages that are not implemented in full.
+//   - All optimizations, except the tested stage. Their slow stubs could make the tested stage
+//     exceed a budget for its costs.
 //
 // If the argument stage is "", no stage is tested, and the result completes the learner's program.
-// Then only the stages that are not implemented in full come from the reference. The same holds for
+// Then the reference supplies only the stages that are not implemented in full. The same holds for
 // the id of [course.Together].
-func Complete(learner, reference overlay.Files, table []course.Stage, stage string) overlay.Files {
-	changes := overlay.Files{}
+func Supplied(learner overlay.Files, table []course.Stage, stage string) (supplied []course.Stage) {
 	later := course.After(table, stage)
 	for i, s := range table {
 		isLater := i >= len(table)-len(later) // the later stages are the last elements of the table
 		mustBeFast := s.IsOptimization() && stage != "" && stage != course.Together.ID
 		staysOwn := !isLater && !mustBeFast && len(Unimplemented(learner, s)) == 0
-		if s.ID == stage || staysOwn {
-			continue
-		}
-		for _, file := range s.Files() {
-			if !bytes.Equal(learner[file], reference[file]) {
-				changes[file] = reference[file]
-			}
+		if s.ID != stage && !staysOwn {
+			supplied = append(supplied, s)
 		}
 	}
-	return changes
+	return supplied
 }
 
 // stubBody returns the body that an entry point has in the starter: a panic or, in an optimization,

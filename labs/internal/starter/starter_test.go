@@ -234,18 +234,23 @@ func TestOutlineNeedsCodeThatParses(t *testing.T) {
 	assert.ErrorContains(t, err, "a/one.go:2")
 }
 
-func TestCompleteTakesLaterAndUnimplementedStages(t *testing.T) {
+// complete returns the files that come from the reference while a stage is tested.
+func complete(learner, reference overlay.Files, table []course.Stage, stage string) overlay.Files {
+	return ReplaceFiles(learner, reference, Supplied(learner, table, stage))
+}
+
+func TestReferenceSuppliesLaterAndUnimplementedStages(t *testing.T) {
 	table := []course.Stage{stage1, stage2, stage3}
 	starter, err := Stubs(reference, table...)
 	require.NoError(t, err)
 	// The learner has implemented only 1b. Each assertion lists the files from the reference.
 	mine := overlay.Files{"a/two.go": []byte("package a\n\nfunc Two() int { return 1 + 1 }\n")}.Over(starter)
 
-	assert.Equal(t, []string{"a/three.go", "a/two.go"}, Complete(mine, reference, table, "1a").Paths())
-	assert.Equal(t, []string{"a/one.go", "a/three.go"}, Complete(mine, reference, table, "1b").Paths())
-	assert.Equal(t, []string{"a/one.go"}, Complete(mine, reference, table, "1c").Paths(), "a learner's stage stays")
-	assert.Equal(t, []string{"a/one.go", "a/three.go"}, Complete(mine, reference, table, "").Paths(), "the program")
-	assert.Empty(t, Complete(reference, reference, table, "1a"))
+	assert.Equal(t, []string{"a/three.go", "a/two.go"}, complete(mine, reference, table, "1a").Paths())
+	assert.Equal(t, []string{"a/one.go", "a/three.go"}, complete(mine, reference, table, "1b").Paths())
+	assert.Equal(t, []string{"a/one.go"}, complete(mine, reference, table, "1c").Paths(), "a learner's stage stays")
+	assert.Equal(t, []string{"a/one.go", "a/three.go"}, complete(mine, reference, table, "").Paths(), "the program")
+	assert.Empty(t, complete(reference, reference, table, "1a"))
 }
 
 // optimization turns a stage into an optimization in which each function has the given slow body.
@@ -279,11 +284,11 @@ func TestOptimizationIsTheLearnersAfterOneChange(t *testing.T) {
 	table := []course.Stage{optimization(both, "return 0"), optimization(stage3, "")}
 	mine, err := Stubs(reference, table...)
 	require.NoError(t, err)
-	assert.Len(t, Complete(mine, reference, table, ""), 3) // all files come from the reference
+	assert.Len(t, complete(mine, reference, table, ""), 3) // all files come from the reference
 
 	// The learner changes one of the two functions of 1a. Then both of its files are the learner's.
 	mine["a/two.go"] = []byte(strings.Replace(string(mine["a/two.go"]), "return 0", "return 0 + 2", 1))
-	assert.Equal(t, []string{"a/three.go"}, Complete(mine, reference, table, "").Paths())
-	assert.Equal(t, []string{"a/one.go", "a/two.go"}, Complete(mine, reference, table, "1c").Paths(),
+	assert.Equal(t, []string{"a/three.go"}, complete(mine, reference, table, "").Paths())
+	assert.Equal(t, []string{"a/one.go", "a/two.go"}, complete(mine, reference, table, "1c").Paths(),
 		"another stage is tested")
 }

@@ -1,4 +1,4 @@
-// What a workspace takes from the reference: whole files, because a file belongs to one stage.
+// What a workspace takes from the reference: the code of the stages that are not the learner's.
 
 package workspace
 
@@ -18,7 +18,7 @@ import (
 
 // Overlay returns the files of the reference that are compiled in place of the learner's when the
 // given stage is tested. If stage is "", they are the files for a build of the learner's program.
-// See [starter.Complete].
+// See [starter.Supplied].
 func (t *Tree) Overlay(stage string) (overlay.Files, error) {
 	if !t.Learner {
 		return overlay.Files{}, nil
@@ -27,11 +27,11 @@ func (t *Tree) Overlay(stage string) (overlay.Files, error) {
 	if err != nil {
 		return nil, err
 	}
-	learner, err := t.stageFiles(t.stages)
+	learner, err := starter.Read(t.Root, t.stages...)
 	if err != nil {
 		return nil, err
 	}
-	return starter.Complete(learner, reference, t.stages, stage), nil
+	return starter.Replace(learner, reference, starter.Supplied(learner, t.stages, stage))
 }
 
 // Own returns the stages whose code is the learner's when Overlay(stage) is laid over the
@@ -40,11 +40,7 @@ func (t *Tree) Own(stage string) ([]course.Stage, error) {
 	if !t.Learner {
 		return nil, nil
 	}
-	changes, err := t.Overlay(stage)
-	if err != nil {
-		return nil, err
-	}
-	learner, err := t.stageFiles(t.stages)
+	learner, err := starter.Read(t.Root, t.stages...)
 	if err != nil {
 		return nil, err
 	}
@@ -53,6 +49,7 @@ func (t *Tree) Own(stage string) ([]course.Stage, error) {
 		return nil, err
 	}
 	isEdited := func(file string) bool { return !bytes.Equal(learner[file], reference[file]) }
+	changes := starter.ReplaceFiles(learner, reference, starter.Supplied(learner, t.stages, stage))
 	var own []course.Stage
 	for _, s := range t.stages {
 		replaced := slices.ContainsFunc(s.Files(), changes.Has)
@@ -101,25 +98,36 @@ func (t *Tree) OverlayFile(stage string) (string, error) {
 
 // Unimplemented returns those functions of a stage that are still stubs.
 func (t *Tree) Unimplemented(stage course.Stage) ([]course.Function, error) {
-	files, err := t.stageFiles([]course.Stage{stage})
+	files, err := starter.Read(t.Root, stage)
 	if err != nil {
 		return nil, err
 	}
 	return starter.Unimplemented(files, stage), nil
 }
 
-// stageFiles reads the files of the stages.
-func (t *Tree) stageFiles(stages []course.Stage) (overlay.Files, error) {
-	var names []string
-	for _, stage := range stages {
-		names = append(names, stage.Files()...)
+// Redeclared returns the given declarations that the learner has changed. See [starter.Redeclared].
+func (t *Tree) Redeclared() ([]course.Function, error) {
+	if !t.Learner {
+		return nil, nil
 	}
-	return overlay.ReadFiles(t.Root, names)
+	reference, err := t.Reference()
+	if err != nil {
+		return nil, err
+	}
+	handedOut, err := t.starter()
+	if err != nil {
+		return nil, err
+	}
+	learner, err := starter.Read(t.Root, t.stages...)
+	if err != nil {
+		return nil, err
+	}
+	return starter.Redeclared(learner, handedOut, reference, t.stages), nil
 }
 
 // Solution is the solution of some stages, not yet written to the learner's files.
 type Solution struct {
-	Changes overlay.Files // the files of the stages that still differ from the reference
+	Changes overlay.Files // see starter.Replace
 
 	tree *Tree
 	name string // the name of the backup
@@ -134,19 +142,27 @@ func (t *Tree) Solution(stages ...course.Stage) (*Solution, error) {
 	if err != nil {
 		return nil, err
 	}
-	learner, err := t.stageFiles(stages)
+	learner, err := starter.Read(t.Root, t.stages...)
 	if err != nil {
 		return nil, err
 	}
-	solution := overlay.Files{}
+	changes, err := starter.Replace(learner, reference, stages)
+	if err != nil {
+		return nil, err
+	}
+	for name, text := range changes {
+		if changes[name], err = starter.Tidy(text); err != nil {
+			return nil, fmt.Errorf("%s:%w: correct this first", name, err)
+		}
+		if bytes.Equal(changes[name], learner[name]) {
+			delete(changes, name)
+		}
+	}
 	var ids []string
 	for _, stage := range stages {
 		ids = append(ids, stage.ID)
-		for _, file := range stage.Files() {
-			solution[file] = reference[file]
-		}
 	}
-	return &Solution{Changes: solution.Changes(learner), tree: t, name: strings.Join(ids, "-")}, nil
+	return &Solution{Changes: changes, tree: t, name: strings.Join(ids, "-")}, nil
 }
 
 // Write copies the learner's versions of the files to a new directory in .labs/backup, replaces

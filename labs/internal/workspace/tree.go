@@ -81,6 +81,9 @@ func open(root string, stages []course.Stage) (*Tree, error) {
 	case err != nil:
 		return nil, fmt.Errorf("read the workspace: %s is corrupt (%w): restore it with git checkout %s",
 			recordFile, err, recordFile)
+	case !found && hasEditorFile(root, stages):
+		return nil, fmt.Errorf("this is a workspace, but %s is missing. A copy with * leaves out hidden folders: "+
+			"copy %s from the original workspace too, or run git checkout %[2]s", recordFile, Dir)
 	case !found:
 		return &Tree{Root: root, stages: stages}, nil
 	case r.Format != format:
@@ -91,6 +94,18 @@ func open(root string, stages []course.Stage) (*Tree, error) {
 			recordFile, r.From)
 	}
 	return &Tree{Root: root, Learner: true, Setup: r.Setup, stages: stages}, nil
+}
+
+// hasEditorFile reports whether the tree at root has an EditorFile, as only a workspace does.
+func hasEditorFile(root string, stages []course.Stage) bool {
+	for _, s := range stages {
+		for _, file := range s.Files() {
+			if _, err := os.Stat(filepath.Join(root, filepath.Dir(file), EditorFile)); err == nil {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Reference returns the files of the reference. Callers must not change them.

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -39,7 +40,7 @@ func (t *Tree) tryMerged(ctx context.Context, dir string, previous overlay.Files
 			continue
 		}
 		logf("trying your stage %s with the new version", s.ID)
-		problem, err := t.tryStage(ctx, merged, s)
+		problem, err := t.tryStage(ctx, merged, s, logf)
 		if err != nil {
 			return nil, err
 		}
@@ -126,11 +127,27 @@ func (r repository) copyTo(dir string) error {
 	return untracked.WriteTo(dir)
 }
 
-// tryStage returns what is wrong with a stage in the merged copy of t, or "".
-func (t *Tree) tryStage(ctx context.Context, merged *Tree, s course.Stage) (problem string, err error) {
-	messages, err := merged.compile(ctx, s)
+// tryStage returns what the update would break in a stage, or "". The argument merged is the merged
+// copy of t.
+func (t *Tree) tryStage(ctx context.Context, merged *Tree, s course.Stage,
+	logf func(string, ...any)) (problem string, err error) {
+	changes, err := merged.Overlay(s.ID)
 	if err != nil {
 		return "", err
+	}
+	messages, err := merged.compile(ctx, s, changes)
+	if err != nil {
+		return "", err
+	}
+	if len(messages) > 0 {
+		old, err := t.compile(ctx, s, nil)
+		if err != nil {
+			return "", err
+		}
+		if messages = newMessages(messages, old); len(messages) == 0 {
+			logf("stage %s can't be tried, because your code doesn't compile even without the update:\n  %s",
+				s.ID, old[0])
+		}
 	}
 	if len(messages) > 0 {
 		shown := messages[:min(len(messages), shownLines)]
@@ -151,12 +168,21 @@ func (t *Tree) tryStage(ctx context.Context, merged *Tree, s course.Stage) (prob
 	return problem, nil
 }
 
-// compile compiles the tests of a stage without linking them, and returns the compiler's messages.
-func (t *Tree) compile(ctx context.Context, s course.Stage) (messages []string, err error) {
-	changes, err := t.Overlay(s.ID)
-	if err != nil {
-		return nil, err
+// position matches the line and the column in a message of the compiler.
+var position = regexp.MustCompile(`(:\d+)+`)
+
+// newMessages removes the messages that are among the old ones, whose lines an update may move.
+func newMessages(messages, old []string) []string {
+	known := map[string]bool{}
+	for _, message := range old {
+		known[position.ReplaceAllString(message, "")] = true
 	}
+	return slices.DeleteFunc(messages, func(m string) bool { return known[position.ReplaceAllString(m, "")] })
+}
+
+// compile compiles the tests of a stage with an overlay, but doesn't link them. It returns the
+// compiler's messages.
+func (t *Tree) compile(ctx context.Context, s course.Stage, changes overlay.Files) (messages []string, err error) {
 	mounted, err := overlay.Mount(t.Root, changes)
 	if err != nil {
 		return nil, err

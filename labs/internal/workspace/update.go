@@ -31,7 +31,8 @@ const starterRef = "refs/course/starter"
 // same lines. Update logs what is new, and which files both sides have changed.
 //
 // Update first merges in a copy. If that takes lines of the learner out of a file, or breaks stages
-// which the learner has worked on, Update logs the reasons, and calls proceed.
+// which the learner has worked on, Update logs the reasons, and calls proceed. So it does if the
+// clone lacks stages of the workspace.
 //
 // It returns an error and leaves the workspace unchanged if proceed reports false, if there are
 // uncommitted changes, or if git can't merge, for example because the learner has removed a file
@@ -74,7 +75,24 @@ func (t *Tree) Update(ctx context.Context, dir string, logf func(string, ...any)
 		logf("The workspace is up to date.")
 		return nil
 	}
+	if removed := withoutLines(stagesIn(previous), stagesIn(next)); len(removed) > 0 {
+		logf("The clone lacks these stages, so the update would remove them: %s.", strings.Join(removed, ", "))
+		logf("The clone is probably older than your workspace. Run git pull there first.")
+		if !proceed() {
+			return errors.New("nothing was changed")
+		}
+	}
 	return w.merge(repo, previous, next, logf, proceed)
+}
+
+// stagesIn returns the ids of the stages whose tests a starter has.
+func stagesIn(starter overlay.Files) (ids []string) {
+	for _, name := range starter.Under("labs/tests").Paths() {
+		if gradedTests.MatchString(name) {
+			ids = append(ids, strings.Split(name, "/")[2])
+		}
+	}
+	return slices.Compact(ids)
 }
 
 // starter returns the files that the course has handed out to this workspace most recently.

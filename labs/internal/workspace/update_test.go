@@ -209,6 +209,23 @@ func TestUpdateAsksBeforeASolvedStageGetsANewStub(t *testing.T) {
 	assert.Contains(t, said, "Stage 2a would have more for you to write:\n  E in kv/b/e.go")
 }
 
+func TestUpdateIsNotBlamedForAnOldCompileError(t *testing.T) {
+	clone := clone(t)
+	w := solved(t, clone)
+	write(t, w, "kv/b/c.go", string(read(t, w, "kv/b/c.go"))+"\nvar _ = typo\n")
+	said := update(t, newerClone(t, clone), w)
+	assert.Regexp(t, `even without the update:\s+kv/b/c.go:.*undefined: typo`, said)
+	assert.NotContains(t, said, "The course has changed")
+}
+
+func TestUpdateFromAnOlderCloneAsksBeforeItRemovesStages(t *testing.T) {
+	w := made(t, newerClone(t, clone(t)), "1a")
+	var said string
+	assert.ErrorContains(t, clone(t).Update(t.Context(), w.Root, logTo(&said), refuse), "nothing was changed")
+	assert.Contains(t, said, "would remove them: 2b.")
+	assert.FileExists(t, filepath.Join(w.Root, "kv/d/d.go"))
+}
+
 // shell runs commands in the workspace, with the learner as the user of git.
 func shell(t *testing.T, w *Tree, script string) {
 	t.Helper()

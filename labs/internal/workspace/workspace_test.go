@@ -395,3 +395,14 @@ func TestOwnAndCurrentStages(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/a/b.go"), stub, 0o644))
 	assert.Equal(t, "1a", current(), "one of its functions is a stub")
 }
+
+func TestCopyWithoutHiddenFoldersSaysWhatIsMissing(t *testing.T) {
+	reference := overlay.Files{plainTestFile: []byte("package editor\n")}.Over(cloneFiles)
+	files, err := Files(reference, table, Setup{From: "1a"})
+	require.NoError(t, err)
+	dir := t.TempDir()
+	require.NoError(t, files.WriteTo(dir))
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, Dir)))
+	_, err = FindFor(dir, table)
+	assert.ErrorContains(t, err, "copy .labs from the original workspace")
+}

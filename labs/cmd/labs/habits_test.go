@@ -1,0 +1,160 @@
+// Learners arrange their code in other ways than the reference. These tests use the real course.
+
+package main
+
+import (
+	"fmt"
+	"io"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/starter"
+)
+
+// edit replaces the only match of a regular expression in a file of the workspace.
+func (l *learner) edit(file, pattern, replacement string) {
+	l.t.Helper()
+	text := readFile(l.t, path.Join(l.dir, file))
+	re := regexp.MustCompile(pattern)
+	require.Len(l.t, re.FindAllString(text, -1), 1, "%s in %s", pattern, file)
+	require.NoError(l.t, overlay.Files{file: []byte(re.ReplaceAllString(text, replacement))}.WriteTo(l.dir))
+}
+
+// declare adds declarations to the end of a file.
+func (l *learner) declare(file, code string) { l.edit(file, `\z`, "\n"+code+"\n") }
+
+// prepend inserts a line at the beginning of a function or a struct.
+func (l *learner) prepend(file, name, line string) {
+	l.edit(file, `(?m)^(func|type) (\(.*?\) )?`+name+`\b.*\{$`, "${0}\n"+line)
+}
+
+// unwrite turns a function of a solved stage into a stub, so that the stage is half written.
+func (l *learner) unwrite(id, function string) {
+	for _, f := range l.stage(id).Functions {
+		if f.Name == function {
+			name := function[strings.Index(function, ".")+1:]
+			l.prepend(f.File, name, fmt.Sprintf("panic(%q)", course.PanicText(id, function)))
+			return
+		}
+	}
+	require.FailNow(l.t, "no such function", function)
+}
+
+// assertFullPoints checks that make projectN, make status and labs grade all give 100 points.
+func (l *learner) assertFullPoints(id string) {
+	l.t.Helper()
+	assert.Contains(l.t, l.succeeds("make project"+id), "100 of 100 points")
+	assert.Regexp(l.t, id+` .* 100/100 .* passed +│`, l.succeeds("make status STAGE="+id))
+	r, err := gradeTree(l.t.Context(), io.Discard,
+		gradeJob{course: l.clone, learner: l.dir, table: course.Stages(), stages: []course.Stage{l.stage(id)}})
+	require.NoError(l.t, err)
+	assert.Equal(l.t, 100, r.Points(), "labs grade: %s", r.Stages[0].BuildError)
+}
+
+// habits has ways to go on after a finished stage.
+var habits = []struct {
+	name, finished string
+	work           func(l *learner)
+}{
+	{"a field whose type is in a half-written stage", "2aa", func(l *learner) {
+		l.write("2ab")
+		l.unwrite("2ab", "raft.broadcastHeartbeat")
+		l.declare("raft/replication.go", "type counters struct{ appends int }")
+		l.prepend("raft/raft.go", "raft", "counters counters")
+	}},
+	{"a field and a method of a later stage's type", "2aa", func(l *learner) {
+		l.prepend("raft/membership.go", "membership", "campaigns int")
+		l.declare("raft/membership.go", "func (c *membership) note() { c.campaigns++ }")
+		l.prepend("raft/election.go", "campaign", "r.members.note()")
+	}},
+	{"the names of the reference's helpers", "2aa", func(l *learner) {
+		l.declare("raft/election.go", "func (r *raft) rejectAppend() {}")
+		l.prepend("raft/progress.go", "progress", "acked bool")
+	}},
+	{"a map that a half-written stage creates", "2aa", func(l *learner) {
+		l.write("2ac")
+		l.unwrite("2ac", "RawNode.HasReady")
+		l.prepend("raft/log.go", "raftLog", "asked map[uint64]int")
+		l.edit("raft/restart.go", `storage: +storage,`, "${0} asked: map[uint64]int{},")
+		l.prepend("raft/election.go", "handleVote", "r.log.asked[m.From]++")
+	}},
+	{"a helper in a later stage of another package", "2ba", func(l *learner) {
+		l.edit("kv/raftstore/replica/apply.go", `import \(`, `${0} "strconv"`)
+		l.declare("kv/raftstore/replica/apply.go", "func Describe(w *Work) string { return strconv.Itoa(1) }")
+		l.prepend("kv/raftstore/store/turn.go", "effects", "_ = replica.Describe(w)")
+	}},
+	{"a renamed file of a half-written stage", "2ba", func(l *learner) {
+		l.write("2bb")
+		l.unwrite("2bb", "Replica.apply")
+		l.succeeds("cd kv/raftstore/replica && mv apply.go mine.go")
+	}},
+	{"a file of helpers that needs a later stage", "4b", func(l *learner) {
+		l.succeeds(`printf 'package txn\nfunc isGone(v verdict) bool { return v == gone }\n' > kv/txn/helpers.go`)
+		l.declare("kv/txn/status.go", "type verdict int\nconst (\nalive verdict = iota\ngone\n)")
+	}},
+	{"a renamed entry point of a finished stage", "4b", func(l *learner) {
+		l.write("4c")
+		l.succeeds(`sed -i.old 's/blockedBy/waitsFor/' kv/txn/*.go`)
+	}},
+}
+
+func TestLearnerKeepsThePointsOfAFinishedStage(t *testing.T) {
+	for _, habit := range habits {
+		t.Run(habit.name, func(t *testing.T) {
+			l := newLearner(t, habit.finished)
+			l.write(habit.finished)
+			habit.work(l)
+			l.succeeds("go build -trimpath ./" + path.Dir(l.stage(habit.finished).Files()[0]))
+			l.assertFullPoints(habit.finished)
+		})
+	}
+}
+
+func TestLearnerKeepsANeededTypeWhenTakingASolution(t *testing.T) {
+	l := newLearner(t, "2aa")
+	habits[0].work(l)
+	l.succeeds("make unit PKG=./raft")
+	l.succeeds("echo y | make solution STAGE=2ab && go build -trimpath ./raft")
+	assert.Contains(t, l.succeeds("make solution STAGE=2ab"), "Nothing to do")
+}
+
+func TestLearnerIsWarnedOfEditsThatCanCostEarlierPoints(t *testing.T) {
+	l := newLearner(t, "2aa")
+	l.write("2aa")
+	l.succeeds("make project2aa")
+	l.edit("raft/replication.go", `handleHeartbeat\(m \*Message`, "${0}, _ ...int")
+	l.prepend("raft/raft.go", "becomeFollower", "r.vote = None")
+
+	run := strings.Join(strings.Fields(l.fails("make project2ab")), " ")
+	assert.Contains(t, run, "the type of raft.handleHeartbeat")
+	assert.Contains(t, run, "To check its points: make project2aa")
+	status := strings.Join(strings.Fields(l.succeeds("make status")), " ")
+	assert.Contains(t, status, "the type of raft.handleHeartbeat")
+	assert.Contains(t, status, "edited since")
+}
+
+// The learner has the reference's code, but all in files of other names. So each helper of each
+// stage must give way, and each given declaration has moved.
+func TestLearnerMayUseEachNameOfTheReference(t *testing.T) {
+	l := newLearner(t, "1a")
+	moved := overlay.Files{}
+	build := "go build -trimpath"
+	for _, s := range course.Stages() {
+		for _, file := range s.Files() {
+			moved[path.Join(path.Dir(file), "my_"+path.Base(file))] = l.reference[file]
+			moved.Delete(file)
+			build += " ./" + path.Dir(file)
+		}
+	}
+	changes, err := starter.Replace(moved, l.reference, course.Stages())
+	require.NoError(t, err)
+	require.NoError(t, changes.Over(moved).WriteTo(l.dir))
+	l.succeeds(build)
+}

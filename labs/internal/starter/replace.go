@@ -1,0 +1,348 @@
+// Puts the reference's code in place of some stages of a learner.
+//
+// A file belongs to one stage, but Go lets a learner declare anything in any file of a package. So
+// the reference's files are adapted to the code that remains:
+//
+//	the learner's remaining code                 what happens
+//	uses a name from a replaced file             its declaration is added to the reference's file
+//	has the name of a helper of the reference    the helper is renamed
+//	has a declaration of a replaced file         the learner's copy is renamed to _
+//
+// A use is recognized by its spelling alone. That may keep too much, which changes no behaviour.
+
+package starter
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"go/ast"
+	"go/format"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+)
+
+// ReplaceFiles returns the changes that replace the learner's files of the stages by the
+// reference's, without adapting them.
+func ReplaceFiles(learner, reference overlay.Files, stages []course.Stage) overlay.Files {
+	changes := overlay.Files{}
+	for _, s := range stages {
+		for _, file := range s.Files() {
+			if !bytes.Equal(learner[file], reference[file]) {
+				changes[file] = reference[file]
+			}
+		}
+	}
+	return changes
+}
+
+// Replace returns the changes that replace the learner's code of the stages by the reference's.
+// Both trees need whole packages, as [Read] returns them. If the learner's tree compiles and has
+// kept the given names and signatures, it compiles with the changes too. An error is a mistake in
+// the course table or in the reference.
+func Replace(learner, reference overlay.Files, stages []course.Stage) (overlay.Files, error) {
+	return replace(learner, reference, stages, nil)
+}
+
+// ReplaceStubs is like Replace, but keeps each function that the learner has written or edited.
+func ReplaceStubs(learner, reference overlay.Files, stages []course.Stage) (overlay.Files, error) {
+	var unfinished []course.Stage
+	var written []course.Function
+	for _, s := range stages {
+		stubs := Unimplemented(learner, s)
+		if len(stubs) > 0 {
+			unfinished = append(unfinished, s)
+		}
+		for _, f := range slices.Concat(s.Functions, editedFunctions(learner, reference, s)) {
+			if !slices.Contains(stubs, f) {
+				written = append(written, f)
+			}
+		}
+	}
+	return replace(learner, reference, unfinished, written)
+}
+
+// editedFunctions returns the functions in the files of a stage that differ from the reference's.
+func editedFunctions(learner, reference overlay.Files, stage course.Stage) (edited []course.Function) {
+	for _, name := range stage.Files() {
+		for _, s := range parseSource(name, learner[name]).symbols {
+			if s.isFunction() && !bytes.Contains(reference[name], s.file.textOf(s.node)) {
+				edited = append(edited, course.Function{File: name, Name: s.String()})
+			}
+		}
+	}
+	return edited
+}
+
+// Tidy returns a file from Replace in a form for people to edit.
+func Tidy(text []byte) ([]byte, error) { return format.Source(lineDirective.ReplaceAll(text, nil)) }
+
+var lineDirective = regexp.MustCompile(`(?m)^//line :\d+:1\n`)
+
+// renamed ends the name of a declaration of the reference that gives way to the learner's.
+const renamed = "OfReference"
+
+// replacement is the state of Replace.
+type replacement struct {
+	reference overlay.Files
+	written   []course.Function  // the functions that stay the learner's
+	targets   map[string]*target // by path
+	ours      map[key]symbol     // the symbols of the targets
+	err       error              // why the helpers of a stage are unknown
+
+	// These fields describe the learner's code that remains.
+	kept     map[key]bool                // its symbols
+	uses     map[*source]map[string]bool // the names that occur in it
+	expected map[key]bool                // the symbols that the reference has in the same files
+}
+
+// target is a file of the reference that replaces the learner's.
+type target struct {
+	*source
+	stage   course.Stage
+	pkg     *pkg           // nil until it is needed, because it is slow to load
+	inserts map[int]string // the text to insert at each offset
+}
+
+func replace(learner, reference overlay.Files, stages []course.Stage,
+	written []course.Function) (overlay.Files, error) {
+	r := &replacement{
+		reference: reference, written: written, targets: map[string]*target{}, ours: map[key]symbol{},
+		kept: map[key]bool{}, uses: map[*source]map[string]bool{}, expected: map[key]bool{},
+	}
+	for i, s := range stages {
+		if len(ReplaceFiles(learner, reference, stages[i:i+1])) > 0 {
+			r.addTargets(s)
+		}
+	}
+	theirs := r.parseEdited(learner)
+
+	// What is kept may use more, so repeat until nothing is added.
+	for before := -1; before != len(r.kept); {
+		before = len(r.kept)
+		for _, file := range theirs {
+			for _, s := range file.symbols {
+				if !r.kept[s.key] && r.isNeeded(s) {
+					r.keep(s)
+				}
+			}
+		}
+	}
+
+	result := overlay.Files{}
+	for _, file := range theirs {
+		result[file.path] = file.text
+	}
+	for name, t := range r.targets {
+		result[name] = t.edited()
+	}
+	maps.DeleteFunc(result, func(name string, text []byte) bool { return bytes.Equal(text, learner[name]) })
+	return result, r.err
+}
+
+func (r *replacement) addTargets(stage course.Stage) {
+	for _, name := range stage.Files() {
+		t := &target{source: parseSource(name, r.reference[name]), stage: stage, inserts: map[int]string{}}
+		r.targets[name] = t
+		for _, s := range t.symbols {
+			r.ours[s.key] = s
+		}
+	}
+}
+
+// parseEdited parses the learner's files that are replaced or differ from the reference, and notes
+// what the remaining ones use.
+func (r *replacement) parseEdited(learner overlay.Files) (files []*source) {
+	for _, name := range learner.Paths() {
+		isReplaced := r.targets[name] != nil
+		if !isReplaced && bytes.Equal(learner[name], r.reference[name]) {
+			continue
+		}
+		file := parseSource(name, learner[name])
+		if strings.HasSuffix(file.syntax.Name.Name, "_test") {
+			continue // an external test is another package
+		}
+		files = append(files, file)
+		r.uses[file] = map[string]bool{}
+		if isReplaced {
+			continue
+		}
+		r.uses[file] = identifiers(file.syntax)
+		for _, s := range parseSource(name, r.reference[name]).symbols {
+			r.expected[s.key] = true
+		}
+		for _, spec := range file.syntax.Imports {
+			r.makeRoom(key{dir: path.Dir(name), name: importedName(spec)})
+		}
+	}
+	return files
+}
+
+// isNeeded reports whether a symbol of the learner must remain.
+func (r *replacement) isNeeded(s symbol) bool {
+	switch {
+	case r.targets[s.file.path] == nil || r.isWritten(s.key):
+		return true
+	case s.name == "_":
+		return false
+	case s.owner == "" && s.name == "init":
+		return len(r.uses[s.file]) > 0
+	}
+	// An interface can call an exported method, and an embedded field brings names of its own.
+	isUsed := r.expected[s.key] || s.owner != "" && (s.id.IsExported() || isEmbedded(s.node))
+	for file, names := range r.uses {
+		isUsed = isUsed || names[s.name] && file.sees(s.key)
+	}
+	return isUsed && !r.isGiven(s.key) && (s.owner == "" || r.typeRemains(s.ownerKey()))
+}
+
+// typeRemains reports whether a type of the learner's tree exists after the replacement.
+func (r *replacement) typeRemains(k key) bool {
+	for file := range r.uses {
+		if slices.ContainsFunc(file.symbols, func(s symbol) bool { return s.key == k }) {
+			return r.kept[k] || r.isGiven(k)
+		}
+	}
+	return true // it is in a file that the learner hasn't edited
+}
+
+// keep makes the declaration of a symbol a part of the result.
+func (r *replacement) keep(s symbol) {
+	maps.Copy(r.uses[s.file], identifiers(s.node))
+	if _, isField := s.node.(*ast.Field); isField {
+		r.kept[s.key] = true
+		if r.isGiven(s.ownerKey()) && !r.isGiven(s.key) {
+			r.addField(s)
+		}
+		r.makeRoom(s.key)
+		return
+	}
+
+	for _, other := range s.file.symbols { // a group declares several names
+		if other.node != s.node {
+			continue
+		}
+		r.kept[other.key] = true
+		r.makeRoom(other.key)
+		if r.isGiven(other.key) {
+			copy(s.file.textOf(other.id), "_"+strings.Repeat(" ", len(other.name)))
+		}
+	}
+	if t := r.targets[s.file.path]; t != nil {
+		// With this directive, errors and panics name the line in the learner's file.
+		line := 1 + bytes.Count(s.file.text[:s.file.offset(s.node.Pos())], []byte("\n"))
+		t.inserts[len(t.text)] += fmt.Sprintf("\n//line :%d:1\n%s\n", line, s.file.textOf(s.node))
+		t.addImports(s)
+	}
+}
+
+// addField adds a field of the learner to the reference's struct.
+func (r *replacement) addField(s symbol) {
+	owner := r.ours[s.ownerKey()]
+	structure, ok := owner.typ.(*ast.StructType)
+	if !ok {
+		return // the learner has changed a given type, which the compiler will report
+	}
+	field := string(s.file.textOf(s.typ))
+	if !isEmbedded(s.node) {
+		field = s.name + " " + field
+	}
+	t := r.targets[owner.file.path]
+	t.inserts[t.offset(structure.Fields.Opening)+1] += field + ";"
+	t.addImports(s)
+}
+
+// makeRoom renames the reference's symbol of this name, unless it is given.
+func (r *replacement) makeRoom(k key) {
+	ours, exists := r.ours[k]
+	if !exists || r.isGiven(k) || r.isHelper(k.ownerKey()) { // a helper type is renamed as a whole
+		return
+	}
+	t := r.targets[ours.file.path]
+	t.inserts[t.offset(ours.id.End())] = renamed
+	helper := r.helper(k)
+	if helper == nil {
+		return // its callers get the learner's version
+	}
+	for _, name := range t.pkg.own {
+		for n := range ast.Preorder(t.pkg.files[name]) {
+			if id, ok := n.(*ast.Ident); ok && t.pkg.refers(id, helper) {
+				r.targets[name].inserts[t.pkg.offset(id.End())] = renamed
+			}
+		}
+	}
+}
+
+// isGiven reports whether the reference's symbol takes the place of the learner's of the same name.
+func (r *replacement) isGiven(k key) bool {
+	_, exists := r.ours[k]
+	return exists && !r.isWritten(k) && !r.isHelper(k) && !r.isHelper(k.ownerKey())
+}
+
+func (r *replacement) isWritten(k key) bool { return r.isAmong(r.written, k) }
+
+func (r *replacement) isAmong(functions []course.Function, k key) bool {
+	ours, exists := r.ours[k]
+	return exists && slices.Contains(functions, course.Function{File: ours.file.path, Name: k.String()})
+}
+
+func (r *replacement) isHelper(k key) bool { return r.helper(k) != nil }
+
+// helper returns the identifier that declares a helper of the reference, or nil if k names none.
+func (r *replacement) helper(k key) *ast.Ident {
+	ours, exists := r.ours[k]
+	if !exists || ours.id.IsExported() {
+		return nil
+	}
+	t := r.targets[ours.file.path]
+	if r.isAmong(t.stage.Functions, k) {
+		return nil
+	}
+	if t.pkg == nil {
+		var err error
+		if t.pkg, err = loadDir(r.reference, k.dir, t.stage); err != nil {
+			r.err = cmp.Or(r.err, fmt.Errorf("read the reference's stage %s: %w", t.stage.ID, err))
+			return nil
+		}
+	}
+	for _, names := range t.pkg.absent {
+		for _, id := range names {
+			if at := t.pkg.fset.Position(id.Pos()); at.Filename == t.path && at.Offset == t.offset(ours.id.Pos()) {
+				return id
+			}
+		}
+	}
+	return nil
+}
+
+// addImports adds the imports that the declaration of a learner's symbol needs. They go on the line
+// of the package clause, so that all lines keep their numbers.
+func (t *target) addImports(s symbol) {
+	for _, spec := range s.file.syntax.Imports {
+		name := importedName(spec)
+		isSame := func(other *ast.ImportSpec) bool { return importedName(other) == name }
+		// A name that the parser has resolved is a variable, which hides the package.
+		isUse := func(id *ast.Ident) bool {
+			return id.Name == name && s.node.Pos() <= id.Pos() && id.Pos() < s.node.End()
+		}
+		if slices.ContainsFunc(s.file.syntax.Unresolved, isUse) && !slices.ContainsFunc(t.syntax.Imports, isSame) {
+			t.syntax.Imports = append(t.syntax.Imports, spec)
+			t.inserts[t.offset(t.syntax.Name.End())] += "; import " + string(s.file.textOf(spec))
+		}
+	}
+}
+
+// edited returns the text with the inserts.
+func (t *target) edited() []byte {
+	text := t.text
+	for _, offset := range slices.Backward(slices.Sorted(maps.Keys(t.inserts))) {
+		text = slices.Concat(text[:offset], []byte(t.inserts[offset]), text[offset:])
+	}
+	return text
+}

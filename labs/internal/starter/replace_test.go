@@ -1,0 +1,177 @@
+package starter
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+)
+
+// twoStages is a course in which stage1 has a/one.go, and stage2 has a/two.go.
+var twoStages = packageA(map[string]string{
+	"given": "type node struct{ w window }\nfunc Run(n node) int { return One() + Two() + n.w.size }",
+	"one":   "// One is 1.\nfunc One() int { return 1 }",
+	"two": "type window struct{ size int }\n// Two is 2.\nfunc Two() int { return help(mark{at: 2}) }\n" +
+		"type mark struct{ at int }\nfunc (mark) String() string { return `` }\nfunc help(m mark) int { return m.at }",
+})
+
+// The parts of a learner's a/two.go. The word "wrong" marks code that must not be compiled.
+const (
+	window = "type window struct{ size int }\n"
+	ownTwo = "func Two() int { return len(`wrong`) }\n"
+)
+
+// packageA returns files of package a, by their names. An empty text stands for a removed file.
+func packageA(texts map[string]string) overlay.Files {
+	files := overlay.Files{}
+	for name, text := range texts {
+		files.Delete("a/" + name + ".go")
+		if text != "" {
+			files["a/"+name+".go"] = fmt.Appendf(nil, "package a\n%s\n", text)
+		}
+	}
+	return files
+}
+
+func typeCheck(tree overlay.Files) error {
+	fset := token.NewFileSet()
+	var files []*ast.File
+	for name, text := range tree.Dir("a") {
+		file, err := parser.ParseFile(fset, name, text, 0)
+		if err != nil {
+			return err
+		}
+		files = append(files, file)
+	}
+	_, err := (&types.Config{Importer: onlyIO{}}).Check("a", fset, files, nil)
+	return err
+}
+
+func TestReplacedStageCompilesWithEachLayout(t *testing.T) {
+	for name, texts := range map[string]map[string]string{
+		"a chain of helpers": {
+			"one": "func One() int { return first() }",
+			"two": window + ownTwo + "func first() int { return second }\nconst second = 1",
+		},
+		"a type with methods for an interface": {
+			"mine": "var _ interface{ String() string; size() } = list[int, int]{}",
+			"two": window + ownTwo + "type list[K, V any] struct{}\n" +
+				"func (list[K, V]) String() string { return `` }\nfunc (list[K, V]) size() {}",
+		},
+		"fields of a given type, with an import": {
+			"mine": "var _, _, _ = window{}.in, window{}.more, window{}.inner",
+			"two": "import in `io`\ntype window struct{ size, more int; in in.Reader; *base }\n" + ownTwo +
+				"type base struct{ inner int }",
+		},
+		"a variable that hides an import": {
+			"mine": "var _ = sizeOf",
+			"two": "import \"io\"\n" + window + ownTwo +
+				"func sizeOf(io window) int { return io.size }\nvar _ io.Reader",
+		},
+		"the names of the reference's helpers": {
+			"mine": "func help() {}\ntype mark string\nfunc (mark) String() {}",
+			"two":  window + ownTwo,
+		},
+		"a needed helper with the name of the reference's": {
+			"one": "func One() int { return help() }",
+			"two": window + ownTwo + "func help() int { return len(mark{}.at) }\ntype mark struct{ at string }",
+		},
+		"an import with the name of a helper": {
+			"mine": "import help \"io\"\nvar _ help.Reader",
+			"two":  window + ownTwo,
+		},
+		"a group with a given name": {
+			"mine": "var _ other",
+			"two":  "type ( window struct{ size int }; other int )\n" + ownTwo,
+		},
+		"a renamed file": {
+			"mine": "type window struct{ size, more int }\nfunc Two() int { return window{}.more }",
+			"two":  "",
+		},
+		"both stages in the later file": {
+			"one": "",
+			"two": window + ownTwo + "func One() int { return 1 }",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			learner := packageA(texts).Over(twoStages)
+			require.NoError(t, typeCheck(learner), "the learner's own tree")
+			changes, err := Replace(learner, twoStages, []course.Stage{stage2})
+			require.NoError(t, err)
+			two := string(changes["a/two.go"])
+			assert.NoError(t, typeCheck(changes.Over(learner)), two)
+			assert.Contains(t, two, "func Two() int { return help")
+			assert.NotContains(t, two, "wrong")
+		})
+	}
+}
+
+// replacedTwo returns what Replace makes of a/two.go, if the first stage uses the name "mine".
+func replacedTwo(t *testing.T, two string) string {
+	learner := packageA(map[string]string{"one": "func One() int { return mine }", "two": two}).Over(twoStages)
+	changes, err := Replace(learner, twoStages, []course.Stage{stage2})
+	require.NoError(t, err)
+	return string(changes["a/two.go"])
+}
+
+func TestUnusedCodeOfAReplacedStageIsLeftOut(t *testing.T) {
+	two := replacedTwo(t, window+ownTwo+"func help() { wrong }\nfunc init() { panic(1) }")
+	assert.Equal(t, string(twoStages["a/two.go"]), two)
+}
+
+func TestKeptVariableKeepsItsLineAndItsInit(t *testing.T) {
+	two := replacedTwo(t, window+"var mine int\nfunc init() { mine = 1 }")
+	assert.Contains(t, two, "//line :3:1\nvar mine int\n")
+	assert.Contains(t, two, "func init() { mine = 1 }")
+}
+
+func TestReplaceAcceptsEachPrefixOfAFile(t *testing.T) {
+	const needed = "var mine int\n\n"
+	rest := "type window struct{ *a.b[c]; size, mine int }\nfunc (w *window) mine(x int) {}\n" + ownTwo
+	for n := range rest {
+		assert.Contains(t, replacedTwo(t, needed+rest[:n]), "var mine int")
+	}
+}
+
+func TestStubIsFoundInAnyFileButNotInAComment(t *testing.T) {
+	stub := panicBody(stage1, "One")
+	assert.NotEmpty(t, Unimplemented(packageA(map[string]string{"mine": stub}), stage1))
+	assert.Empty(t, Unimplemented(packageA(map[string]string{"one": "// " + stub + "\n/*\n" + stub + "*/"}), stage1))
+}
+
+func TestOnlyChangedNamesAndTypesAreRedeclared(t *testing.T) {
+	table := []course.Stage{stage1, stage2}
+	for two, want := range map[string]string{
+		window + "func Two() (n int) { return }":              "[]",
+		"type window struct{ size, more int }\n" + ownTwo:     "[]",
+		window + "func Two(int) int { return 2 }":             "[Two in a/two.go]",
+		strings.Replace(window, "size", "length", 1) + ownTwo: "[window.size in a/two.go]",
+		"func {": "[]",
+	} {
+		stubs, err := Stubs(twoStages, table...)
+		require.NoError(t, err)
+		starter := stubs.Over(twoStages)
+		learner := packageA(map[string]string{"two": two}).Over(starter)
+		assert.Equal(t, want, fmt.Sprint(Redeclared(learner, starter, twoStages, table)), two)
+	}
+}
+
+func TestStageReachesOnlyTheHelpersThatItNames(t *testing.T) {
+	learner := packageA(map[string]string{
+		"one":  "func One() int { return near() }",
+		"two":  "func Two() int { return later() }",
+		"mine": "func far() int { return 1 }\nfunc near() int { return far() }\nfunc later() int { return 2 }",
+	})
+	reached := string(Reached(learner, []course.Stage{stage1, stage2}, stage1))
+	assert.Contains(t, reached, "func far")
+	assert.NotContains(t, reached, "later")
+}

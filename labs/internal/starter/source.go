@@ -1,0 +1,170 @@
+// A Go file as a list of the names that it declares. Nothing here needs the file to compile.
+
+package starter
+
+import (
+	"errors"
+	"go/ast"
+	"go/parser"
+	"go/scanner"
+	"go/token"
+	"go/types"
+	"path"
+	"slices"
+	"strings"
+)
+
+// source is a parsed file.
+type source struct {
+	path     string
+	text     []byte // a copy, which may be changed
+	syntax   *ast.File
+	symbols  []symbol
+	isBroken bool // it has a syntax error
+}
+
+// symbol is a name that a file declares: at the top level, as a method, or as a struct's field.
+type symbol struct {
+	key
+	file *source
+	id   *ast.Ident
+	node ast.Node // an ast.Decl or an *ast.Field, which may declare more names
+	typ  ast.Expr // nil if the declaration doesn't spell out a type
+}
+
+// key identifies a symbol, in whichever file of its package it is.
+type key struct {
+	dir   string
+	owner string // the type of a method or a field; otherwise ""
+	name  string
+}
+
+// String returns the name as the course table has it: "Open", "snapshot.Get".
+func (k key) String() string { return strings.TrimPrefix(k.owner+"."+k.name, ".") }
+
+// ownerKey returns the key of the type to which a method or a field belongs.
+func (k key) ownerKey() key { return key{dir: k.dir, name: k.owner} }
+
+// parseSource parses a file up to its first syntax error, which is for the compiler to report.
+func parseSource(name string, text []byte) *source {
+	syntax, err := parser.ParseFile(token.NewFileSet(), name, string(text), 0)
+	list, isBroken := errors.AsType[scanner.ErrorList](err)
+	s := &source{path: name, text: slices.Clone(text), syntax: syntax, isBroken: isBroken}
+	for _, d := range syntax.Decls {
+		if isBroken && s.offset(d.End()) >= list[0].Pos.Offset {
+			break
+		}
+		s.addSymbols(d)
+	}
+	return s
+}
+
+func (s *source) addSymbols(d ast.Decl) {
+	switch d := d.(type) {
+	case *ast.FuncDecl:
+		owner := ""
+		if d.Recv.NumFields() > 0 {
+			owner = typeName(d.Recv.List[0].Type).Name
+		}
+		s.add(owner, d, d.Type, d.Name)
+	case *ast.GenDecl:
+		for _, spec := range d.Specs {
+			switch spec := spec.(type) {
+			case *ast.ValueSpec:
+				s.add("", d, spec.Type, spec.Names...)
+			case *ast.TypeSpec:
+				s.add("", d, spec.Type, spec.Name)
+				s.addFields(spec)
+			}
+		}
+	}
+}
+
+func (s *source) addFields(spec *ast.TypeSpec) {
+	structure, ok := spec.Type.(*ast.StructType)
+	if !ok {
+		return
+	}
+	for _, field := range structure.Fields.List {
+		names := field.Names
+		if isEmbedded(field) {
+			names = []*ast.Ident{typeName(field.Type)}
+		}
+		s.add(spec.Name.Name, field, field.Type, names...)
+	}
+}
+
+func (s *source) add(owner string, node ast.Node, typ ast.Expr, names ...*ast.Ident) {
+	for _, id := range names {
+		k := key{dir: path.Dir(s.path), owner: owner, name: id.Name}
+		if k.String() == "init" { // each file may have its own
+			k.dir = s.path
+		}
+		s.symbols = append(s.symbols, symbol{key: k, file: s, id: id, node: node, typ: typ})
+	}
+}
+
+func (s *source) offset(pos token.Pos) int { return int(pos - s.syntax.FileStart) }
+
+func (s *source) textOf(n ast.Node) []byte { return s.text[s.offset(n.Pos()):s.offset(n.End())] }
+
+// sees reports whether code in the file can name the symbol.
+func (s *source) sees(k key) bool {
+	importsIt := func(spec *ast.ImportSpec) bool { return strings.HasSuffix(spec.Path.Value, "/"+k.dir+`"`) }
+	return path.Dir(s.path) == k.dir || token.IsExported(k.name) && slices.ContainsFunc(s.syntax.Imports, importsIt)
+}
+
+// typeName returns the T of a type such as T, *T, p.T or T[K].
+func typeName(typ ast.Expr) *ast.Ident {
+	for n := range ast.Preorder(typ) {
+		switch n := n.(type) {
+		case *ast.SelectorExpr:
+			return n.Sel
+		case *ast.Ident:
+			return n
+		}
+	}
+	return ast.NewIdent("_")
+}
+
+func isEmbedded(n ast.Node) bool {
+	field, ok := n.(*ast.Field)
+	return ok && field.Names == nil
+}
+
+func (s symbol) isFunction() bool {
+	_, ok := s.node.(*ast.FuncDecl)
+	return ok
+}
+
+// signature describes a symbol's type, without the names of parameters and the fields of a struct.
+func (s symbol) signature() string {
+	switch typ := s.typ.(type) {
+	case nil, *ast.StructType:
+		return ""
+	case *ast.FuncType:
+		return typesOf(typ.Params) + " -> " + typesOf(typ.Results)
+	}
+	return types.ExprString(s.typ)
+}
+
+func typesOf(parameters *ast.FieldList) (list string) {
+	if parameters == nil {
+		return ""
+	}
+	for _, p := range parameters.List {
+		list += strings.Repeat(types.ExprString(p.Type)+",", max(len(p.Names), 1))
+	}
+	return list
+}
+
+// identifiers returns the names that occur in a node.
+func identifiers(root ast.Node) map[string]bool {
+	names := map[string]bool{}
+	for n := range ast.Preorder(root) {
+		if id, ok := n.(*ast.Ident); ok {
+			names[id.Name] = true
+		}
+	}
+	return names
+}
