@@ -54,7 +54,7 @@ func Begin(ctx context.Context, cluster Cluster) (*Transaction, error) {
 		return nil, fmt.Errorf("begin a transaction: %w", err)
 	}
 	return &Transaction{
-		Snapshot: Snapshot{cluster, startTS},
+		Snapshot: Snapshot{Cluster: cluster, TS: startTS},
 		began:    began,
 		changes:  map[string]Change{},
 		checked:  map[string]bool{},

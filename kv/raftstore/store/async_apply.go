@@ -69,9 +69,9 @@ func (s *Store) startApply(effects []Effect) []Effect {
 		return effects
 	case slices.ContainsFunc(effects, is[WriteData]):
 		// A WriteData can hold earlier entries of a task's region.
-		return append(effects, Apply{&q.job})
+		return append(effects, Apply{Job: &q.job})
 	}
-	return slices.Insert(effects, 0, Effect(Apply{&q.job}))
+	return slices.Insert(effects, 0, Effect(Apply{Job: &q.job}))
 }
 
 // applied handles the end of the running job. Everything in [asyncApply] that has waited for the

@@ -49,7 +49,7 @@ func (s *Store) startDataSync(effects []Effect) []Effect {
 	}
 	q.waiting = q.waiting[:0]
 	s.stats.DataSyncs++
-	return append(effects, SyncData{q.token})
+	return append(effects, SyncData{Token: q.token})
 }
 
 // wantSyncAfter makes sure that another sync follows the one with this token.

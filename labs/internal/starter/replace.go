@@ -305,8 +305,10 @@ func (r *replacement) helper(k key) *ast.Ident {
 		return nil
 	}
 	if t.pkg == nil {
+		code := r.reference.Under(k.dir)
+		maps.DeleteFunc(code, func(name string, _ []byte) bool { return isTest(name) }) // it saves time
 		var err error
-		if t.pkg, err = loadDir(r.reference, k.dir, t.stage); err != nil {
+		if t.pkg, err = loadDir(code, k.dir, t.stage); err != nil {
 			r.err = cmp.Or(r.err, fmt.Errorf("read the reference's stage %s: %w", t.stage.ID, err))
 			return nil
 		}
