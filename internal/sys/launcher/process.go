@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -34,6 +35,9 @@ const (
 type Program struct {
 	Command []string // the executable and its first arguments; nil means the current executable
 	Env     []string // in addition to the environment of this process
+	// MaxLogBytes limits the size of a server's log, if it isn't 0. A loop that prints would
+	// otherwise fill the disk.
+	MaxLogBytes int64
 }
 
 // command returns the command that runs the program with arguments. The end of ctx kills it.
@@ -66,7 +70,7 @@ func (p Program) run(ctx context.Context, args ...string) error {
 type Process struct {
 	cmd    *exec.Cmd
 	log    string        // path of the file with its output
-	begin  int           // the size of that file when the process started
+	begin  atomic.Int64  // where the output of this process begins in that file
 	input  io.Closer     // its standard input, which closes when the parent exits
 	ready  chan string   // receives its "ready" line
 	exited chan struct{} // is closed when it has exited
@@ -110,7 +114,7 @@ func Start(p Program, log string, args ...string) (_ *Process, err error) {
 	if err != nil {
 		return nil, err
 	}
-	child.begin = int(size)
+	child.begin.Store(size)
 	child.cmd.Stderr = file
 	if child.input, err = child.cmd.StdinPipe(); err != nil {
 		return nil, err
@@ -126,7 +130,24 @@ func Start(p Program, log string, args ...string) (_ *Process, err error) {
 		return nil, fmt.Errorf("cannot start a process: %w", err)
 	}
 	go child.wait(out, file)
+	if p.MaxLogBytes > 0 {
+		go child.limitLog(file, p.MaxLogBytes)
+	}
 	return child, nil
+}
+
+// limitLog cuts the log to half of the limit whenever it exceeds the limit, until the process ends.
+// So the log keeps its beginning and the newest output.
+func (p *Process) limitLog(log *os.File, limit int64) {
+	const interval = 100 * time.Millisecond
+	for p.Running() {
+		// After an error, the next round tries again.
+		if info, err := log.Stat(); err == nil && info.Size() > limit && log.Truncate(limit/2) == nil {
+			p.begin.Store(min(p.begin.Load(), limit/2))
+			fmt.Fprintf(log, "\n(output is left out here, because the log had exceeded %d KiB)\n", limit>>10)
+		}
+		time.Sleep(interval)
+	}
 }
 
 // ExitWithParent makes this process exit when its parent ends, if Start has started it. It returns
@@ -148,17 +169,17 @@ var readyLine = regexp.MustCompile(`\bready (store|scheduler|addr|name)=\S+( \w+
 // process to exit.
 func (p *Process) wait(out io.Reader, log io.WriteCloser) {
 	defer log.Close()
-	lines := bufio.NewReader(out)
+	lines := bufio.NewReaderSize(out, 1<<20)
 	serves := false
 	for {
-		line, err := lines.ReadString('\n')
-		if !serves && readyLine.MatchString(line) {
+		line, err := lines.ReadSlice('\n') // an endless line comes in parts
+		if !serves && readyLine.Match(line) {
 			serves = true
-			p.ready <- readyLine.FindString(line)
+			p.ready <- string(readyLine.Find(line))
 		} else {
-			_, _ = io.WriteString(log, line) // a full disk must not block the server
+			_, _ = log.Write(line) // a full disk must not block the server
 		}
-		if err != nil {
+		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
 			break
 		}
 	}
@@ -260,7 +281,7 @@ var (
 // the message of the panic instead, with its file and line.
 func (p *Process) LastLine() string {
 	log := p.Log()
-	log = strings.TrimSpace(log[min(p.begin, len(log)):])
+	log = strings.TrimSpace(log[min(int(p.begin.Load()), len(log)):])
 	if match := crash.FindStringSubmatch(log); match != nil {
 		return match[1] + origin(match[2])
 	}

@@ -6,6 +6,7 @@ package launcher
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/signal"
@@ -13,8 +14,10 @@ import (
 	"reflect"
 	"runtime"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -22,13 +25,17 @@ import (
 
 // behaviour is the environment variable that turns this test binary into a server. With the value
 // "panic" the server panics. With a number it serves until SIGTERM, and then exits with that
-// status.
+// status. With "flood" it prints much, and panics when its input ends.
 const behaviour = "LAUNCHER_TEST_BEHAVIOUR"
 
 func TestMain(m *testing.M) {
 	switch what := os.Getenv(behaviour); what {
 	case "":
 		os.Exit(m.Run())
+	case "flood":
+		fmt.Fprint(os.Stderr, "first", strings.Repeat(".", 1<<20))
+		_, _ = io.Copy(io.Discard, os.Stdin)
+		openDisk()
 	case "panic":
 		defer func() { panic(recover()) }() // as the gRPC server does
 		openDisk()
@@ -100,4 +107,17 @@ func TestAddressIsTakenWhileItIsReservedOrInUse(t *testing.T) {
 	a.Release()
 	_, err = ReserveAt(a.String())
 	assert.ErrorIs(t, err, syscall.EADDRINUSE)
+}
+
+func TestLimitedLogKeepsItsBeginningAndItsEnd(t *testing.T) {
+	const limit = 64 << 10
+	p, err := Start(Program{Env: []string{behaviour + "=flood"}, MaxLogBytes: limit}, filepath.Join(t.TempDir(), "log"))
+	require.NoError(t, err)
+	defer p.Kill()
+	isCut := func() bool { return len(p.Log()) < limit && strings.HasSuffix(p.Log(), "exceeded 64 KiB)\n") }
+	require.Eventually(t, isCut, time.Minute, 10*time.Millisecond)
+	require.NoError(t, p.input.Close())
+	p.State()
+	assert.True(t, strings.HasPrefix(p.Log(), "first"))
+	assert.Contains(t, p.LastLine(), "panic: no disk")
 }

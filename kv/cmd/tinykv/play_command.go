@@ -245,9 +245,10 @@ func clearLogs(dir string) error {
 
 // clusterConfig describes the cluster that the flags ask for.
 func (f playFlags) clusterConfig(dir string, serveFlags []string) play.Config {
+	const maxLogBytes = 8 << 20
 	limitMiB := cmp.Or(os.Getenv(memlimit.Variable), strconv.Itoa(memlimit.DefaultMiB))
 	cfg := play.Config{
-		Program:       launcher.Program{Env: []string{memlimit.Variable + "=" + limitMiB}},
+		Program:       launcher.Program{Env: []string{memlimit.Variable + "=" + limitMiB}, MaxLogBytes: maxLogBytes},
 		Dir:           dir,
 		LogDir:        f.logDir,
 		Stores:        f.stores,

@@ -4,6 +4,8 @@ package main
 
 import (
 	"fmt"
+	"regexp"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -49,7 +51,7 @@ contains its walkthrough: the steps of a solution. Project 1 is always guided.`,
 
 			logf("\nYour workspace is ready. It begins with stage %s: %s.\n", first.ID, first.Title)
 			steps := []struct{ command, comment string }{
-				{"cd " + dir, "all commands work from there"},
+				{"cd " + shellWord(dir), "all commands work from there"},
 				{"make read STAGE=" + first.ID, "begin here: " + handoutFile(here, first.Handout) + " without answers"},
 				{"make project" + first.ID, "shows your points, and what is left to do"},
 			}
@@ -70,4 +72,15 @@ contains its walkthrough: the steps of a solution. Project 1 is always guided.`,
 	command.Flags().BoolVar(&guided, "guided", false, "write the steps of a solution into each stub")
 	_ = command.MarkFlagRequired("dir")
 	return command
+}
+
+// plainWord matches a path that a shell leaves as it is.
+var plainWord = regexp.MustCompile(`^[\pL\pN_./-]+$`)
+
+// shellWord quotes a path for a shell, if it needs that.
+func shellWord(path string) string {
+	if plainWord.MatchString(path) {
+		return path
+	}
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }

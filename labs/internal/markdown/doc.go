@@ -8,7 +8,7 @@
 //  2. Everything else is wrapped at words: prose, tables, Go code with its comments, and the output
 //     of a session. A command stays whole.
 //  3. A link shows its text. It shows its target only if the reader can open that: a URL, or the
-//     path of a whole page.
+//     path of another page.
 //  4. The text has the terminal's own colour. Emphasis uses only bold, italic and the terminal's
 //     own palette, so it is legible on a light and on a dark background.
 //

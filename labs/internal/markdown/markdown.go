@@ -173,14 +173,15 @@ func (f formatter) codeSpan(text string) string {
 	return f.styled(code, text)
 }
 
-// target returns what follows the text of a link (invariant 3). A link to a section shows nothing,
-// because no editor or pager can follow an anchor.
+// target returns what follows the text of a link (invariant 3). A link to a section shows only
+// its page, because no editor or pager can follow an anchor.
 func (f formatter) target(destination string) string {
+	page, _, _ := strings.Cut(destination, "#")
 	switch {
 	case strings.Contains(destination, "://"):
 		return " (" + destination + ")"
-	case path.Ext(destination) == ".md":
-		return " (" + path.Join(f.Dir, destination) + ")"
+	case path.Ext(page) == ".md":
+		return " (" + path.Join(f.Dir, page) + ")"
 	}
 	return ""
 }

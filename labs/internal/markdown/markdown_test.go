@@ -34,7 +34,7 @@ func TestItemContinuesBelowItsText(t *testing.T) {
 func TestLinkShowsOnlyATargetThatTheReaderCanOpen(t *testing.T) {
 	for link, want := range map[string]string{
 		"[tasks](#tasks)":                     "tasks",
-		"[Petrov](prerequisites.md#papers)":   "Petrov",
+		"[Petrov](prerequisites.md#papers)":   "Petrov (labs/handouts/prerequisites.md)",
 		"[the guide](../../doc/README.md)":    "the guide (doc/README.md)",
 		"[Raft](https://example.com/raft#s5)": "Raft (https://example.com/raft#s5)",
 	} {
