@@ -72,6 +72,12 @@ func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 	b.Press("t") // transfer
 	b.Await(`document.querySelector(".member.selected .role").textContent === "leader"`)
 
+	// A laptop shows all three regions.
+	b.Resize(laptopWidth, laptopHeight)
+	b.Await(`$("regions").getBoundingClientRect().bottom <= $("cluster").getBoundingClientRect().bottom + 1`)
+	b.Screenshot("laptop")
+	b.Resize(desktopWidth, windowHeight)
+
 	// Turn on the page's background writes, and select a follower of that region.
 	b.Click("#writing")
 	b.Click(`.region.selected .cell[aria-label$="follower"]`)

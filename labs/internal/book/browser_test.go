@@ -153,6 +153,9 @@ func TestReader(t *testing.T) {
 	t.Run("ClicksAHeading", func(t *testing.T) { headingLinksToItself(t, r) })
 	t.Run("CopiesCode", func(t *testing.T) { buttonCopiesCodeWithoutLineNumbers(t, r) })
 	t.Run("Searches", func(t *testing.T) { searchShowsAtMostTwoHitsOfOnePage(t, r) })
+	t.Run("KeepsThePlace", func(t *testing.T) { typingAQueryDoesNotScroll(t, r) })
+	t.Run("ClicksAHit", func(t *testing.T) { hitOnTheSamePageClosesTheList(t, r) })
+	t.Run("UsesAnInputMethod", func(t *testing.T) { escapeDuringACompositionKeepsTheQuery(t, r) })
 	t.Run("FindsTheSubjectsPage", func(t *testing.T) { searchRanksThePageOfASubjectHigh(t, r) })
 	t.Run("IsWarnedOfASolution", func(t *testing.T) { solutionAppearsOnlyAfterAWarning(t, r) })
 	t.Run("SeesTheMessages", func(t *testing.T) { frontPageShowsItsMessagesWithoutScrolling(t, r) })
@@ -202,6 +205,32 @@ func searchShowsAtMostTwoHitsOfOnePage(t *testing.T, r *reader) {
 	r.Press("challenges")
 	r.Await(`await show() ?? true`)
 	assert.Equal(t, 2, r.count("#results a[href*='challenges.html']"))
+}
+
+func typingAQueryDoesNotScroll(t *testing.T, r *reader) {
+	r.Open(r.url+"/labs/handouts/2ab.html", desktopWidth, windowHeight)
+	r.Await(`(scrollTo(0, 2000), scrollY === 2000)`)
+	r.Press("/lease")
+	r.Await(`!results.hidden`)
+	var top int
+	r.Eval(`Math.round(scrollY)`, &top)
+	assert.Equal(t, 2000, top)
+}
+
+func hitOnTheSamePageClosesTheList(t *testing.T, r *reader) {
+	r.Open(r.url+"/labs/handouts/2ab.html", desktopWidth, windowHeight)
+	r.Await(`(search.value = "2ab sendAppend") && (await show() ?? true)`)
+	r.Follow("#results a[href*='2ab.html#']")
+	assert.Zero(t, r.count("#results a"))
+	r.Await(`document.querySelector(":target").getBoundingClientRect().top >= search.getBoundingClientRect().bottom`)
+}
+
+func escapeDuringACompositionKeepsTheQuery(t *testing.T, r *reader) {
+	const escape = `new KeyboardEvent("keydown", { key: "Escape", isComposing: true, bubbles: true })`
+	r.Open(r.url+"/index.html", desktopWidth, windowHeight)
+	var query string
+	r.Eval(`(search.value = "Raft", search.dispatchEvent(`+escape+`), search.value)`, &query)
+	assert.Equal(t, "Raft", query)
 }
 
 func searchRanksThePageOfASubjectHigh(t *testing.T, r *reader) {

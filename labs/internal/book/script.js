@@ -137,7 +137,14 @@ async function show() {
 }
 
 search.addEventListener("input", show);
+search.addEventListener("focus", show);
+// A hit on the same page loads no new page, which would close the list.
+document.addEventListener("click", (event) => {
+  if (event.target !== search) results.hidden = true;
+});
 document.addEventListener("keydown", (event) => {
+  // The key belongs to an input method. Safari shows that only by the key code.
+  if (event.isComposing || event.keyCode === 229) return;
   if (event.key === "Escape") {
     search.value = "";
     search.blur();

@@ -331,7 +331,7 @@ const steps = { ArrowUp: [-1, 0], ArrowDown: [1, 0], ArrowLeft: [0, -1], ArrowRi
   Home: [-Infinity, 0], End: [Infinity, 0] };
 
 document.addEventListener("keydown", (event) => {
-  if (event.ctrlKey || event.metaKey || event.altKey) return;
+  if (event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
   if (event.target.matches("#line, .account input")) {
     if (event.key === "Escape") select(selected.region, selected.store);
     return;
@@ -364,7 +364,7 @@ $("prompt").addEventListener("submit", (event) => {
 
 $("line").addEventListener("keydown", (event) => {
   const by = { ArrowUp: -1, ArrowDown: 1 }[event.key];
-  if (!by) return;
+  if (!by || event.isComposing) return; // an input method chooses its candidates with these keys
   recalled = Math.max(0, Math.min(typed.length, recalled + by));
   $("line").value = typed[recalled] ?? "";
   event.preventDefault();
