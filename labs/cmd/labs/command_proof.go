@@ -31,6 +31,11 @@ the commands in the handouts work. go doc ./labs/internal/proof lists the checks
 			if err != nil {
 				return err
 			}
+			for _, s := range stages {
+				if !reference.Has(s.Handout) {
+					return fmt.Errorf("git doesn't track %s: write the stage's files, and git add them", s.Handout)
+				}
+			}
 			out := cmd.OutOrStdout()
 			start := time.Now()
 			problems, err := proof.Run(cmd.Context(), proof.Options{

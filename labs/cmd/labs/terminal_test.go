@@ -139,6 +139,9 @@ func (w window) read(t *testing.T, settings, arguments string) string {
 func (w window) testHandouts(t *testing.T) {
 	for _, s := range course.Stages() {
 		for locale, file := range map[string]string{"C": s.Handout, "zh_CN.UTF-8": translation.Path(s.Handout, "zh")} {
+			if _, err := os.Stat(filepath.Join("../../..", file)); err != nil {
+				file = s.Handout // a new stage need not have a translation
+			}
 			w.assertShows(t, file, w.read(t, "LANG="+locale, "ANSWERS=1 STAGE="+s.ID))
 			assertFits(t, file, w.read(t, "LANG="+locale, "STAGE="+s.ID))
 		}
@@ -218,8 +221,8 @@ func (w window) testFailure(t *testing.T) {
 	l := learner{t: t, clone: w.clone.Root, dir: w.dir, reference: w.reference}
 	l.write("2ab", l.mistake("2ab", "previous_term_is_not_checked")...)
 	for command, want := range map[string]string{
-		"make project2ab": `(?s)is broken.*expected:.*got:.*again:.*of 100 points`,
-		"make project2ab RUN=TestReplicationUnderFaults": `(?s)is broken.*got:.*replay:.*points`,
+		"make project2ab": `(?s)INV-2ab.*expected:.*got:.*again:.*of 100 points`,
+		"make project2ab RUN=TestReplicationUnderFaults": `(?s)INV-2ab.*got:.*replay:.*points`,
 	} {
 		output := w.run(t, command)
 		assertFits(t, command, visible(output))

@@ -172,29 +172,42 @@ func checkFirst(ctx context.Context, p *prover, s course.Stage) ([]string, error
 	return []string{s.Handout + " names no first test"}, nil
 }
 
-// stepRow matches a row of a handout's table that begins with a function and ends with its test:
-//
-//	| `Get` | ... | `TestGet` |
-var stepRow = regexp.MustCompile("(?m)^\\| `([\\w.]+)` \\|.* `(Test\\w+)` \\|$")
+var (
+	// stepRow matches a row of a handout's table, from its function to its test:
+	//
+	//	| `Get` | ... | `TestGet` |
+	stepRow = regexp.MustCompile("(?m)^\\| (`[\\w.]+`) \\|.* (`Test\\w+`) \\|$")
+	// taskPromise matches a text up to the next sentence such as "Now `TestGet` passes". Like
+	// stepRow, it has a group with functions, and one with tests.
+	taskPromise = regexp.MustCompile("(?s)(.*?)Now (`Test[^.]*`) pass")
+)
 
-// checkSteps follows the handout's table of steps, if it has one. The test in each row must pass
-// while the functions of all later rows are stubs.
+// checkSteps follows the handout's table of steps, or else its tasks. Each test that they promise
+// must pass while all functions that they name later are stubs.
 func checkSteps(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
-	rows := stepRow.FindAllStringSubmatch(string(p.Reference[s.Handout]), -1)
+	handout := string(p.Reference[s.Handout])
+	steps := stepRow.FindAllStringSubmatch(handout, -1)
+	hasTable := len(steps) > 0
+	if !hasTable {
+		_, tasks, _ := strings.Cut(handout, "\n## Tasks")
+		steps = taskPromise.FindAllStringSubmatch(tasks, -1)
+	}
 	rest := s // the stage with only the functions that are still stubs
-	for _, row := range rows {
-		function, test := row[1], row[2]
-		rest.Functions = slices.DeleteFunc(slices.Clone(rest.Functions), func(f course.Function) bool {
-			return f.Name == function
-		})
+	for _, match := range steps {
+		_, functions := parseHandout(match[1])
+		for _, w := range functions {
+			rest.Functions = slices.DeleteFunc(slices.Clone(rest.Functions), w.names)
+		}
 		stubs, err := starter.Stubs(p.Reference, rest)
 		if err != nil {
 			return []string{err.Error()}, nil
 		}
 		step := s
-		step.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool { return t.Name != test })
+		step.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool {
+			return !strings.Contains(match[2], "`"+t.Name+"`")
+		})
 		if len(step.Tests) == 0 {
-			return []string{fmt.Sprintf("the step %s names %s, which the stage doesn't have", function, test)}, nil
+			return []string{fmt.Sprintf("a step names %s, which the stage doesn't have", match[2])}, nil
 		}
 		found, err := p.runTests(ctx, stubs, step, passes)
 		if err != nil {
@@ -202,7 +215,7 @@ func checkSteps(ctx context.Context, p *prover, s course.Stage) (problems []stri
 		}
 		problems = append(problems, found...)
 	}
-	if len(rows) > 0 && len(rest.Functions) > 0 {
+	if hasTable && len(rest.Functions) > 0 {
 		problems = append(problems, fmt.Sprintf("the table of steps lacks %v", rest.Functions))
 	}
 	return problems, nil

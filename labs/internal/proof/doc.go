@@ -21,11 +21,11 @@
 //	            miss each budget, and pass all other tests
 //	empty       with functions that do nothing and return zero values, no test passes or hangs; not for project 5
 //	first       the handout's first test needs only the functions that the handout names before that test
-//	steps       if the handout lists a test for each function: each test needs only the functions up to its row
+//	steps       a test that the handout promises after a step or a task needs only the functions up to there
 //	green       on the reference, the stage's tests pass, and it costs what the tests with a budget say it costs
 //	commands    in a workspace, each command of the handout does what the handout says
 //	play        in a workspace where the stages up to this one are solved, make play prints what the handout shows
-//	failures    in a workspace with each of three mutants, the failing run prints at most 60 lines; each path in them
+//	failures    in a workspace with up to three mutants, the failing run prints at most 60 lines; each path in them
 //	            exists, and each command runs and shows the same failure
 //
 // go run ./labs/cmd/labs proof 1a --only red runs a single check.

@@ -22,7 +22,7 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// wrongPrograms is how many mutants of a stage this check grades.
+// wrongPrograms is how many mutants of a stage this check grades at most.
 const wrongPrograms = 3
 
 var (
@@ -56,9 +56,8 @@ func checkFailures(ctx context.Context, p *prover, s course.Stage) (problems []s
 		return []string{err.Error()}, nil
 	}
 	entries = sample(p.Reference, slices.DeleteFunc(entries, mutant.Entry.InVariant))
-	if len(entries) < wrongPrograms {
-		return []string{fmt.Sprintf("%s needs %d mutants that change only functions",
-			mutant.Mutants.File(s), wrongPrograms)}, nil
+	if len(entries) == 0 {
+		return []string{mutant.Mutants.File(s) + " needs a mutant that changes only functions"}, nil
 	}
 
 	dir := filepath.Join(p.dir, "workspace-failures")

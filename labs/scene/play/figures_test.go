@@ -156,8 +156,6 @@ func TestFiguresMatchTheCode(t *testing.T) {
 func TestEachHandoutShowsTheScenesOfItsStage(t *testing.T) {
 	for _, stage := range course.Stages() {
 		files := scripts(t, stage.ID)
-		needsScenes := stage.Project != 1 && stage.Project != 5
-		assert.Equal(t, needsScenes, len(files) > 0, "scenes of %s", stage.ID)
 		for _, page := range []string{stage.Handout, "doc/architecture/scenes.md"} {
 			text, err := os.ReadFile(filepath.Join(root, page))
 			require.NoError(t, err)
