@@ -14,6 +14,8 @@
 //     it.
 //  3. Keys and values are quoted and short, and nil differs from empty.
 //  4. The same program fails in the same way in each run, so tests walk their tables with InOrder.
+//  5. A failure calls a rule broken only if its check knows that. Otherwise it begins with "A step
+//     fails in a test of INV-1a.3".
 //
 // Generate runs a test on random cases, and shrinks a failure to a few steps.
 // One case in twenty is large (large.go). Fuzz runs the same test under go test -fuzz.

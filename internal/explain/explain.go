@@ -18,10 +18,18 @@ type Rule struct {
 	Says string // the rule, without the final full stop
 }
 
-// Broken fails the test because the rule doesn't hold. The arguments did, want and got are the
-// calls that the test made, the expected result and the actual result. Notes are further lines,
-// such as a replay command or a possible cause.
+// Broken fails the test because the rule doesn't hold. Only a check that has seen the violation
+// itself may call it; other checks call Failed. The arguments did, want and got are the calls that
+// the test made, the expected result and the actual result. Notes are further lines, such as a
+// replay command or a possible cause.
 func (r Rule) Broken(t testing.TB, did, want, got string, notes ...string) {
+	t.Helper()
+	t.Fatal(message(fmt.Sprintf("%s is broken: %s.", r.ID, r.Says), did, want, got, notes...))
+}
+
+// Failed is like Broken, but names the rule only as the subject of the test. Such a test can fail
+// on its way to that subject, because of a mistake that keeps the rule.
+func (r Rule) Failed(t testing.TB, did, want, got string, notes ...string) {
 	t.Helper()
 	t.Fatal(r.Message(did, want, got, notes...))
 }
@@ -34,13 +42,15 @@ func (Rule) Interrupted(t testing.TB, what, did, want, got string) {
 	t.Fatal(message(what+".", did, want, got))
 }
 
-// Message returns the text that Broken prints.
+// Message returns the text that Failed prints.
 func (r Rule) Message(did, want, got string, notes ...string) string {
 	return message(r.Headline(), did, want, got, notes...)
 }
 
-// Headline returns the first line of a failure.
-func (r Rule) Headline() string { return fmt.Sprintf("%s is broken: %s.", r.ID, r.Says) }
+// Headline returns the first line of Message.
+func (r Rule) Headline() string {
+	return fmt.Sprintf("A step fails in a test of %s: %s.", r.ID, r.Says)
+}
 
 // message returns the text of a failure: the headline, the three labelled parts, and the notes.
 func message(head, did, want, got string, notes ...string) string {

@@ -10,7 +10,7 @@ func TestMessageHasFourPartsAndItsNotes(t *testing.T) {
 	notes := []string{"", "replay: go test", "check the tap"} // empty, with a label, without a label
 	got := rule.Message("pour", "wet\nand cold", "dry", notes...)
 	want := strings.Join([]string{
-		"INV-0.1 is broken: water is wet.",
+		"A step fails in a test of INV-0.1: water is wet.",
 		"    done:     pour",
 		"    expected: wet",
 		"              and cold",

@@ -11,7 +11,7 @@ import (
 
 const lastSteps = 30 // the number of steps that a failure prints
 
-// History records what a test does. Its checks report a broken rule together with the last steps.
+// History records what a test does. Its checks report a failure together with the last steps.
 type History struct {
 	T     testing.TB
 	Rule  Rule     // the rule that Check reports; a test may change it between checks
@@ -33,14 +33,20 @@ func (h *History) Steps() int { return len(h.list) }
 // ForgetSteps removes all steps but the first n.
 func (h *History) ForgetSteps(n int) { h.list = h.list[:n] }
 
-// Check does nothing if ok is true. Otherwise it ends the test, and reports that h.Rule is broken.
+// Check does nothing if ok is true. Otherwise it ends the test, and names h.Rule as its subject.
 // want says what should hold. format and args say what holds instead.
 func (h *History) Check(ok bool, want, format string, args ...any) {
 	h.T.Helper()
 	if ok {
 		return
 	}
-	h.Rule.Broken(h.T, h.done(), want, fmt.Sprintf(format, args...), h.Notes...)
+	h.Rule.Failed(h.T, h.done(), want, fmt.Sprintf(format, args...), h.Notes...)
+}
+
+// Broken ends the test, because a check has seen a violation of the rule: see [Rule.Broken].
+func (h *History) Broken(rule Rule, want, got string) {
+	h.T.Helper()
+	rule.Broken(h.T, h.done(), want, got, h.Notes...)
 }
 
 // done returns the last steps, one on each line.

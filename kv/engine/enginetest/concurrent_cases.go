@@ -36,8 +36,8 @@ func (h *Harness) awaitAll(results []<-chan error, want string) {
 			if err != nil {
 				h.Fail(want, err.Error())
 			}
-		case <-time.After(h.suite.patience()):
-			h.Fail("the goroutines end", fmt.Sprintf("one still runs after %v", h.suite.patience()))
+		case <-time.After(longWait):
+			h.Fail("the goroutines end", fmt.Sprintf("one still runs after %v", longWait))
 		}
 	}
 }

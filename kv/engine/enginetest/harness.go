@@ -128,11 +128,11 @@ func (h *Harness) Step(format string, args ...any) {
 	}
 }
 
-// Fail ends the test, and reports that the last call broke h.Rule. want and got describe the
+// Fail ends the test, and names h.Rule as the subject of the test. want and got describe the
 // expected and the actual result.
 func (h *Harness) Fail(want, got string, notes ...string) {
 	h.t.Helper()
-	h.Rule.Broken(h.t, h.lastSteps(), want, got, notes...)
+	h.Rule.Failed(h.t, h.lastSteps(), want, got, notes...)
 }
 
 // lastSteps formats the last steps. Earlier steps rarely matter.

@@ -196,10 +196,13 @@ func (s *Store) Do(line string) string {
 		require.NoError(s.t, s.Engine.Write(again, engine.Buffered))
 	}
 	if s.Dump() != before {
-		result += ", but it changes something when it arrives again"
+		result += NotIdempotent
 	}
 	return result
 }
+
+// NotIdempotent ends the result of a command that changes the store when it is repeated.
+const NotIdempotent = ", but it changes something when it arrives again"
 
 // evaluate runs a command on a snapshot. It returns the batch without writing it.
 func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err error) {

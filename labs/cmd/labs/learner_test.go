@@ -216,7 +216,7 @@ func TestLearnerEarnsNoBudgetWithUnsafeCode(t *testing.T) {
 	l.write("5a", l.mistake("5a", "ack_is_immediate")...)
 	output := l.fails("make project5a")
 	assert.Regexp(t, `5a: \d+ points withheld`, output)
-	assert.Contains(t, output, "is broken")
+	assert.Contains(t, output, "INV-5a.")
 	assert.Contains(t, output, "less is better")
 	assert.Regexp(t, `✗ [1-4]\d of 100 points`, output)
 	assert.Regexp(t, `5a .* [1-4]\d/100`, l.succeeds("make status"))
@@ -337,7 +337,8 @@ func TestLearnerWhoseMessagesMultiplyGetsACount(t *testing.T) {
 
 func TestLearnerIsToldTheRuleOfTheCheckThatFailed(t *testing.T) {
 	for _, c := range []struct{ id, mistake, test, says string }{
-		{"2ac", "advance_covers_what_came_later", "TestInputBetweenReadyAndAdvance", "INV-2ac.7 is broken"},
+		{"2ac", "advance_covers_what_came_later", "TestInputBetweenReadyAndAdvance", "a test of INV-2ac.7"},
+		{"4b", "repetition_replaces_the_lock", "TestReadersPassLocksWithoutAChange", "INV-4b.7 is broken"},
 		{"4d", "any_answer_is_a_rollback", "TestLostCommitOfThePrimaryIsUndetermined", "a response was lost"},
 		{"6b", "commit_ignores_a_rollback_record", "TestSmallWorlds", "INV-6b.3 is broken"},
 	} {
@@ -345,6 +346,23 @@ func TestLearnerIsToldTheRuleOfTheCheckThatFailed(t *testing.T) {
 			l := newLearner(t, c.id)
 			l.write(c.id, l.mistake(c.id, c.mistake)...)
 			assert.Contains(t, l.fails("make project"+c.id+" RUN="+c.test), c.says)
+		})
+	}
+}
+
+// No deadline of a harness may end a test before the grader does, which knows where the code is.
+func TestLearnerSeesTheLineOfAnEndlessLoop(t *testing.T) {
+	for _, c := range []struct{ id, file, function, loop, tests string }{
+		{"1a", "kv/engine/badger/snapshot.go", "Get", "for {}", "TestSnapshotIsSharedByGoroutines"},
+		{"1b", "kv/raw/scan.go", "walk", "for {}", "TestScanLimit"},
+		{"1b", "kv/raw/swap.go", "CompareAndSwap", "for {}", "TestConcurrentCompareAndSwapLosesNoUpdate"},
+		{"4b", "kv/txn/get.go", "get", "for all := []int{1}; ; { all = append(all, all...) }", "TestSmallWorlds"},
+	} {
+		t.Run(c.function, func(t *testing.T) {
+			l := newLearner(t, c.id)
+			l.write(c.id)
+			l.prepend(c.file, c.function, c.loop)
+			assert.Regexp(t, `it was in \S+ at `+c.file+`:\d+`, l.fails("make project"+c.id+" RUN="+c.tests))
 		})
 	}
 }

@@ -48,7 +48,7 @@ func silentIfExited(err error) error {
 
 // exitStatus is the help text about the exit status, for instructors.
 const exitStatus = `The exit status is 0 if every test passes, 1 if not, and 2 without a grade:
-then the machine lacks something, and the message says what to do.`
+then the machine lacks something or can't read the code, and the message says what to do.`
 
 func main() {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}

@@ -147,7 +147,7 @@ func TestConcurrentRunsKeepBothResults(t *testing.T) {
 }
 
 func TestRunOfOneTestShowsWhatTheCodePrints(t *testing.T) {
-	here := sumTree(t, strings.Replace(sumWrong, "return 0", `println("adding", len(n)); return 0`, 1))
+	here := sumTree(t, strings.Replace(sumWrong, "return 0", `println("\x1b[31madding\x1b[0m", len(n)); return 0`, 1))
 	for _, c := range []struct{ run, want string }{
 		{"TestTwo", "your code printed:\n    | adding 2\n    1 + 2 = 0"},
 		{"TestNone", "| adding 0\n"}, // it passes

@@ -65,8 +65,9 @@ func evaluate(e execution, p place) evaluation {
 	}
 	switch {
 	case e.memory > 0:
-		return evaluation{outcome: Crashed, message: fmt.Sprintf(
-			"killed because it held %d MiB of memory; the limit is %d MiB", e.memory>>20, e.memoryMax>>20)}
+		message := fmt.Sprintf("killed because it held %d MiB of memory; the limit is %d MiB",
+			e.memory>>20, e.memoryMax>>20)
+		return evaluation{outcome: Crashed, message: message + p.whereItWas(e)}
 	case e.processes > 0:
 		return evaluation{
 			outcome: Crashed,

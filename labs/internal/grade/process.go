@@ -250,6 +250,9 @@ func supervise(ctx context.Context, cmd *exec.Cmd, e *execution, begun <-chan st
 	}
 }
 
+// growthGrace replaces quitGrace for a process that may go on taking memory or processes.
+const growthGrace = 250 * time.Millisecond
+
 // watch returns when the process has ended. It kills the group when a limit is exceeded. The
 // channel begun is closed when the test begins. The channel dead delivers the result of Cmd.Wait.
 func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct{}, dead <-chan error) error {
@@ -287,16 +290,21 @@ func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct
 			case took.sum >= limit || took.now >= busyFactor*limit:
 				e.timedOut = true
 				e.busy = took.sum < limit // the test has mostly waited for a busy machine
-				// Give the process some time to print its stack traces and end by itself.
-				requestStackTraces(p)
-				select {
-				case err := <-dead:
-					return err
-				case <-ctx.Done():
-				case <-time.After(quitGrace):
-				}
 			default:
 				continue // the process is within all limits
+			}
+
+			// Give the process some time to print its stack traces and end by itself.
+			grace := quitGrace
+			if !e.timedOut {
+				grace = growthGrace
+			}
+			requestStackTraces(p)
+			select {
+			case err := <-dead:
+				return err
+			case <-ctx.Done():
+			case <-time.After(grace):
 			}
 		}
 		// The run is cancelled, or the process has exceeded a limit.

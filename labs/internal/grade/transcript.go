@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"tinykv/internal/screen"
 )
 
 const (
@@ -231,12 +233,12 @@ func (t *transcript) text() string {
 }
 
 // printable replaces unprintable characters, so that a program under test can't control the
-// terminal that shows its output.
+// terminal that shows its output. Colours are dropped.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '\n' || r == '\t' || !unicode.IsControl(r) {
 			return r
 		}
 		return unicode.ReplacementChar
-	}, text)
+	}, screen.Plain(text))
 }

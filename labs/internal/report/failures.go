@@ -148,24 +148,24 @@ func rank(t grade.TestResult) int {
 		return 5
 	case t.Outcome == grade.NotImplemented:
 		return 4
-	case t.Outcome == grade.TimedOut:
-		return 3
 	case isBlamed(t):
-		return 2
+		return 3
 	case t.RealTime: // the learner may not be able to repeat this failure
-		return 1
+		return 2
 	case t.Budget: // it earns nothing before the code is correct
+		return 2
+	case t.Outcome == grade.TimedOut:
 		return 1
 	}
 	return 0
 }
 
-// brokenRule matches the headline of a failure that cites a rule. Its group is the rule's id.
-var brokenRule = regexp.MustCompile(`(INV-\w+\.\d+) is broken`)
+// ruleHeadline matches the headline of a failure that cites a rule. Its group is the rule's id.
+var ruleHeadline = regexp.MustCompile(`(INV-\w+\.\d+)(?: is broken)?: `)
 
-// citedRule returns the id of the rule that a failure calls broken, or "".
+// citedRule returns the id of the rule that a failure cites, or "".
 func citedRule(t grade.TestResult) string {
-	if match := brokenRule.FindStringSubmatch(t.Message); match != nil {
+	if match := ruleHeadline.FindStringSubmatch(t.Message); match != nil {
 		return match[1]
 	}
 	return ""

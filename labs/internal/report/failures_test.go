@@ -27,26 +27,26 @@ func mostTelling(results ...grade.TestResult) string { return report.MostTelling
 
 func TestEarlierTestIsShownBeforeALaterOneThatSummarizesItsSteps(t *testing.T) {
 	assert.Equal(t, "TestBasic", mostTelling(
-		handWritten("TestBasic", "INV-2cb.4 is broken", 30),
-		handWritten("TestCorner", "INV-2cb.5 is broken", 9)))
+		handWritten("TestBasic", "INV-2cb.4 is broken: a rule", 30),
+		handWritten("TestCorner", "INV-2cb.5 is broken: a rule", 9)))
 }
 
 func TestHandWrittenTestIsShownBeforeAShorterSeededOne(t *testing.T) {
 	assert.Equal(t, "TestBasic", mostTelling(
-		handWritten("TestBasic", "INV-2cc.11 is broken", 30),
-		seeded("TestGenerated", "INV-2cc.9 is broken", 9)))
+		handWritten("TestBasic", "INV-2cc.11 is broken: a rule", 30),
+		seeded("TestGenerated", "INV-2cc.9 is broken: a rule", 9)))
 }
 
 func TestShortestSeededFailureChoosesAmongCitedRules(t *testing.T) {
 	assert.Equal(t, "TestAnswers", mostTelling(
-		handWritten("TestLimit", "INV-2bb.4 is broken", 30),
-		handWritten("TestAnswers", "INV-2bb.5 is broken", 30),
-		seeded("TestUnderFaults", "INV-2bb.4 is broken", 40),
-		seeded("TestGenerated", "INV-2bb.5 is broken", 9)))
+		handWritten("TestLimit", "INV-2bb.4 is broken: a rule", 30),
+		handWritten("TestAnswers", "INV-2bb.5 is broken: a rule", 30),
+		seeded("TestUnderFaults", "INV-2bb.4 is broken: a rule", 40),
+		seeded("TestGenerated", "INV-2bb.5 is broken: a rule", 9)))
 }
 
 func TestInterruptedTestGivesWayToAShorterCounterexample(t *testing.T) {
 	assert.Equal(t, "TestGenerated", mostTelling(
 		handWritten("TestBasic", "The stores are never idle.", 30),
-		seeded("TestGenerated", "INV-2ba.6 is broken", 9)))
+		seeded("TestGenerated", "INV-2ba.6 is broken: a rule", 9)))
 }

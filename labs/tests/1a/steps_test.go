@@ -34,7 +34,7 @@ func TestEncodeKey(t *testing.T) {
 
 			// The result is a prefix, followed by the key.
 			if len(encoded) <= len(key) || !bytes.HasSuffix(encoded, []byte(key)) {
-				enginetest.FamiliesIndependent.Broken(t, call, fmt.Sprintf("the prefix of %v, then %q", cf, key),
+				enginetest.FamiliesIndependent.Failed(t, call, fmt.Sprintf("the prefix of %v, then %q", cf, key),
 					explain.Bytes(encoded))
 			}
 

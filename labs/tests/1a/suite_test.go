@@ -14,7 +14,7 @@ import (
 	"tinykv/kv/engine/enginetest"
 )
 
-// WaitLimit is shorter than the grader's time limit. So if the engine blocks, the suite fails the
+// WaitLimit is shorter than the grader's time limit. So if Close blocks, the suite fails the
 // test first, with a message that says more than the grader's timeout.
 var suite = enginetest.Suite{Stage: "1a", Open: openBadger, WaitLimit: 8 * time.Second}
 

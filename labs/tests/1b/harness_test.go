@@ -59,14 +59,14 @@ var (
 		Says: "a read returns what the last acknowledged write left in its column family"}
 )
 
-// testTimeout limits every call and every wait for another goroutine. A correct service needs far
-// less.
-const testTimeout = 4 * time.Second
+// testTimeout limits every call and every wait for another goroutine. It is longer than the
+// grader's limit, because only the grader can name the line at which the service loops or waits.
+const testTimeout = 2 * time.Minute
 
 // harness is a service under test, with a record of the calls.
 type harness struct {
 	t           testing.TB
-	rule        explain.Rule // the rule that the next failure reports as broken
+	rule        explain.Rule // the rule that the next failure names
 	store       *spy
 	sweep       func(context.Context, *kvrpcpb.Context) (int, error) // deletes expired pairs
 	kv          tikvpb.TikvClient
@@ -110,7 +110,7 @@ func (h *harness) step(format string, args ...any) {
 	h.steps = append(h.steps, fmt.Sprintf(format, args...))
 }
 
-// fail ends the test: the last call broke the rule.
+// fail ends the test: the last call had a wrong result.
 func (h *harness) fail(want, got string, notes ...string) {
 	h.t.Helper()
 	const shown = 14 // the message has only the last steps
@@ -123,7 +123,7 @@ func (h *harness) fail(want, got string, notes ...string) {
 		notes = append(notes,
 			"? stands for memory that an iterator has used again: results must be copies ("+copies.ID+")")
 	}
-	h.rule.Broken(h.t, strings.Join(steps, "\n"), want, got, notes...)
+	h.rule.Failed(h.t, strings.Join(steps, "\n"), want, got, notes...)
 }
 
 // failure is the error of a request: a region error or a text in the response, or a gRPC status.

@@ -16,7 +16,7 @@ import (
 )
 
 // stall is how long the storage waits for the end of a context that should end within 20 ms.
-const stall = testTimeout / 2
+const stall = 2 * time.Second
 
 // untilDone waits for the end of ctx, as a blocked storage does. After the time stall it gives up,
 // and returns nil.

@@ -372,8 +372,7 @@ func TestConcurrentCompareAndSwapLosesNoUpdate(t *testing.T) {
 	h.put("n", "0")
 	const clients, times = 6, 15
 	h.step("%d clients increment a number by RawCompareAndSwap, %d times each", clients, times)
-	ctx, cancel := context.WithTimeout(context.Background(), 2*testTimeout)
-	defer cancel()
+	ctx := h.ctx()
 	var wg sync.WaitGroup
 	failures := make(chan string, clients)
 	for range clients {

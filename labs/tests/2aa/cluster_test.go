@@ -136,7 +136,7 @@ func TestSplitVoteIsResolved(t *testing.T) {
 		requests = append(requests, c.Nodes[1].MustCampaign()...)
 		c.Run(requests...)
 		if len(c.Leaders()) > 0 {
-			oneVote.Broken(t, c.LastSteps(), "no leader: the two candidates have one vote each", c.Describe())
+			oneVote.Failed(t, c.LastSteps(), "no leader: the two candidates have one vote each", c.Describe())
 		}
 		c.Tick(300)
 		if got := c.Leaders(); len(got) != 1 {

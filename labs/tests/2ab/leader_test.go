@@ -34,7 +34,7 @@ func TestLeaderReplicatesProposals(t *testing.T) {
 	hasLog(n, 1, 1, 2, 2, 2)
 	for _, to := range []uint64{2, 3} {
 		if got := sentTo(ms, to); !slices.Equal(got, []uint64{4, 5}) {
-			bounds.Broken(t, c.LastSteps(), fmt.Sprintf("node %d receives the entries 4 and 5", to), formatIndexes(got))
+			bounds.Failed(t, c.LastSteps(), fmt.Sprintf("node %d receives the entries 4 and 5", to), formatIndexes(got))
 		}
 	}
 }

@@ -196,7 +196,8 @@ func TestVoteSurvivesRestart(t *testing.T) {
 		s := c.Store(2)
 		c.Deliver(storetest.Message(3, 2, raft.Message{Type: raft.MsgVote, Term: 9, Index: 5, LogTerm: 5}))
 		c.Run()
-		c.Check(len(granted(c, s, raft.MsgVoteResp)) == 1, "store 2 votes for store 3 in term 9", "it does not vote")
+		c.Check(len(granted(c, s, raft.MsgVoteResp)) == 1, "store 2 sends its vote for store 3 in term 9",
+			"it sends no such message; %s", s)
 		s.Restart(keep)
 		c.Deliver(storetest.Message(1, 2, raft.Message{Type: raft.MsgVote, Term: 9, Index: 5, LogTerm: 5}))
 		c.Deliver(storetest.Message(1, 2, raft.Message{Type: raft.MsgVote, Term: 8, Index: 5, LogTerm: 5}))
@@ -207,7 +208,7 @@ func TestVoteSurvivesRestart(t *testing.T) {
 		c.Deliver(storetest.Message(3, 2, raft.Message{Type: raft.MsgVote, Term: 9, Index: 5, LogTerm: 5}))
 		c.Run()
 		c.Check(len(granted(c, s, raft.MsgVoteResp)) == 2, "store 2 repeats its vote for store 3",
-			"it does not vote; %s", s)
+			"it sends no such message; %s", s)
 	}
 }
 

@@ -133,7 +133,7 @@ func (s *server) logf(format string, args ...any) {
 func (s *server) check(ok bool, want, format string, args ...any) {
 	s.t.Helper()
 	if !ok {
-		s.rule.Broken(s.t, strings.Join(s.steps, "\n"), want, fmt.Sprintf(format, args...))
+		s.rule.Failed(s.t, strings.Join(s.steps, "\n"), want, fmt.Sprintf(format, args...))
 	}
 }
 

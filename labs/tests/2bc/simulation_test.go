@@ -6,30 +6,26 @@ package stage2bc_test
 import (
 	"testing"
 
-	"tinykv/internal/explain"
 	"tinykv/kv/sim"
 	"tinykv/raft"
 )
 
 // rules maps the simulator's invariants to the rules of this stage.
 var rules = map[string]string{
-	"fresh":             broken(newest),
-	"swap-atomic":       broken(newest),
-	"linearizable":      broken(linearizable),
-	"one-lease":         broken(leaseEnds),
-	"published-applied": broken(viewRule),
-	"monotone":          broken(viewRule),
-	"one-answer":        broken(oneAnswer),
-	"answers":           broken(oneAnswer),
-	"converge":          broken(oneAnswer),
-	"ticks":             broken(leaseEnds),
-	"liveness":          broken(linearizable),
-	"bounded":           broken(refusals),
+	"fresh":             newest.Headline(),
+	"swap-atomic":       newest.Headline(),
+	"linearizable":      linearizable.Headline(),
+	"one-lease":         leaseEnds.Headline(),
+	"published-applied": viewRule.Headline(),
+	"monotone":          viewRule.Headline(),
+	"one-answer":        oneAnswer.Headline(),
+	"answers":           oneAnswer.Headline(),
+	"converge":          oneAnswer.Headline(),
+	"ticks":             leaseEnds.Headline(),
+	"liveness":          linearizable.Headline(),
+	"bounded":           refusals.Headline(),
 	"stop":              "A store stopped by itself. Reads and views never stop a store; the error names the cause.",
 }
-
-// broken returns the first line of the report for a broken rule.
-func broken(r explain.Rule) string { return r.ID + " is broken: " + r.Says + "." }
 
 var byLease = raft.Config{ReadMode: raft.ReadLease}
 

@@ -52,7 +52,7 @@ func compacted(n *node, index uint64) {
 		n.Cluster.Brokenf("Compact returns no error: the snapshot covers the entries", "Compact: %v", err)
 	}
 	if first, _ := n.Disk.FirstIndex(); first != index+1 {
-		compacts.Broken(n.Cluster.T, n.Cluster.LastSteps(), fmt.Sprint("the first index ", index+1), fmt.Sprint(first))
+		compacts.Failed(n.Cluster.T, n.Cluster.LastSteps(), fmt.Sprint("the first index ", index+1), fmt.Sprint(first))
 	}
 }
 

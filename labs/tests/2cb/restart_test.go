@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"testing"
 
-	"tinykv/internal/explain"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
@@ -201,24 +200,21 @@ func crashAt(t *testing.T, id uint64, keep storetest.Keep, n int) bool {
 
 // rules maps the simulator's invariants to the rules of this stage.
 var rules = map[string]string{
-	"log-kept":             broken(durable),
-	"durable":              broken(restarts),
-	"restart":              broken(restarts),
-	"replicas-equal":       broken(restarts),
-	"apply-order":          broken(restarts),
-	"bounded":              broken(length),
-	"converge":             broken(length),
-	"rest":                 broken(sharedSync),
-	"liveness":             broken(together),
-	"linearizable":         broken(together),
-	"acknowledged-applied": broken(together),
-	"snapshot":             broken(laggingFollower),
-	"disk":                 broken(logStart),
-	"stop":                 broken(logStart),
+	"log-kept":             durable.Headline(),
+	"durable":              restarts.Headline(),
+	"restart":              restarts.Headline(),
+	"replicas-equal":       restarts.Headline(),
+	"apply-order":          restarts.Headline(),
+	"bounded":              length.Headline(),
+	"converge":             length.Headline(),
+	"rest":                 sharedSync.Headline(),
+	"liveness":             together.Headline(),
+	"linearizable":         together.Headline(),
+	"acknowledged-applied": together.Headline(),
+	"snapshot":             laggingFollower.Headline(),
+	"disk":                 logStart.Headline(),
+	"stop":                 logStart.Headline(),
 }
-
-// broken returns the first line of the report for a broken rule.
-func broken(r explain.Rule) string { return r.ID + " is broken: " + r.Says + "." }
 
 // tinyLimits make every store compact its logs all the time.
 var tinyLimits = replica.Limits{CompactEntries: 5, MaxLagEntries: 25}

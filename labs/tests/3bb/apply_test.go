@@ -53,7 +53,7 @@ func TestRegionsCoverTheOldRange(t *testing.T) {
 		check := func(ok bool, want, format string, args ...any) {
 			t.Helper()
 			if !ok {
-				covered.Broken(t, fmt.Sprintf("SplitRegion of region 2 %v at %q", old.Range, tt.keys), want,
+				covered.Failed(t, fmt.Sprintf("SplitRegion of region 2 %v at %q", old.Range, tt.keys), want,
 					fmt.Sprintf(format, args...))
 			}
 		}

@@ -65,8 +65,7 @@ type reporter struct{ *explain.History }
 func (r reporter) Broken(invariant, want, got string) {
 	r.T.Helper()
 	rules := map[string]explain.Rule{"orders": safe, "rest": rests}
-	r.Rule = rules[invariant]
-	r.Check(false, want, "%s", got)
+	r.History.Broken(rules[invariant], want, got)
 }
 
 // require ends the test unless ok, and cites the rule. The argument got is a format for args.

@@ -5,7 +5,10 @@
 // sent twice, and the repetition must change nothing.
 package stage4b_test
 
-import "tinykv/internal/explain"
+import (
+	"tinykv/internal/explain"
+	"tinykv/labs/tests/script"
+)
 
 // The rules of the handout 4b.
 var (
@@ -21,8 +24,7 @@ var (
 		Says: "a commit turns the transaction's locks into versions at the commit timestamp, and needs these locks"}
 	stays = explain.Rule{ID: "INV-4b.6",
 		Says: "committed stays committed, and rolled back stays rolled back, whatever arrives late"}
-	again = explain.Rule{ID: "INV-4b.7",
-		Says: "a command that arrives twice changes nothing the second time"}
+	again    = script.Idempotent
 	notBelow = explain.Rule{ID: "INV-4b.8",
 		Says: "a transaction never commits at or below a timestamp at which a reader has passed its locks"}
 	insert = explain.Rule{ID: "INV-4b.9",

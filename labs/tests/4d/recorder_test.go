@@ -284,7 +284,7 @@ func (r *recorder) requireCalls(lines string) {
 	r.t.Helper()
 	want := strings.ReplaceAll(strings.TrimSpace(lines), "\t", "")
 	if got := strings.Join(r.calls, "\n"); got != want {
-		r.rule.Broken(r.t, "the client asks a cluster for this", want, got)
+		r.rule.Failed(r.t, "the client asks a cluster for this", want, got)
 	}
 }
 
@@ -292,7 +292,7 @@ func (r *recorder) requireCalls(lines string) {
 func (r *recorder) require(ok bool, want, format string, args ...any) {
 	r.t.Helper()
 	if !ok {
-		r.rule.Broken(r.t, r.steps(), want, fmt.Sprintf(format, args...))
+		r.rule.Failed(r.t, r.steps(), want, fmt.Sprintf(format, args...))
 	}
 }
 

@@ -80,8 +80,8 @@ func checkAcked(c *raftharness.Cluster, ms []raft.Message, term, index, round ui
 		}
 	}
 	c.Check(gotIndex == index && gotRound == round,
-		fmt.Sprintf("in term %d, the highest Index is %d and the highest Context %d", term, index, round),
-		"Index %d and Context %d in\n%s", gotIndex, gotRound, format(ms))
+		fmt.Sprintf("in term %d, the highest Index is %d and the highest round (Context) %d", term, index, round),
+		"Index %d and round %d in\n%s", gotIndex, gotRound, format(ms))
 }
 
 func TestSingleProposalDoesNotWait(t *testing.T) {

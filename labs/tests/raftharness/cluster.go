@@ -92,13 +92,13 @@ func (c *Cluster) logTick(who string) {
 	c.Logf("%s", line())
 }
 
-// Broken fails the test, because the last step broke the rule. Notes may suggest a cause.
+// Broken fails the test, because the last step had a wrong result. Notes may suggest a cause.
 func (c *Cluster) Broken(want, got string, notes ...string) {
 	c.T.Helper()
 	if c.showNodes {
 		got += "\n" + c.Describe()
 	}
-	c.Rule.Broken(c.T, c.LastSteps(), want, got, append(notes, c.Note)...)
+	c.Rule.Failed(c.T, c.LastSteps(), want, got, append(notes, c.Note)...)
 }
 
 // interrupted fails the test because it can't continue. The cause may be a rule other than the one

@@ -133,7 +133,7 @@ func late(w *world) {
 	list := explain.Pick(w.Case, types...)
 	age := w.IntN(1 + w.IntN(len(list))) // newer messages are more likely
 	msg := *list[age]
-	w.sayf("late or again: %s", rafttest.FormatMessage(&msg))
+	w.sayf("late or again: %s", formatMessage(&msg))
 	w.members[msg.To-1].receive(msg)
 }
 
@@ -262,7 +262,7 @@ func Snapshot(w *world) {
 	}
 	msg := raft.Message{Type: raft.MsgSnap, From: from.id, To: to.id, Term: from.term,
 		Snapshot: &raft.Snapshot{Data: fmt.Append(nil, meta.Index), Metadata: meta}}
-	w.sayf("unrequested: %s", rafttest.FormatMessage(&msg))
+	w.sayf("unrequested: %s", formatMessage(&msg))
 	to.receive(msg)
 }
 

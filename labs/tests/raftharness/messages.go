@@ -95,7 +95,7 @@ func FormatMessages(ms []raft.Message) string {
 	}
 	var all []string
 	for i := range ms {
-		all = append(all, rafttest.FormatMessage(&ms[i]))
+		all = append(all, formatMessage(&ms[i]))
 	}
 	return strings.Join(all, "\n")
 }
@@ -109,7 +109,7 @@ func FormatHardState(h raft.HardState) string {
 func FormatReady(rd *raft.Ready) string {
 	parts := []string{rafttest.FormatReady(rd)}
 	for i := range rd.Messages {
-		parts = append(parts, "send "+rafttest.FormatMessage(&rd.Messages[i]))
+		parts = append(parts, "send "+formatMessage(&rd.Messages[i]))
 	}
 	parts = slices.DeleteFunc(parts, func(s string) bool { return strings.TrimSpace(s) == "" })
 	if len(parts) == 0 {
@@ -125,4 +125,17 @@ func FormatEntries(list []raft.Entry) string {
 		parts = append(parts, rafttest.FormatEntry(&list[i]))
 	}
 	return "[" + strings.Join(parts, ", ") + "]"
+}
+
+// formatMessage is like rafttest.FormatMessage, but shows each Context, because the tests check it.
+func formatMessage(m *raft.Message) string {
+	text := rafttest.FormatMessage(m)
+	switch {
+	case m.Context == 0:
+	case m.Type == raft.MsgApp || m.Type == raft.MsgAppResp:
+		text += fmt.Sprint(" round ", m.Context)
+	case m.Type == raft.MsgReadIndex || m.Type == raft.MsgReadIndexResp:
+		text += fmt.Sprint(" batch ", m.Context)
+	}
+	return text
 }

@@ -254,7 +254,7 @@ func (m *member) receive(msg raft.Message) {
 		m.batchArrives(&msg)
 	}
 	var err error
-	line := func() string { return rafttest.FormatMessage(&msg) }
+	line := func() string { return formatMessage(&msg) }
 	m.do(line, func() { err = m.node.Step(msg) }, func() { m.received(&msg, err) })
 }
 

@@ -13,7 +13,6 @@ import (
 
 	"tinykv/internal/simkit"
 	"tinykv/raft"
-	"tinykv/raft/rafttest"
 )
 
 // output is what the Readies of a node have returned, and what its caller has reported.
@@ -554,5 +553,5 @@ type (
 	entryList []raft.Entry
 )
 
-func (m *message) String() string  { return "[" + rafttest.FormatMessage((*raft.Message)(m)) + "]" }
+func (m *message) String() string  { return "[" + formatMessage((*raft.Message)(m)) + "]" }
 func (l entryList) String() string { return FormatEntries(l) }

@@ -9,7 +9,6 @@ import (
 
 	"tinykv/internal/explain"
 	"tinykv/raft"
-	"tinykv/raft/rafttest"
 )
 
 // StartAll starts a node with an empty log for each member of a configuration. It returns c.
@@ -92,10 +91,10 @@ func (c *Cluster) Deliver(ms []raft.Message) {
 		cut := slices.Contains(c.isolated, m.From) || slices.Contains(c.isolated, m.To)
 		lost := to == nil || cut || (c.Drop != nil && c.Drop(m))
 		if lost {
-			c.Logf("%s  (lost)", rafttest.FormatMessage(&m))
+			c.Logf("%s  (lost)", formatMessage(&m))
 			continue
 		}
-		c.Logf("%s", rafttest.FormatMessage(&m))
+		c.Logf("%s", formatMessage(&m))
 		c.Sent = append(c.Sent, m)
 		_ = to.Step(m) // a node may reject the message; tests check its state
 	}

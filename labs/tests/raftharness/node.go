@@ -181,7 +181,7 @@ func (n *Node) receive(m raft.Message) error {
 	if err != nil {
 		refused = fmt.Sprintf("  and rejects it: %v", err)
 	}
-	n.Cluster.Logf("node %d gets  %s%s", n.ID, rafttest.FormatMessage(&m), refused)
+	n.Cluster.Logf("node %d gets  %s%s", n.ID, formatMessage(&m), refused)
 	return err
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"tinykv/internal/explain"
 	"tinykv/raft"
-	"tinykv/raft/rafttest"
 )
 
 // group is one real node among voters that the test plays by sending their responses. So there may
@@ -113,7 +112,7 @@ func (g *group) respond(response func(from uint64) raft.Message, next func() boo
 		msg.From = from
 		msg.To = g.id
 		msg.Term = 1
-		g.story = fmt.Sprintf("%s\n%d voters respond, the last one with %s", story, i+1, rafttest.FormatMessage(&msg))
+		g.story = fmt.Sprintf("%s\n%d voters respond, the last one with %s", story, i+1, formatMessage(&msg))
 		for range 1 + i%2 { // every second response arrives twice
 			err := g.node.Step(msg)
 			g.check(err == nil, "", "Step accepts the message", err)

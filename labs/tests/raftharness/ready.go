@@ -122,7 +122,7 @@ func (n *Node) Drain() []raft.Message {
 	n.Cluster.T.Helper()
 	out := n.drain()
 	for i := range out {
-		n.Cluster.Logf("     sends %s", rafttest.FormatMessage(&out[i]))
+		n.Cluster.Logf("     sends %s", formatMessage(&out[i]))
 	}
 	return out
 }
@@ -167,7 +167,7 @@ func (n *Node) each(handle func() raft.Ready, yield func(raft.Ready) bool) {
 func describeReady(rd *raft.Ready) string {
 	lines := []string{rafttest.FormatReady(rd)}
 	for i := range rd.Messages {
-		lines = append(lines, rafttest.FormatMessage(&rd.Messages[i]))
+		lines = append(lines, formatMessage(&rd.Messages[i]))
 	}
 	return strings.TrimSpace(strings.Join(lines, "\n"))
 }

@@ -23,6 +23,10 @@ import (
 	"tinykv/labs/scene/keys"
 )
 
+// Idempotent is a rule of all commands. A script repeats each command to check it.
+var Idempotent = explain.Rule{ID: "INV-4b.7",
+	Says: "a command that arrives twice changes nothing the second time"}
+
 // Play runs a script on an empty store. It skips empty lines, and lines that begin with #.
 func Play(t *testing.T, rule explain.Rule, script string) {
 	t.Helper()
@@ -42,6 +46,9 @@ func Play(t *testing.T, rule explain.Rule, script string) {
 		h.Logf("%s", command)
 		got := s.Do(command)
 		done += "> client: " + command + "\n"
+		if got == want+scripttest.NotIdempotent {
+			h.Broken(Idempotent, want, got)
+		}
 		if got != want {
 			h.Notes = draw(t, done, fmt.Sprintf("%s\nexpected: %s\ngot: %s", rule.Headline(), want, got))
 		}

@@ -101,7 +101,10 @@ func Check(t testing.TB, stage string, rules Rules, worlds ...World) {
 		states, path, broken := s.run()
 		if broken != nil {
 			s.narrate(path)
-			s.Rule = cmp.Or(broken.rule, rules.Other)
+			if broken.rule.ID != "" {
+				s.Broken(broken.rule, broken.want, broken.got)
+			}
+			s.Rule = rules.Other
 			s.Check(false, broken.want, "%s", broken.got)
 		}
 		sizes = append(sizes, states)

@@ -134,7 +134,7 @@ func (w *world) lastEffects(about string, withHeartbeats bool) (effects []string
 // report.
 type reporter struct{ *world }
 
-func (r reporter) Broken(_ testing.TB, _, want, got string, _ ...string) { r.report("", "", want, got) }
+func (r reporter) Failed(_ testing.TB, _, want, got string, _ ...string) { r.report("", "", want, got) }
 
 func (r reporter) Interrupted(_ testing.TB, what, _, want, got string) {
 	r.report("", "", want, what+": "+got)

@@ -48,8 +48,8 @@ type Options struct {
 // In both methods, the arguments did, want and got are the history of steps, the expected result,
 // and the actual result.
 type Rule interface {
-	// Broken ends the test: the rule does not hold.
-	Broken(t testing.TB, did, want, got string, notes ...string)
+	// Failed ends the test: a check in a test of the rule has failed.
+	Failed(t testing.TB, did, want, got string, notes ...string)
 	// Interrupted ends the test: a step failed that the rule does not cover.
 	Interrupted(t testing.TB, what, did, want, got string)
 }
@@ -254,7 +254,7 @@ func (c *Cluster) Fail(want, format string, args ...any) {
 		c.T.Fatalf("expected: %s\ngot:      %s", want, got)
 	}
 	c.diagnose(want, got)
-	c.Rule.Broken(c.T, history(c.steps, want+" "+got), want, got)
+	c.Rule.Failed(c.T, history(c.steps, want+" "+got), want, got)
 }
 
 // diagnose calls Diagnose for a check that has failed.
