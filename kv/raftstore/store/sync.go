@@ -45,7 +45,7 @@ func (s *Store) startDataSync(effects []Effect) []Effect {
 	for _, p := range q.waiting {
 		// The sync need not cover what the peer applies while it runs.
 		applied, _ := p.NeedsDataSync()
-		q.covered = append(q.covered, coveredPeer{p, applied})
+		q.covered = append(q.covered, coveredPeer{peer: p, applied: applied})
 	}
 	q.waiting = q.waiting[:0]
 	s.stats.DataSyncs++

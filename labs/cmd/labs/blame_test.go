@@ -176,9 +176,11 @@ func TestPassingRunLooksForNoStageAtFault(t *testing.T) {
 
 func TestOnlyAStagesOwnFilesMakeItsResultStale(t *testing.T) {
 	before, table := referenceStack.write(t)
+	reference, err := overlay.Read(before)
+	require.NoError(t, err)
 	after, _ := stack{referenceStack.a, "return n", referenceStack.c}.write(t)
 	for _, s := range table {
-		isStale := grade.Fingerprint(before, table, s) != grade.Fingerprint(after, table, s)
+		isStale := grade.Fingerprint(before, reference, table, s) != grade.Fingerprint(after, reference, table, s)
 		assert.Equal(t, s.ID == "9b", isStale, s.ID)
 	}
 }

@@ -47,7 +47,7 @@ func (l *learner) unwrite(id, function string) {
 	require.FailNow(l.t, "no such function", function)
 }
 
-// assertFullPoints checks that make projectN, make status and labs grade all give 100 points.
+// assertFullPoints checks that the stage's run, make status and labs grade all give 100 points.
 func (l *learner) assertFullPoints(id string) {
 	l.t.Helper()
 	assert.Contains(l.t, l.succeeds("make project"+id), "100 of 100 points")
@@ -58,17 +58,27 @@ func (l *learner) assertFullPoints(id string) {
 	assert.Equal(l.t, 100, r.Points(), "labs grade: %s", r.Stages[0].BuildError)
 }
 
+func typeOfALaterStage(l *learner) {
+	l.write("2ab")
+	l.unwrite("2ab", "raft.broadcastHeartbeat")
+	l.declare("raft/replication.go", "type counters struct{ appends int }")
+	l.prepend("raft/raft.go", "raft", "counters counters")
+}
+
+func mapOfALaterStage(l *learner) {
+	l.write("2ac")
+	l.unwrite("2ac", "RawNode.HasReady")
+	l.prepend("raft/log.go", "raftLog", "asked map[uint64]int")
+	l.edit("raft/restart.go", `storage: +storage,`, "${0} asked: map[uint64]int{},")
+	l.prepend("raft/election.go", "handleVote", "r.log.asked[m.From]++")
+}
+
 // habits has ways to go on after a finished stage.
 var habits = []struct {
 	name, finished string
 	work           func(l *learner)
 }{
-	{"a field whose type is in a half-written stage", "2aa", func(l *learner) {
-		l.write("2ab")
-		l.unwrite("2ab", "raft.broadcastHeartbeat")
-		l.declare("raft/replication.go", "type counters struct{ appends int }")
-		l.prepend("raft/raft.go", "raft", "counters counters")
-	}},
+	{"a field whose type is in a half-written stage", "2aa", typeOfALaterStage},
 	{"a field and a method of a later stage's type", "2aa", func(l *learner) {
 		l.prepend("raft/membership.go", "membership", "campaigns int")
 		l.declare("raft/membership.go", "func (c *membership) note() { c.campaigns++ }")
@@ -78,13 +88,7 @@ var habits = []struct {
 		l.declare("raft/election.go", "func (r *raft) rejectAppend() {}")
 		l.prepend("raft/progress.go", "progress", "acked bool")
 	}},
-	{"a map that a half-written stage creates", "2aa", func(l *learner) {
-		l.write("2ac")
-		l.unwrite("2ac", "RawNode.HasReady")
-		l.prepend("raft/log.go", "raftLog", "asked map[uint64]int")
-		l.edit("raft/restart.go", `storage: +storage,`, "${0} asked: map[uint64]int{},")
-		l.prepend("raft/election.go", "handleVote", "r.log.asked[m.From]++")
-	}},
+	{"a map that a half-written stage creates", "2aa", mapOfALaterStage},
 	{"a helper in a later stage of another package", "2ba", func(l *learner) {
 		l.edit("kv/raftstore/replica/apply.go", `import \(`, `${0} "strconv"`)
 		l.declare("kv/raftstore/replica/apply.go", "func Describe(w *Work) string { return strconv.Itoa(1) }")
@@ -117,9 +121,20 @@ func TestLearnerKeepsThePointsOfAFinishedStage(t *testing.T) {
 	}
 }
 
+// 2aa needs the learner's own 2ac, so it also gets the learner's wrong 2ab.
+func TestLearnerKeepsPointsThatNeedOneLaterStageWhileAnotherIsWrong(t *testing.T) {
+	l := newLearner(t, "2aa")
+	l.write("2aa")
+	mapOfALaterStage(l)
+	l.edit("raft/replication.go", `panic\(".*broadcastHeartbeat.*`, "")
+	output := l.fails("make project2aa")
+	assert.Contains(t, output, "100 of 100 points")
+	assert.Contains(t, output, "in your stage 2ab")
+}
+
 func TestLearnerKeepsANeededTypeWhenTakingASolution(t *testing.T) {
 	l := newLearner(t, "2aa")
-	habits[0].work(l)
+	typeOfALaterStage(l)
 	l.succeeds("make unit PKG=./raft")
 	l.succeeds("echo y | make solution STAGE=2ab && go build -trimpath ./raft")
 	assert.Contains(t, l.succeeds("make solution STAGE=2ab"), "Nothing to do")
@@ -133,10 +148,10 @@ func TestLearnerIsWarnedOfEditsThatCanCostEarlierPoints(t *testing.T) {
 	l.prepend("raft/raft.go", "becomeFollower", "r.vote = None")
 
 	run := strings.Join(strings.Fields(l.fails("make project2ab")), " ")
-	assert.Contains(t, run, "the type of raft.handleHeartbeat")
+	assert.Contains(t, run, "means: raft.handleHeartbeat")
 	assert.Contains(t, run, "To check its points: make project2aa")
 	status := strings.Join(strings.Fields(l.succeeds("make status")), " ")
-	assert.Contains(t, status, "the type of raft.handleHeartbeat")
+	assert.Contains(t, status, "means: raft.handleHeartbeat")
 	assert.Contains(t, status, "edited since")
 }
 

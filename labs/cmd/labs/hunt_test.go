@@ -23,7 +23,7 @@ func TestEachStageHasMistakesToHunt(t *testing.T) {
 	for _, s := range course.Stages() {
 		mistakes, err := mutant.Huntable(reference, s)
 		require.NoError(t, err)
-		assert.NotEmpty(t, mistakes, "make hunt needs a mutant of %s that looks like an honest mistake", s.ID)
+		assert.NotEmpty(t, mistakes, "make hunt needs a mutant of %s that mutant.Huntable accepts", s.ID)
 		for _, e := range mistakes {
 			for _, edit := range e.Edits {
 				assert.NotRegexp(t, `if false|false &&|true \|\|`, edit.New, "%s gives itself away", e.Name)

@@ -215,8 +215,8 @@ func redeclaredNotices(here *workspace.Tree) []string {
 	if len(redeclared) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("you have changed the name or the type of %s. The reference relies on it, so "+
-		"finished stages can lose their points: restore it.", redeclared[0])}
+	return []string{fmt.Sprintf("you have changed what a given name means: %s. The reference relies on it, so "+
+		"finished stages can lose their points. Undo that change.", redeclared[0])}
 }
 
 // staleNotices warns a learner who has edited code of passed stages that come before a stage.
@@ -238,7 +238,8 @@ func staleNotices(here *workspace.Tree, last *report.Last, s course.Stage) []str
 
 // fingerprint returns a hash of the files and the tests of a stage.
 func fingerprint(here *workspace.Tree, s course.Stage) string {
-	return grade.Fingerprint(here.Root, course.Stages(), s)
+	reference, _ := here.Reference() // a run reports the error
+	return grade.Fingerprint(here.Root, reference, course.Stages(), s)
 }
 
 // withReference returns opts with the tree and its reference set. The tests of each stage then run

@@ -85,11 +85,10 @@ func (r *runner) blame(ctx context.Context, s *stageRun) {
 	if !slices.ContainsFunc(s.results, s.isSuspicious) || r.opts.Reference == nil {
 		return
 	}
-	in := r.newInvestigation(s)
 	r.observe(Event{Stage: s.ID, Blaming: true})
-	if s.binary != nil && in.passesWithOwnDesign(ctx) {
-		return
-	}
+	err := r.tryOwnDesign(ctx, s)
+	in := r.newInvestigation(s)
+	in.fault = err
 	for i, test := range s.tests {
 		result := &s.results[i]
 		if !s.isSuspicious(*result) {
@@ -161,10 +160,11 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 	if len(in.suspects) == 0 {
 		return Blame{}, false
 	}
-	// The tested stage may call helpers of the learner's earlier stages. Then it isn't quite alone
-	// in this mix, and a failure proves nothing.
+	// The tested stage may need helpers of the learner's other stages, or their whole design. Then
+	// a failure in this mix proves nothing.
 	alone := in.mix(ctx, in.suspects)
-	if in.fails(ctx, alone, test) && !alone.isAdapted {
+	isEntangled := alone.isAdapted || in.stage.note != ""
+	if in.fails(ctx, alone, test) && !isEntangled {
 		return Blame{}, false
 	}
 	passesAlone := in.passes(ctx, alone, test)

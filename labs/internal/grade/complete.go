@@ -1,24 +1,21 @@
 // The reference completes a learner's tree with the stages that [starter.Supplied] names.
 //
 // The tested stage may rely on the learner's own design of those stages: on a changed signature, or
-// on a field that a later stage keeps up to date. So if it doesn't compile or fails, it gets a second
-// attempt, in which the reference replaces only the stubs.
+// on a field that a later stage keeps up to date. So if it doesn't compile or fails, it gets a
+// second attempt, in which the reference replaces only the stubs.
 
 package grade
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
+	"tinykv/labs/course"
 	"tinykv/labs/internal/starter"
 )
-
-// ownDesign is the notice about a second attempt. Its arguments are the stage and the reason.
-const ownDesign = "stage %s was tested with your own code for the later stages, because it %s with the " +
-	"reference's. So a mistake in a later stage can cost its points"
 
 // compile compiles a stage's tests, and sets s.changes.
 func (r *runner) compile(ctx context.Context, s *stageRun, out string) (b *binary, buildErr string, err error) {
@@ -40,8 +37,7 @@ func (r *runner) compile(ctx context.Context, s *stageRun, out string) (b *binar
 	if err != nil || own.binary == nil {
 		return nil, buildErr, err
 	}
-	s.changes = own.changes
-	s.note = fmt.Sprintf(ownDesign, s.ID, "does not compile")
+	s.adopt(own, "does not compile")
 	return own.binary, "", nil
 }
 
@@ -83,30 +79,50 @@ func (r *runner) compileOwnDesign(ctx context.Context, s *stageRun, out string) 
 	return own, err
 }
 
-// passesWithOwnDesign makes the second attempt after tests have failed. If all tests pass in it, it
-// replaces their results.
-func (in *investigation) passesWithOwnDesign(ctx context.Context) bool {
-	r, s := in.runner, in.stage
-	own, err := r.compileOwnDesign(ctx, s, filepath.Join(r.scratch, "own.test"))
-	in.fault = err
+// adopt lets the second attempt count. The argument trouble says what the first one has done.
+func (s *stageRun) adopt(own *stageRun, trouble string) {
+	s.binary, s.changes = own.binary, own.changes
+	s.supplied = slices.DeleteFunc(s.supplied, func(other course.Stage) bool {
+		return len(starter.Unimplemented(s.learner, other)) < len(other.Functions)
+	})
+	s.note = fmt.Sprintf("stage %s was tested with your own code for the later stages, because it %s with the "+
+		"reference's. So a mistake in a later stage can cost its points.", s.ID, trouble)
+}
+
+// tryOwnDesign makes the second attempt after tests have failed, and adopts it if it earns more.
+func (r *runner) tryOwnDesign(ctx context.Context, s *stageRun) error {
+	if s.binary == nil {
+		return nil
+	}
+	own, err := r.compileOwnDesign(ctx, s, s.binary.path+".own")
 	if err != nil || own.binary == nil {
-		return false
+		return err
 	}
-	failed := slices.IndexFunc(s.results, s.isSuspicious)
-	if !in.isRepeatable(ctx, own, s.tests[failed]) {
-		return false
+	// Usually the tested stage is wrong, and one test is enough to see that.
+	in := r.newInvestigation(s)
+	first := slices.IndexFunc(s.results, s.isSuspicious)
+	if in.runner.runTest(ctx, own, s.tests[first]).Outcome == s.results[first].Outcome {
+		return nil
 	}
-	var results []TestResult
-	for _, test := range s.tests {
-		result := r.runTest(ctx, own, test)
-		if result.Outcome != Passed || !own.binary.unchanged() {
-			return false
+
+	gain := 0
+	var cured course.Test
+	for i, test := range s.tests {
+		result := in.runner.runTest(ctx, own, test)
+		own.results = append(own.results, result)
+		gain += result.Points - s.results[i].Points
+		if result.Outcome == NotRun {
+			return errors.New(result.Message)
 		}
-		results = append(results, result)
+		if result.Points > s.results[i].Points {
+			cured = test
+		}
 	}
-	s.results = results
-	s.note = fmt.Sprintf(ownDesign, s.ID, "fails")
-	return true
+	if gain > 0 && in.isRepeatable(ctx, own, cured) {
+		s.results = own.results
+		s.adopt(own, "fails")
+	}
+	return in.fault
 }
 
 // explainBuild adds a hint to the compiler's messages if a replaced file may have caused them. The

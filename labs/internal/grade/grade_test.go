@@ -207,13 +207,13 @@ func TestFingerprintChangesWithTheSources(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(content), 0o644))
 	}
 	s := course.Stage{TestDir: "labs/tests/9a", Functions: []course.Function{{File: "box/box.go"}}}
-	before := grade.Fingerprint(root, nil, s)
+	before := grade.Fingerprint(root, nil, nil, s)
 	change("asleep/asleep.go", "package asleep // not a source of 9a")
 	change("box/box_test.go", "package box // a test beside the code is not one either")
-	assert.Equal(t, before, grade.Fingerprint(root, nil, s))
+	assert.Equal(t, before, grade.Fingerprint(root, nil, nil, s))
 	assert.NotEmpty(t, before)
 	change("box/box.go", "package box; func syntax error")
-	assert.NotEqual(t, before, grade.Fingerprint(root, nil, s),
+	assert.NotEqual(t, before, grade.Fingerprint(root, nil, nil, s),
 		"the fingerprint did not change with box/box.go")
 }
 

@@ -57,9 +57,6 @@ func Pristine(courseRoot, submission, dst string, table, graded []course.Stage) 
 	if a.learner, err = locate(submitted, ours, a.learnerDirs); err != nil {
 		return nil, err
 	}
-	top, _ := topFolder(submitted, a.learnerDirs)
-	outside := slices.DeleteFunc(submitted.Paths(), func(p string) bool { return strings.HasPrefix(p, top) })
-	notices = append(notices, notice("ignored, because "+top+" was graded", outside)...)
 	result, err := a.combine(table)
 	if err != nil {
 		return nil, err

@@ -37,9 +37,9 @@ type Options struct {
 	First   func(stage, test string) bool    // these tests run first; the order of the report does not change
 	Jobs    int                              // tests at a time; 0: DefaultJobs
 	Overlay func(stage string) overlay.Files // changes laid over the tree for a stage; nil: none
-	// Table is the whole course, and Reference has the reference's files of its packages. With them,
-	// the reference completes the tree (complete.go), and Run looks for the stage at fault after a
-	// failure (blame.go). Both may be nil.
+	// Table is the whole course, and Reference has the reference's files of its packages. With
+	// them, the reference completes the tree (complete.go), and Run looks for the stage at fault
+	// after a failure (blame.go). Both may be nil.
 	Table     []course.Stage
 	Reference overlay.Files
 	// Failed reports whether a stage has failed its last run. That search tries such stages first.
@@ -158,7 +158,7 @@ type stageRun struct {
 	learner   overlay.Files  // the tree's packages with exercises, if the reference completes them
 	supplied  []course.Stage // the stages that the reference completes
 	isAdapted bool           // the reference's files had to be adapted to the learner's code
-	note      string         // a notice about how it was built
+	note      string         // says why a second attempt counts, if it does: see complete.go
 	stubs     []string       // the functions that are not implemented
 	results   []TestResult   // parallel to tests; without an outcome until the test has run
 	// unexplained is set if the search for the stage at fault has not come to its end.

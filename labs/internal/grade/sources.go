@@ -174,11 +174,10 @@ func parse(name string, content []byte, mode parser.Mode) (*ast.File, error) {
 	return file, err
 }
 
-// Fingerprint returns a hash of a stage's own files, of its tests, and of the functions that it
-// reaches in the files of no stage. It returns "" if they can't be read. The rest is left out: work
-// on a later stage adds fields and helpers to the same packages, but that is no reason to test this
-// stage again.
-func Fingerprint(root string, table []course.Stage, s course.Stage) string {
+// Fingerprint returns a hash of a stage's own files, of its tests, and of the other code that it
+// reaches ([starter.Reached]). It returns "" if they can't be read. The rest is left out: work on a
+// later stage adds fields and helpers to the same packages, but is no reason to test again.
+func Fingerprint(root string, reference overlay.Files, table []course.Stage, s course.Stage) string {
 	files, err := starter.Read(root, s)
 	tests, testsErr := readPackage(root, s.TestDir, true, nil)
 	if !s.InDatabase() { // the learner writes the whole package, and those below it
@@ -196,6 +195,6 @@ func Fingerprint(root string, table []course.Stage, s course.Stage) string {
 			h.Write(files[name])
 		}
 	}
-	h.Write(starter.Reached(files, table, s))
+	h.Write(starter.Reached(files, reference, table, s))
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }

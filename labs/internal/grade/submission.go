@@ -29,8 +29,8 @@ const (
 const whatToHandIn = "hand in your workspace or the Go files that you changed, in their folders, " +
 	"as a directory or a zip file"
 
-// ErrSubmission means that the grader has read a submission, and found no code of the course. That
-// costs the points. A submission that can't be read gets no grade instead: it may be correct.
+// ErrSubmission means that the grader has read a submission, and found no Go file. That costs the
+// points. A submission that can't be read gets no grade instead: it may be correct.
 var ErrSubmission = errors.New(whatToHandIn)
 
 var errTooLarge = fmt.Errorf("it has more than %d files or %d MiB of Go code", maxEntries, maxTreeBytes>>20)
@@ -80,12 +80,12 @@ func portable(name string) string {
 }
 
 // archiveExtensions are the extensions of files that may contain the learner's code.
-var archiveExtensions = []string{".zip", ".rar", ".7z", ".tar", ".gz", ".tgz", ".bz2", ".xz"}
+var archiveExtensions = []string{".zip", ".rar", ".7z", ".tar", ".gz", ".tgz", ".bz2", ".xz", ".bundle", ".patch"}
 
 // readTree reads the Go files and build files of a tree. It follows no symbolic link.
 func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 	files = overlay.Files{}
-	var ignored []string
+	var ignored, skipped []string
 	total, entries := 0, 0
 	err = fs.WalkDir(tree, ".", func(p string, d fs.DirEntry, err error) error {
 		entries++
@@ -100,6 +100,7 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 			return nil
 		case d.IsDir():
 			if skippedByGo(d.Name()) || strings.Count(p, "/") >= maxDepth {
+				skipped = append(skipped, portable(p)+" (a folder that Go skips)")
 				return fs.SkipDir
 			}
 			return nil
@@ -130,8 +131,9 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 		files[portable(p)] = append([]byte{}, content...) // never nil, which means a deleted file
 		return nil
 	})
-	if err == nil && len(files) == 0 && len(ignored) > 0 {
-		err = errors.New(ignored[0])
+	unread := slices.Concat(ignored, skipped)
+	if err == nil && len(files) == 0 && len(unread) > 0 {
+		err = errors.New(unread[0])
 	}
 	if err != nil {
 		return nil, nil, unreadable(err)
@@ -174,10 +176,15 @@ func whyIgnored(d fs.DirEntry) string {
 func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.Files, error) {
 	located := overlay.Files{}
 	if top, ok := topFolder(submitted, dirs); ok {
+		outside := maps.Clone(submitted)
 		for p, content := range submitted {
 			if inside, ok := strings.CutPrefix(p, top); ok {
 				located[inside] = content
+				delete(outside, p)
 			}
+		}
+		if other, ok := topFolder(outside, dirs); ok {
+			return nil, unreadable(fmt.Errorf("it isn't clear whether ./%s or ./%s is the workspace", top, other))
 		}
 		dropNestedModules(located)
 		return located, nil
@@ -193,10 +200,12 @@ func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.File
 	}
 	for _, name := range slices.Sorted(maps.Keys(packages)) {
 		files := packages[name]
+		if name == "main" && len(packages) > 1 {
+			continue // no test can import a program
+		}
 		dir, ok := packageDir(name, files, course, dirs)
 		if !ok {
-			return nil, fmt.Errorf("it isn't clear to which package of the course %s belongs: %w",
-				files.Paths()[0], ErrSubmission)
+			return nil, unreadable(fmt.Errorf("it isn't clear to which package %s belongs", files.Paths()[0]))
 		}
 		for _, p := range files.Paths() {
 			located[path.Join(dir, path.Base(p))] = files[p]

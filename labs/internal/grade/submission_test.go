@@ -90,9 +90,12 @@ func TestEveryFormOfASubmissionGivesTheSameTree(t *testing.T) {
 		},
 		"a report with a name in GBK": {"kv/box/get.go": ownGet, "\xb1\xa8.pdf": "", "\xd7\xf7.pdf": ""},
 		"a folder with a name in GBK": {"\xd5\xc5\xc8\xfd/kv/box/get.go": ownGet},
-		"backslashes":                 {`my\`: "", `my\kv\`: "", `my\kv\box\get.go`: ownGet, `my\.labs\kv\box\get.go`: "old"},
-		"a package":                   {"box/get.go": ownGet},
-		"a file":                      {"get.go": ownGet},
+		"backslashes": {
+			`my\`: "", `my\kv\`: "", `my\kv\box\get.go`: ownGet, `my\.labs\kv\box\get.go`: "old",
+		},
+		"a file and a program": {"get.go": ownGet, "plot.go": "package main\n"},
+		"a package":            {"box/get.go": ownGet},
+		"a file":               {"get.go": ownGet},
 	} {
 		submissions := []string{asZip(t, files)}
 		if runtime.GOOS == "linux" || !strings.Contains(name, "GBK") { // macOS has only names in UTF-8
@@ -133,15 +136,9 @@ func TestProject6MayHavePackagesOfItsOwn(t *testing.T) {
 	assert.Empty(t, notices)
 }
 
-func TestUselessSubmissionIsTheLearnersFault(t *testing.T) {
-	for name, submission := range map[string]string{
-		"empty":             t.TempDir(),
-		"a foreign package": asZip(t, map[string]string{"main.go": "package main\n"}),
-		"either package":    asZip(t, map[string]string{"more.go": "package box\n"}),
-	} {
-		_, err := grade.Pristine(asDirectory(t, smallCourse), submission, t.TempDir(), smallTable, nil)
-		assert.ErrorIs(t, err, grade.ErrSubmission, name)
-	}
+func TestSubmissionWithoutCodeIsTheLearnersFault(t *testing.T) {
+	_, err := grade.Pristine(asDirectory(t, smallCourse), t.TempDir(), t.TempDir(), smallTable, nil)
+	assert.ErrorIs(t, err, grade.ErrSubmission)
 }
 
 func TestUnreadableSubmissionIsNotGraded(t *testing.T) {
@@ -153,16 +150,17 @@ func TestUnreadableSubmissionIsNotGraded(t *testing.T) {
 	content[headerBytes+5]++
 	require.NoError(t, os.WriteFile(corrupt, content, 0o644))
 
-	for _, submission := range []string{packed, filepath.Join(packed, "a.rar"), corrupt} {
+	for _, submission := range []string{
+		packed, filepath.Join(packed, "a.rar"), corrupt,
+		asZip(t, map[string]string{"main.go": "package main\n"}),
+		asZip(t, map[string]string{"either.go": "package box\n"}),
+		asZip(t, map[string]string{"_lab/kv/box/get.go": ownGet}),
+		asZip(t, map[string]string{"old/kv/box/get.go": referenceGet, "new/kv/box/get.go": ownGet}),
+	} {
 		_, err := grade.Pristine(asDirectory(t, smallCourse), submission, t.TempDir(), smallTable, nil)
 		assert.ErrorContains(t, err, "can't be read", submission)
 		assert.NotErrorIs(t, err, grade.ErrSubmission, submission)
 	}
-}
-
-func TestSecondWorkspaceIsNoted(t *testing.T) {
-	_, notices := assemble(t, asZip(t, map[string]string{"a/kv/box/get.go": ownGet, "b/kv/box/get.go": ownGet}))
-	assert.Equal(t, "ignored, because a/ was graded: b/kv/box/get.go", notices)
 }
 
 func TestMissingSubmissionIsNotTheLearnersFault(t *testing.T) {

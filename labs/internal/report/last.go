@@ -11,6 +11,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"tinykv/labs/course"
@@ -158,7 +159,7 @@ func (l *Last) Lines(stages []course.Stage, sources func(course.Stage) string) [
 
 		// Make a StageResult from the stored results, to describe it like the result of a run.
 		result := grade.StageResult{Stage: s}
-		fingerprint := sources(s)
+		fingerprint := sync.OnceValue(func() string { return sources(s) })
 		known := 0     // counts the tests that have a stored result
 		stale := false // the sources have changed since one of these results
 		for _, t := range s.Tests {
@@ -169,7 +170,7 @@ func (l *Last) Lines(stages []course.Stage, sources func(course.Stage) string) [
 				continue
 			}
 			known++
-			stale = stale || r.Sources != fingerprint
+			stale = stale || r.Sources != fingerprint()
 			if r.earned() {
 				test.Points = t.Points // the table's points, which may have changed since the run
 			}

@@ -5,6 +5,7 @@ package starter
 import (
 	"bytes"
 	"go/token"
+	"go/types"
 	"maps"
 	"path"
 	"slices"
@@ -14,10 +15,11 @@ import (
 )
 
 // Redeclared returns the declarations of the starter that the learner has removed, renamed or given
-// another type, although they may connect a stage with other code. [Replace] can't repair that.
+// another type, although they may connect a stage with other code. It also returns the learner's
+// declarations that hide a name of Go, such as min. [Replace] can repair neither.
 func Redeclared(learner, starter, reference overlay.Files, table []course.Stage) (changed []course.Function) {
 	var given []symbol
-	signatures := map[key]string{}
+	signatures := map[fullName]string{}
 	for _, name := range learner.Paths() {
 		if bytes.Equal(learner[name], starter[name]) {
 			continue
@@ -27,13 +29,16 @@ func Redeclared(learner, starter, reference overlay.Files, table []course.Stage)
 			return nil // the compiler reports that first
 		}
 		for _, s := range file.symbols {
-			signatures[s.key] = s.signature()
+			signatures[s.fullName] = s.signature()
+			if s.owner == "" && types.Universe.Lookup(s.name) != nil && sharesPackage(table, s.dir) {
+				changed = append(changed, course.Function{File: name, Name: s.name})
+			}
 		}
 		given = append(given, parseSource(name, starter[name]).symbols...)
 	}
 	for _, s := range given {
-		signature, exists := signatures[s.key]
-		if (!exists || signature != s.signature()) && isShared(reference, table, s.key) {
+		signature, exists := signatures[s.fullName]
+		if (!exists || signature != s.signature()) && isShared(reference, table, s.fullName) {
 			changed = append(changed, course.Function{File: s.file.path, Name: s.String()})
 		}
 	}
@@ -42,7 +47,7 @@ func Redeclared(learner, starter, reference overlay.Files, table []course.Stage)
 
 // isShared reports whether a symbol of the reference is exported, or its name occurs both in a
 // stage and outside that stage.
-func isShared(reference overlay.Files, table []course.Stage, k key) bool {
+func isShared(reference overlay.Files, table []course.Stage, k fullName) bool {
 	users := map[string]bool{}
 	for name, text := range reference.Dir(k.dir) {
 		name = path.Join(k.dir, name)
@@ -53,28 +58,50 @@ func isShared(reference overlay.Files, table []course.Stage, k key) bool {
 	return token.IsExported(k.name) || len(users) > 1
 }
 
-// Reached returns the text of those functions in the files of no stage that the tests of s may run:
-// the exported ones, and all that these or the files of s name, directly or not.
-func Reached(learner overlay.Files, table []course.Stage, s course.Stage) (text []byte) {
+// sharesPackage reports whether a package is a part of the database, in which a learner's code
+// meets the reference's.
+func sharesPackage(table []course.Stage, dir string) bool {
+	inDir := func(file string) bool { return path.Dir(file) == dir }
+	return slices.ContainsFunc(table, func(s course.Stage) bool {
+		return s.InDatabase() && slices.ContainsFunc(s.Files(), inDir)
+	})
+}
+
+// Reached returns the text of the functions, constants and variables outside the files of s that
+// its tests may use. These are the exported ones in the files of no stage, and all that these or
+// the files of s name, directly or not. In another stage's files, only the learner's names count.
+func Reached(learner, reference overlay.Files, table []course.Stage, s course.Stage) (text []byte) {
+	names := slices.DeleteFunc(learner.Paths(), isTest)
+	given := map[string]bool{}
+	for _, name := range names {
+		maps.Copy(given, identifiers(parseSource(name, reference[name]).syntax))
+	}
 	used := map[string]bool{}
-	var functions []symbol
-	for _, name := range learner.Paths() {
+	var rest []symbol
+	for _, name := range names {
+		file := parseSource(name, learner[name])
 		if slices.Contains(s.Files(), name) {
-			maps.Copy(used, identifiers(parseSource(name, learner[name]).syntax))
-		} else if stageOf(table, name) == "" && !isTest(name) {
-			functions = append(functions, parseSource(name, learner[name]).symbols...)
+			maps.Copy(used, identifiers(file.syntax))
+			continue
+		}
+		inNoStage := stageOf(table, name) == ""
+		for _, other := range file.symbols {
+			if (other.isFunction() || other.isValue()) && (inNoStage || !given[other.name]) {
+				rest = append(rest, other)
+			}
+			if inNoStage && other.id.IsExported() {
+				used[other.name] = true
+			}
 		}
 	}
-	isReached := func(f symbol) bool { return f.isFunction() && (f.id.IsExported() || used[f.name]) }
 	for {
-		i := slices.IndexFunc(functions, isReached)
+		i := slices.IndexFunc(rest, func(other symbol) bool { return used[other.name] })
 		if i < 0 {
 			return text
 		}
-		f := functions[i]
-		text = append(text, f.file.textOf(f.node)...)
-		maps.Copy(used, identifiers(f.node))
-		functions = slices.Delete(functions, i, i+1)
+		text = append(text, rest[i].file.textOf(rest[i].node)...)
+		maps.Copy(used, identifiers(rest[i].node))
+		rest = slices.Delete(rest, i, i+1)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"fmt"
 	"go/ast"
 	"go/format"
+	"go/types"
 	"maps"
 	"path"
 	"regexp"
@@ -91,15 +92,15 @@ const renamed = "OfReference"
 // replacement is the state of Replace.
 type replacement struct {
 	reference overlay.Files
-	written   []course.Function  // the functions that stay the learner's
-	targets   map[string]*target // by path
-	ours      map[key]symbol     // the symbols of the targets
-	err       error              // why the helpers of a stage are unknown
+	written   []course.Function   // the functions that stay the learner's
+	targets   map[string]*target  // by path
+	ours      map[fullName]symbol // the symbols of the targets
+	err       error               // why the helpers of a stage are unknown
 
 	// These fields describe the learner's code that remains.
-	kept     map[key]bool                // its symbols
+	kept     map[fullName]bool           // its symbols
 	uses     map[*source]map[string]bool // the names that occur in it
-	expected map[key]bool                // the symbols that the reference has in the same files
+	expected map[fullName]bool           // the symbols that the reference has in the same files
 }
 
 // target is a file of the reference that replaces the learner's.
@@ -113,8 +114,8 @@ type target struct {
 func replace(learner, reference overlay.Files, stages []course.Stage,
 	written []course.Function) (overlay.Files, error) {
 	r := &replacement{
-		reference: reference, written: written, targets: map[string]*target{}, ours: map[key]symbol{},
-		kept: map[key]bool{}, uses: map[*source]map[string]bool{}, expected: map[key]bool{},
+		reference: reference, written: written, targets: map[string]*target{}, ours: map[fullName]symbol{},
+		kept: map[fullName]bool{}, uses: map[*source]map[string]bool{}, expected: map[fullName]bool{},
 	}
 	for i, s := range stages {
 		if len(ReplaceFiles(learner, reference, stages[i:i+1])) > 0 {
@@ -128,7 +129,7 @@ func replace(learner, reference overlay.Files, stages []course.Stage,
 		before = len(r.kept)
 		for _, file := range theirs {
 			for _, s := range file.symbols {
-				if !r.kept[s.key] && r.isNeeded(s) {
+				if !r.kept[s.fullName] && r.isNeeded(s) {
 					r.keep(s)
 				}
 			}
@@ -151,7 +152,7 @@ func (r *replacement) addTargets(stage course.Stage) {
 		t := &target{source: parseSource(name, r.reference[name]), stage: stage, inserts: map[int]string{}}
 		r.targets[name] = t
 		for _, s := range t.symbols {
-			r.ours[s.key] = s
+			r.ours[s.fullName] = s
 		}
 	}
 }
@@ -175,10 +176,10 @@ func (r *replacement) parseEdited(learner overlay.Files) (files []*source) {
 		}
 		r.uses[file] = identifiers(file.syntax)
 		for _, s := range parseSource(name, r.reference[name]).symbols {
-			r.expected[s.key] = true
+			r.expected[s.fullName] = true
 		}
 		for _, spec := range file.syntax.Imports {
-			r.makeRoom(key{dir: path.Dir(name), name: importedName(spec)})
+			r.makeRoom(fullName{dir: path.Dir(name), name: importedName(spec)})
 		}
 	}
 	return files
@@ -187,25 +188,26 @@ func (r *replacement) parseEdited(learner overlay.Files) (files []*source) {
 // isNeeded reports whether a symbol of the learner must remain.
 func (r *replacement) isNeeded(s symbol) bool {
 	switch {
-	case r.targets[s.file.path] == nil || r.isWritten(s.key):
+	case r.targets[s.file.path] == nil || r.isWritten(s.fullName):
 		return true
 	case s.name == "_":
 		return false
 	case s.owner == "" && s.name == "init":
-		return len(r.uses[s.file]) > 0
+		isKept := func(name string) bool { return r.kept[fullName{dir: path.Dir(s.file.path), name: name}] }
+		return slices.ContainsFunc(slices.Collect(maps.Keys(identifiers(s.node))), isKept)
 	}
 	// An interface can call an exported method, and an embedded field brings names of its own.
-	isUsed := r.expected[s.key] || s.owner != "" && (s.id.IsExported() || isEmbedded(s.node))
+	isUsed := r.expected[s.fullName] || s.owner != "" && (s.id.IsExported() || isEmbedded(s.node))
 	for file, names := range r.uses {
-		isUsed = isUsed || names[s.name] && file.sees(s.key)
+		isUsed = isUsed || names[s.name] && file.sees(s.fullName)
 	}
-	return isUsed && !r.isGiven(s.key) && (s.owner == "" || r.typeRemains(s.ownerKey()))
+	return isUsed && !r.isGiven(s.fullName) && (s.owner == "" || r.typeRemains(s.ownerName()))
 }
 
 // typeRemains reports whether a type of the learner's tree exists after the replacement.
-func (r *replacement) typeRemains(k key) bool {
+func (r *replacement) typeRemains(k fullName) bool {
 	for file := range r.uses {
-		if slices.ContainsFunc(file.symbols, func(s symbol) bool { return s.key == k }) {
+		if slices.ContainsFunc(file.symbols, func(s symbol) bool { return s.fullName == k }) {
 			return r.kept[k] || r.isGiven(k)
 		}
 	}
@@ -216,11 +218,11 @@ func (r *replacement) typeRemains(k key) bool {
 func (r *replacement) keep(s symbol) {
 	maps.Copy(r.uses[s.file], identifiers(s.node))
 	if _, isField := s.node.(*ast.Field); isField {
-		r.kept[s.key] = true
-		if r.isGiven(s.ownerKey()) && !r.isGiven(s.key) {
+		r.kept[s.fullName] = true
+		if r.isGiven(s.ownerName()) && !r.isGiven(s.fullName) {
 			r.addField(s)
 		}
-		r.makeRoom(s.key)
+		r.makeRoom(s.fullName)
 		return
 	}
 
@@ -228,9 +230,9 @@ func (r *replacement) keep(s symbol) {
 		if other.node != s.node {
 			continue
 		}
-		r.kept[other.key] = true
-		r.makeRoom(other.key)
-		if r.isGiven(other.key) {
+		r.kept[other.fullName] = true
+		r.makeRoom(other.fullName)
+		if r.isGiven(other.fullName) {
 			copy(s.file.textOf(other.id), "_"+strings.Repeat(" ", len(other.name)))
 		}
 	}
@@ -244,7 +246,7 @@ func (r *replacement) keep(s symbol) {
 
 // addField adds a field of the learner to the reference's struct.
 func (r *replacement) addField(s symbol) {
-	owner := r.ours[s.ownerKey()]
+	owner := r.ours[s.ownerName()]
 	structure, ok := owner.typ.(*ast.StructType)
 	if !ok {
 		return // the learner has changed a given type, which the compiler will report
@@ -259,9 +261,9 @@ func (r *replacement) addField(s symbol) {
 }
 
 // makeRoom renames the reference's symbol of this name, unless it is given.
-func (r *replacement) makeRoom(k key) {
+func (r *replacement) makeRoom(k fullName) {
 	ours, exists := r.ours[k]
-	if !exists || r.isGiven(k) || r.isHelper(k.ownerKey()) { // a helper type is renamed as a whole
+	if !exists || r.isGiven(k) || r.isHelper(k.ownerName()) { // a helper type is renamed as a whole
 		return
 	}
 	t := r.targets[ours.file.path]
@@ -272,7 +274,12 @@ func (r *replacement) makeRoom(k key) {
 	}
 	for _, name := range t.pkg.own {
 		for n := range ast.Preorder(t.pkg.files[name]) {
-			if id, ok := n.(*ast.Ident); ok && t.pkg.refers(id, helper) {
+			id, ok := n.(*ast.Ident)
+			if !ok || id.Name != helper.Name {
+				continue
+			}
+			field, _ := t.pkg.info.ObjectOf(id).(*types.Var)
+			if t.pkg.refers(id, helper) || field != nil && field.Embedded() { // it has the name of its type
 				r.targets[name].inserts[t.pkg.offset(id.End())] = renamed
 			}
 		}
@@ -280,22 +287,22 @@ func (r *replacement) makeRoom(k key) {
 }
 
 // isGiven reports whether the reference's symbol takes the place of the learner's of the same name.
-func (r *replacement) isGiven(k key) bool {
+func (r *replacement) isGiven(k fullName) bool {
 	_, exists := r.ours[k]
-	return exists && !r.isWritten(k) && !r.isHelper(k) && !r.isHelper(k.ownerKey())
+	return exists && !r.isWritten(k) && !r.isHelper(k) && !r.isHelper(k.ownerName())
 }
 
-func (r *replacement) isWritten(k key) bool { return r.isAmong(r.written, k) }
+func (r *replacement) isWritten(k fullName) bool { return r.isAmong(r.written, k) }
 
-func (r *replacement) isAmong(functions []course.Function, k key) bool {
+func (r *replacement) isAmong(functions []course.Function, k fullName) bool {
 	ours, exists := r.ours[k]
 	return exists && slices.Contains(functions, course.Function{File: ours.file.path, Name: k.String()})
 }
 
-func (r *replacement) isHelper(k key) bool { return r.helper(k) != nil }
+func (r *replacement) isHelper(k fullName) bool { return r.helper(k) != nil }
 
 // helper returns the identifier that declares a helper of the reference, or nil if k names none.
-func (r *replacement) helper(k key) *ast.Ident {
+func (r *replacement) helper(k fullName) *ast.Ident {
 	ours, exists := r.ours[k]
 	if !exists || ours.id.IsExported() {
 		return nil

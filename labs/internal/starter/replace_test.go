@@ -16,7 +16,7 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// twoStages is a course in which stage1 has a/one.go, and stage2 has a/two.go.
+// twoStages is a course with a given file, and one file each for stage1 and stage2.
 var twoStages = packageA(map[string]string{
 	"given": "type node struct{ w window }\nfunc Run(n node) int { return One() + Two() + n.w.size }",
 	"one":   "// One is 1.\nfunc One() int { return 1 }",
@@ -24,7 +24,7 @@ var twoStages = packageA(map[string]string{
 		"type mark struct{ at int }\nfunc (mark) String() string { return `` }\nfunc help(m mark) int { return m.at }",
 })
 
-// The parts of a learner's a/two.go. The word "wrong" marks code that must not be compiled.
+// The parts of a learner's stage2. The word "wrong" marks code that must not be compiled.
 const (
 	window = "type window struct{ size int }\n"
 	ownTwo = "func Two() int { return len(`wrong`) }\n"
@@ -115,7 +115,7 @@ func TestReplacedStageCompilesWithEachLayout(t *testing.T) {
 	}
 }
 
-// replacedTwo returns what Replace makes of a/two.go, if the first stage uses the name "mine".
+// replacedTwo returns what Replace makes of the file of stage2, if stage1 uses the name "mine".
 func replacedTwo(t *testing.T, two string) string {
 	learner := packageA(map[string]string{"one": "func One() int { return mine }", "two": two}).Over(twoStages)
 	changes, err := Replace(learner, twoStages, []course.Stage{stage2})
@@ -155,7 +155,8 @@ func TestOnlyChangedNamesAndTypesAreRedeclared(t *testing.T) {
 		"type window struct{ size, more int }\n" + ownTwo:     "[]",
 		window + "func Two(int) int { return 2 }":             "[Two in a/two.go]",
 		strings.Replace(window, "size", "length", 1) + ownTwo: "[window.size in a/two.go]",
-		"func {": "[]",
+		window + ownTwo + "func min() {}":                     "[min in a/two.go]",
+		"func {":                                              "[]",
 	} {
 		stubs, err := Stubs(twoStages, table...)
 		require.NoError(t, err)
@@ -168,10 +169,19 @@ func TestOnlyChangedNamesAndTypesAreRedeclared(t *testing.T) {
 func TestStageReachesOnlyTheHelpersThatItNames(t *testing.T) {
 	learner := packageA(map[string]string{
 		"one":  "func One() int { return near() }",
-		"two":  "func Two() int { return later() }",
-		"mine": "func far() int { return 1 }\nfunc near() int { return far() }\nfunc later() int { return 2 }",
+		"two":  "func Two() int { return later() }\nconst limit = 7",
+		"mine": "func far() int { return limit }\nfunc near() int { return far() }\nfunc later() int { return 2 }",
 	})
-	reached := string(Reached(learner, []course.Stage{stage1, stage2}, stage1))
-	assert.Contains(t, reached, "func far")
+	reached := string(Reached(learner, twoStages, []course.Stage{stage1, stage2}, stage1))
+	assert.Contains(t, reached, "limit = 7")
 	assert.NotContains(t, reached, "later")
+}
+
+func TestReadSkipsWhatIsNotBuilt(t *testing.T) {
+	root := t.TempDir()
+	backups := overlay.Files{"a/old.go": []byte("//go:build ignore\n\npackage a\n"), "a/_one.go": twoStages["a/one.go"]}
+	require.NoError(t, backups.Over(twoStages).WriteTo(root))
+	files, err := Read(root, stage1)
+	require.NoError(t, err)
+	assert.Equal(t, twoStages, files)
 }

@@ -25,25 +25,25 @@ type source struct {
 
 // symbol is a name that a file declares: at the top level, as a method, or as a struct's field.
 type symbol struct {
-	key
+	fullName
 	file *source
 	id   *ast.Ident
 	node ast.Node // an ast.Decl or an *ast.Field, which may declare more names
 	typ  ast.Expr // nil if the declaration doesn't spell out a type
 }
 
-// key identifies a symbol, in whichever file of its package it is.
-type key struct {
+// fullName identifies a symbol, in whichever file of its package it is.
+type fullName struct {
 	dir   string
 	owner string // the type of a method or a field; otherwise ""
 	name  string
 }
 
 // String returns the name as the course table has it: "Open", "snapshot.Get".
-func (k key) String() string { return strings.TrimPrefix(k.owner+"."+k.name, ".") }
+func (k fullName) String() string { return strings.TrimPrefix(k.owner+"."+k.name, ".") }
 
-// ownerKey returns the key of the type to which a method or a field belongs.
-func (k key) ownerKey() key { return key{dir: k.dir, name: k.owner} }
+// ownerName returns the name of the type to which a method or a field belongs.
+func (k fullName) ownerName() fullName { return fullName{dir: k.dir, name: k.owner} }
 
 // parseSource parses a file up to its first syntax error, which is for the compiler to report.
 func parseSource(name string, text []byte) *source {
@@ -96,11 +96,11 @@ func (s *source) addFields(spec *ast.TypeSpec) {
 
 func (s *source) add(owner string, node ast.Node, typ ast.Expr, names ...*ast.Ident) {
 	for _, id := range names {
-		k := key{dir: path.Dir(s.path), owner: owner, name: id.Name}
+		k := fullName{dir: path.Dir(s.path), owner: owner, name: id.Name}
 		if k.String() == "init" { // each file may have its own
 			k.dir = s.path
 		}
-		s.symbols = append(s.symbols, symbol{key: k, file: s, id: id, node: node, typ: typ})
+		s.symbols = append(s.symbols, symbol{fullName: k, file: s, id: id, node: node, typ: typ})
 	}
 }
 
@@ -109,7 +109,7 @@ func (s *source) offset(pos token.Pos) int { return int(pos - s.syntax.FileStart
 func (s *source) textOf(n ast.Node) []byte { return s.text[s.offset(n.Pos()):s.offset(n.End())] }
 
 // sees reports whether code in the file can name the symbol.
-func (s *source) sees(k key) bool {
+func (s *source) sees(k fullName) bool {
 	importsIt := func(spec *ast.ImportSpec) bool { return strings.HasSuffix(spec.Path.Value, "/"+k.dir+`"`) }
 	return path.Dir(s.path) == k.dir || token.IsExported(k.name) && slices.ContainsFunc(s.syntax.Imports, importsIt)
 }
@@ -135,6 +135,12 @@ func isEmbedded(n ast.Node) bool {
 func (s symbol) isFunction() bool {
 	_, ok := s.node.(*ast.FuncDecl)
 	return ok
+}
+
+// isValue reports whether the symbol is a constant or a variable.
+func (s symbol) isValue() bool {
+	group, ok := s.node.(*ast.GenDecl)
+	return ok && group.Tok != token.TYPE
 }
 
 // signature describes a symbol's type, without the names of parameters and the fields of a struct.

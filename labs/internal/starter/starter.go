@@ -5,9 +5,12 @@ package starter
 import (
 	"fmt"
 	"go/ast"
+	"go/build"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -172,8 +175,8 @@ var bodyBegins = regexp.MustCompile(`\{(\s*//.*\n)*\s*$`)
 
 func withoutSpaces(text string) string { return strings.Join(strings.Fields(text), "") }
 
-// Read returns the Go files of the stages' packages in the tree at root. A file of a stage that the
-// learner has removed is recorded as deleted.
+// Read returns the Go files of the stages' packages in the tree at root, unless their build
+// constraints exclude them. A file of a stage that is gone is recorded as deleted.
 func Read(root string, stages ...course.Stage) (overlay.Files, error) {
 	missing := overlay.Files{}
 	var names []string
@@ -189,6 +192,10 @@ func Read(root string, stages ...course.Stage) (overlay.Files, error) {
 	}
 	slices.Sort(names)
 	files, err := overlay.ReadFiles(root, slices.Compact(names))
+	maps.DeleteFunc(files, func(name string, _ []byte) bool {
+		isBuilt, err := build.Default.MatchFile(filepath.Join(root, path.Dir(name)), path.Base(name))
+		return err == nil && !isBuilt // the compiler reports the error
+	})
 	return files.Over(missing), err
 }
 

@@ -24,7 +24,8 @@ var (
 		Says: "a commit turns the transaction's locks into versions at the commit timestamp, and needs these locks"}
 	stays = explain.Rule{ID: "INV-4b.6",
 		Says: "committed stays committed, and rolled back stays rolled back, whatever arrives late"}
-	again    = script.Idempotent
+	again = explain.Rule{ID: "INV-4b.7",
+		Says: script.Idempotent.Says}
 	notBelow = explain.Rule{ID: "INV-4b.8",
 		Says: "a transaction never commits at or below a timestamp at which a reader has passed its locks"}
 	insert = explain.Rule{ID: "INV-4b.9",
