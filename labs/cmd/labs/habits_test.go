@@ -32,7 +32,7 @@ func (l *learner) declare(file, code string) { l.edit(file, `\z`, "\n"+code+"\n"
 
 // prepend inserts a line at the beginning of a function or a struct.
 func (l *learner) prepend(file, name, line string) {
-	l.edit(file, `(?m)^(func|type) (\(.*?\) )?`+name+`\b.*\{$`, "${0}\n"+line)
+	l.edit(file, `(?m)^(func|type) (\(.*?\) )?`+name+`\b(?s:.*?)\{$`, "${0}\n"+line)
 }
 
 // unwrite turns a function of a solved stage into a stub, so that the stage is half written.

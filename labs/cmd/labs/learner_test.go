@@ -352,17 +352,16 @@ func TestLearnerIsToldTheRuleOfTheCheckThatFailed(t *testing.T) {
 
 // No deadline of a harness may end a test before the grader does, which knows where the code is.
 func TestLearnerSeesTheLineOfAnEndlessLoop(t *testing.T) {
-	for _, c := range []struct{ id, file, function, loop, tests string }{
-		{"1a", "kv/engine/badger/snapshot.go", "Get", "for {}", "TestSnapshotIsSharedByGoroutines"},
-		{"1b", "kv/raw/scan.go", "walk", "for {}", "TestScanLimit"},
-		{"1b", "kv/raw/swap.go", "CompareAndSwap", "for {}", "TestConcurrentCompareAndSwapLosesNoUpdate"},
-		{"4b", "kv/txn/get.go", "get", "for all := []int{1}; ; { all = append(all, all...) }", "TestSmallWorlds"},
+	for _, c := range []struct{ id, file, function, test string }{
+		{"1a", "kv/engine/badger/snapshot.go", "Get", "TestSnapshotIsSharedByGoroutines"},
+		{"1b", "kv/raw/scan.go", "walk", "TestScanLimit"},
+		{"1b", "kv/raw/swap.go", "CompareAndSwap", "TestConcurrentCompareAndSwapLosesNoUpdate"},
 	} {
 		t.Run(c.function, func(t *testing.T) {
 			l := newLearner(t, c.id)
 			l.write(c.id)
-			l.prepend(c.file, c.function, c.loop)
-			assert.Regexp(t, `it was in \S+ at `+c.file+`:\d+`, l.fails("make project"+c.id+" RUN="+c.tests))
+			l.prepend(c.file, c.function, "for {}")
+			assert.Regexp(t, `it was in \S+ at `+c.file+`:\d+`, l.fails("make project"+c.id+" RUN="+c.test))
 		})
 	}
 }

@@ -67,7 +67,11 @@ func evaluate(e execution, p place) evaluation {
 	case e.memory > 0:
 		message := fmt.Sprintf("killed because it held %d MiB of memory; the limit is %d MiB",
 			e.memory>>20, e.memoryMax>>20)
-		return evaluation{outcome: Crashed, message: message + p.whereItWas(e)}
+		// The runtime can't show the stack of a goroutine that is in the middle of a long copy.
+		if where := p.whereItWas(e); strings.HasPrefix(where, wasIn) {
+			message += where
+		}
+		return evaluation{outcome: Crashed, message: message}
 	case e.processes > 0:
 		return evaluation{
 			outcome: Crashed,

@@ -84,7 +84,7 @@ func TestOutcomes(t *testing.T) {
 		{"TestSkips", grade.Failed, 0, `^it was skipped, and a skipped test earns nothing: no time$`},
 		{"TestDeadlock", grade.Crashed, 0, `^fatal error: all goroutines are asleep - deadlock!\nat box/box.go:33$`},
 		{"TestOverflows", grade.Crashed, 0, `^fatal error: stack overflow\nat labs/tests/9a/box_test.go:\d+$`},
-		{"TestEats", grade.Crashed, 0, `^killed because it held \d+ MiB of memory; the limit is 256 MiB$`},
+		{"TestEats", grade.Crashed, 0, `^killed because it held \d+ MiB of memory; the limit is 256 MiB($|\n.*box.Eat)`},
 		{"TestFloods", grade.Failed, 0, `^drowned\n`},
 		{"TestLeavesChild", grade.Passed, 7, `^$`},
 		{"TestForks", grade.Crashed, 0, `^killed because it had started \d+ processes$`},

@@ -18,6 +18,9 @@ var (
 	isRunning = regexp.MustCompile(`(?m)^goroutine .*\[(running|runnable)`)
 )
 
+// wasIn begins the result of whereItWas if it has found a function of the learner.
+const wasIn = "\nit was in "
+
 // whereItWas returns a suffix that names the learner's functions in which a stopped test was. The
 // loop may be in any of them, so it names the callers too.
 func (p place) whereItWas(e execution) string {
@@ -43,7 +46,7 @@ func (p place) whereItWas(e execution) string {
 	for _, mustHave := range []func(string) bool{inStage, inExercises} {
 		for _, goroutine := range goroutines {
 			if len(p.frames(goroutine, mustHave)) > 0 {
-				return "\nit was in " + strings.Join(p.shownFrames(goroutine, inExercises), "\ncalled from ")
+				return wasIn + strings.Join(p.shownFrames(goroutine, inExercises), "\ncalled from ")
 			}
 		}
 	}

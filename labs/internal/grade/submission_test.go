@@ -45,7 +45,11 @@ var smallTable = []course.Stage{
 // asDirectory writes the files to a new directory and returns its path.
 func asDirectory(t *testing.T, files map[string]string) string {
 	dir := t.TempDir()
-	write(t, dir, files)
+	for name, content := range files { // package overlay would refuse a name that is not UTF-8
+		file := filepath.Join(dir, name)
+		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o755))
+		require.NoError(t, os.WriteFile(file, []byte(content), 0o644))
+	}
 	return dir
 }
 

@@ -278,7 +278,7 @@ func (s style) total(r *grade.Report) string {
 		line += ", interrupted"
 	}
 	if !r.Passed() && r.Points() > 0 && r.Points() == r.MaxPoints() {
-		return s.todo.Bold(true).Render("! " + line + ": an earlier stage fails the rest")
+		return s.todo.Bold(true).Render("! " + line + ": another stage fails the rest")
 	}
 	if r.Passed() {
 		return s.good.Bold(true).Render("✓ " + line)
