@@ -179,7 +179,7 @@ var (
 	stepRow = regexp.MustCompile("(?m)^\\| (`[\\w.]+`) \\|.* (`Test\\w+`) \\|$")
 	// taskPromise matches a text up to the next sentence such as "Now `TestGet` passes". Like
 	// stepRow, it has a group with functions, and one with tests.
-	taskPromise = regexp.MustCompile("(?s)(.*?)Now (`Test[^.]*`) pass")
+	taskPromise = regexp.MustCompile("(?s)(.*?)(?:Now|Then) (`Test[^.]*`) pass")
 )
 
 // checkSteps follows the handout's table of steps, or else its tasks. Each test that they promise
@@ -189,8 +189,9 @@ func checkSteps(ctx context.Context, p *prover, s course.Stage) (problems []stri
 	steps := stepRow.FindAllStringSubmatch(handout, -1)
 	hasTable := len(steps) > 0
 	if !hasTable {
+		start, _, _ := strings.Cut(handout, "\n## Background") // it has the first steps
 		_, tasks, _ := strings.Cut(handout, "\n## Tasks")
-		steps = taskPromise.FindAllStringSubmatch(tasks, -1)
+		steps = taskPromise.FindAllStringSubmatch(start+tasks, -1)
 	}
 	rest := s // the stage with only the functions that are still stubs
 	for _, match := range steps {
