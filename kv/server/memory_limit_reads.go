@@ -148,6 +148,22 @@ func (it *limitedIterator) SeekLT(key []byte) bool {
 // Valid implements engine.Iterator.
 func (it *limitedIterator) Valid() bool { return it.stopped == nil && it.Iterator.Valid() }
 
+// Key implements engine.Iterator.
+func (it *limitedIterator) Key() []byte {
+	if it.stopped != nil {
+		return nil // the engine's iterator may still be on the previous pair
+	}
+	return it.Iterator.Key()
+}
+
+// Value implements engine.Iterator.
+func (it *limitedIterator) Value() []byte {
+	if it.stopped != nil {
+		return nil
+	}
+	return it.Iterator.Value()
+}
+
 // Err implements engine.Iterator.
 func (it *limitedIterator) Err() error { return cmp.Or(it.stopped, it.Iterator.Err()) }
 
@@ -210,7 +226,5 @@ func (it *limitedIterator) move(step func(engine.Iterator) bool) (valid bool) {
 // never moved.
 type closedIterator struct{ engine.Iterator }
 
-func (closedIterator) Key() []byte   { return nil }
-func (closedIterator) Value() []byte { return nil }
-func (closedIterator) Err() error    { return nil }
-func (closedIterator) Close() error  { return nil }
+func (closedIterator) Err() error   { return nil }
+func (closedIterator) Close() error { return nil }

@@ -214,6 +214,8 @@ func TestScanStopsWhenItsContextEnds(t *testing.T) {
 		}
 	}
 	assert.LessOrEqual(t, seen, checkSteps+1)
+	assert.Nil(t, it.Key(), "an iterator that has stopped is on no pair")
+	assert.Nil(t, it.Value())
 	assert.ErrorIs(t, it.Err(), errDeadlineExceeded)
 	assert.ErrorIs(t, it.Close(), errDeadlineExceeded)
 }

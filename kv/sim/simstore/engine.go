@@ -105,6 +105,8 @@ func (it *iterator) moved(ok bool) bool {
 	it.key, it.value = nil, nil
 	if ok && it.e.FailRead != nil {
 		it.err = it.e.FailRead
+	}
+	if it.err != nil {
 		return false
 	}
 	if ok {

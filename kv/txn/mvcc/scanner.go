@@ -8,6 +8,7 @@ package mvcc
 
 import (
 	"bytes"
+	"cmp"
 
 	"tinykv/kv/engine"
 )
@@ -99,14 +100,16 @@ func (s *Scanner) Next() (entry Entry, ok bool) {
 	return Entry{}, false
 }
 
-// nearest returns a copy of the next key that has a lock or a write record, or nil at the end.
+// nearest returns a copy of the next key that has a lock or a write record, or nil at the end and
+// after an error.
 func (s *Scanner) nearest() Key {
-	s.err = s.locks.Err()
-	if s.err == nil {
-		s.err = s.writes.Err()
+	// A failed iterator looks like one at the end of its range, but it may hide the next key.
+	s.err = cmp.Or(s.locks.Err(), s.writes.Err())
+	if s.err != nil {
+		return nil
 	}
-	lockKey := s.locks.Key()               // nil after the last lock
-	if s.err != nil || !s.writes.Valid() { // only locks can be left
+	lockKey := s.locks.Key() // nil after the last lock
+	if !s.writes.Valid() {   // only locks can be left
 		return bytes.Clone(lockKey)
 	}
 	writeKey, _, err := splitVersion(s.writes.Key())

@@ -460,6 +460,20 @@ func (it *failingIterator) Valid() bool            { return it.err == nil && it.
 func (it *failingIterator) Err() error             { return it.err }
 func (it *failingIterator) Close() error           { return errors.Join(it.Iterator.Close(), it.err) }
 
+func (it *failingIterator) Key() []byte {
+	if it.err != nil {
+		return nil
+	}
+	return it.Iterator.Key()
+}
+
+func (it *failingIterator) Value() []byte {
+	if it.err != nil {
+		return nil
+	}
+	return it.Iterator.Value()
+}
+
 // The test executes each request of a commit and a read again, and lets each of its reads of the
 // engine fail in turn.
 func TestErrorsOfTheEngineAreReturned(t *testing.T) {

@@ -5,6 +5,7 @@
 package spy
 
 import (
+	"cmp"
 	"errors"
 
 	"tinykv/kv/engine"
@@ -119,7 +120,9 @@ func (i *iterator) Close() error {
 		i.snapshot.Open--
 	}
 	i.spoil()
-	return i.Iterator.Close()
+	err := cmp.Or(i.err, i.Iterator.Close())
+	i.err = nil // a second Close returns nil
+	return err
 }
 
 func (i *iterator) Err() error {
