@@ -17,6 +17,7 @@ name = $(if $(filter command line,$(origin NAME)),$(NAME))
 
 # given passes a variable on as a flag, but only from the command line: an environment may have an ADDR or a SEED.
 given = $(if $(filter command line,$(origin $(1))),$(2) '$($(1))')
+seed = $(call given,SEED,-seed)
 
 .DEFAULT_GOAL := help
 .PHONY: help play sql start book study test redis mongo orders update soak replay hunt check race interop tidb fuzz \
@@ -109,9 +110,9 @@ race: ## the tests with goroutines, under the race detector | SHORT=1 PKG=./kv/s
 interop: ## an unmodified TiKV client and go-ycsb against our server | SHORT=1
 	cd kv/tests/interop && go test $(short) -count=1 -timeout 40m ./...
 
-tidb: $(if $(TIDB),,bin/tidb-server) ## unmodified TiDB, Lightning and BR on our cluster | SHORT=1 RUN=TestName TIDB=path
+tidb: $(if $(TIDB),,bin/tidb-server) ## unmodified TiDB, Lightning and BR on our cluster | SHORT=1 RUN=TestName SEED=1 TIDB=path
 	go vet -C kv/tests/tidb .
-	go test -C kv/tests/tidb -count=1 -timeout 90m -v $(short) -run '$(RUN)' .
+	go test -C kv/tests/tidb -count=1 -timeout 90m -v $(short) -run '$(RUN)' . $(seed)
 
 # A target is found by its signature. go test fuzzes only one at a time.
 # Go 1.26 sometimes reports the end of -fuzztime as a failure (golang/go#75804). Then the target runs again, and must pass.
@@ -139,19 +140,19 @@ macos: ## vet the modules for macOS, tests included
 readme: ## run the README's commands and its client code
 	go test -count=1 -timeout 60m -v -run '^TestReadme' ./internal/repocheck
 
-examples: ## the applications, also beside redis-server and mongod | FULL=1
+examples: ## the applications, also beside redis-server and mongod | FULL=1 SEED=1
 	go vet -C examples ./...
 	staticcheck=$$(go tool -n staticcheck) && cd examples && "$$staticcheck" ./...
-	go test -C examples -count=1 -timeout 60m ./redis $(if $(FULL),-commands 100000 -operations 6000)
-	go test -C examples -count=1 -timeout 60m ./mongo $(if $(FULL),-commands 40000 -transfers 2000)
+	go test -C examples -count=1 -timeout 60m ./redis $(seed) $(if $(FULL),-commands 100000 -operations 6000)
+	go test -C examples -count=1 -timeout 60m ./mongo $(seed) $(if $(FULL),-commands 40000 -transfers 2000)
 	go test -C examples -count=1 -timeout 60m ./orders $(if $(FULL),-real-time)
 
 ## Faults and measurements
 
-sim: ## deterministic simulation of crashes, splits and moves | SEEDS=1000 SCENARIO=all
-	go test -count=1 -timeout 12h -run '^TestSeeds$(if $(SCENARIO),/^$(SCENARIO)$$)' $(if $(SCENARIO),-v) ./kv/sim -seeds $(or $(SEEDS),1000)
+sim: ## deterministic simulation of crashes, splits and moves | SEEDS=1000 SEED=1 SCENARIO=all
+	go test -count=1 -timeout 12h -run '^TestSeeds$(if $(SCENARIO),/^$(SCENARIO)$$)' $(if $(SCENARIO),-v) ./kv/sim -seeds $(or $(SEEDS),1000) $(seed)
 	$(if $(SCENARIO),,go test -count=1 -run '^Test(InjectedBugs|PartialTrace|TraceReproduces)' ./kv/sim)
-	$(if $(SCENARIO),,go test -count=1 -run '^Test(Seeds|PartialNetworks)$$' ./raft/rafttest)
+	$(if $(SCENARIO),,go test -count=1 -run '^Test(Seeds|PartialNetworks)$$' ./raft/rafttest $(if $(seed),$(seed) -seeds 100))
 
 bugs: labs ## take each real bug's fix out, and find it again | BUG=name
 	@$(LABS) bugs $(if $(BUG),--name $(BUG))
@@ -199,8 +200,8 @@ choose = $(if $(name),grep -q '^$(1)/$(name):' Makefile || { echo "make $(1) has
 
 # The names of make stress.
 
-stress/transactions: ## simulate transactions with faults and garbage collection | SEEDS=1000
-	go test -count=1 -timeout 12h -run '^TestSnapshotIsolation$$' ./kv/sim/txntest -seeds $(or $(SEEDS),1000)
+stress/transactions: ## simulate transactions with faults and garbage collection | SEEDS=1000 SEED=1
+	go test -count=1 -timeout 12h -run '^TestSnapshotIsolation$$' ./kv/sim/txntest -seeds $(or $(SEEDS),1000) $(seed)
 
 stress/nodes: ## integration tests with fault injection, in virtual time | RUNS=1000 SEED=1
 	go test -count=1 -cpu 1 -timeout 12h -v -run '^Test(WholeNodes|RollingRestartCostsNothing)$$' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
@@ -216,14 +217,14 @@ stress/health: ## cause each problem, follow its remedy, and see the cluster hea
 stress/machines: ## lose machines in network namespaces, fill disks (as root)
 	go test -count=1 -parallel 3 -timeout 30m -v -run '^TestMachines' ./kv/cmd/tinykv
 
-stress/crash: ## kill -9 a server while it is written to | KILLS=300
-	go test -count=1 -timeout 60m -v -run '^TestKilled' ./kv/cmd/tinykv -kills $(or $(KILLS),300)
+stress/crash: ## kill -9 a server while it is written to | KILLS=300 SEED=1
+	go test -count=1 -timeout 60m -v -run '^TestKilled' ./kv/cmd/tinykv -kills $(or $(KILLS),300) $(seed)
 
 stress/failover: ## kill -9 the leader of three schedulers under load | KILLS=50
 	go test -count=1 -timeout 60m -v -run '^TestNextLeader' -bench Timestamps ./kv/cmd/tinykv -leader-kills $(or $(KILLS),50)
 
-stress/chaos: ## kill real stores, also at fail points; check histories | ROUNDS=200
-	go test -count=1 -timeout 90m -v -run '^TestChaos' ./kv/cmd/tinykv -rounds $(or $(ROUNDS),200)
+stress/chaos: ## kill real stores, also at fail points; check histories | ROUNDS=200 SEED=1
+	go test -count=1 -timeout 90m -v -run '^TestChaos' ./kv/cmd/tinykv -rounds $(or $(ROUNDS),200) $(seed)
 
 stress/recovery: ## quorum loss and unsafe recovery | RUNS=100 SEED=1
 	go test -count=1 -run '^TestSurvivorOfThree' ./kv/cmd/tinykv
@@ -245,8 +246,8 @@ stress/snapshot: ## the memory that a large snapshot takes | MIB=256
 stress/learner: ## projects 1 to 4 in one workspace, with variants and mistakes
 	$(unstaged) go test -count=1 -vet=off -timeout 90m -v -run '^TestLearner' ./labs/cmd/labs -learner
 
-stress/scenes: ## random moves in all scenes; the challenges in a browser | RUNS=1000 AXE=axe.min.js
-	go test -count=1 -timeout 60m -v -run '^TestRandomMoves' ./labs/scene/play -runs $(or $(RUNS),1000)
+stress/scenes: ## random moves in all scenes; the challenges in a browser | RUNS=1000 SEED=1 AXE=axe.min.js
+	go test -count=1 -timeout 60m -v -run '^TestRandomMoves' ./labs/scene/play -runs $(or $(RUNS),1000) $(call given,SEED,-first)
 	go test -count=1 -timeout 60m -v -run '^TestBoard' ./labs/internal/book -wasm -axe '$(abspath $(AXE))'
 
 stress/shrink: ## seeded failures must shrink, and be drawn | STAGE=2ab
