@@ -11,6 +11,9 @@
 // replica in each rack of our store's zone that has a lower rank, and on each store of its rack
 // that has a lower rank. These are all different replicas, and their number is the sum of the three
 // ranks. So a store is a candidate only if that sum is at most the number of replicas.
+//
+// This argument holds only among stores of the same capacity: a replica may overfill a small store,
+// and still fit on a large store that is fuller. So the stores of each capacity are ranked apart.
 
 package balance
 
@@ -94,13 +97,16 @@ func (all *stores) findCandidates() {
 	slices.SortFunc(all.byLoad, func(a, b *store) int {
 		return cmp.Or(cmp.Compare(a.load(), b.load()), cmp.Compare(a.id, b.id))
 	})
-	root := domain{parts: map[string]*domain{}}
+	roots := map[int64]*domain{} // by capacity
 	all.candidates = []*store{}
 	for _, s := range all.byLoad {
 		if s.adding >= all.addLimit {
 			continue
 		}
-		sumOfRanks := root.rankNext(s.location, all.replicas)
+		if roots[s.capacity] == nil {
+			roots[s.capacity] = &domain{parts: map[string]*domain{}}
+		}
+		sumOfRanks := roots[s.capacity].rankNext(s.location, all.replicas)
 		if sumOfRanks <= all.replicas {
 			all.candidates = append(all.candidates, s)
 		}

@@ -25,9 +25,11 @@ func TestBestTargetIsAmongTheCandidates(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		all := &stores{replicas: 3, addLimit: 4, byID: map[uint64]*store{}}
 		valuesPerLabel := 1 + random.IntN(5)
+		capacities := 1 + random.IntN(3)
 		for id := range uint64(storeCount) {
 			s := all.get(id)
-			s.bytes = 1<<39 + random.Int64N(1<<35) // 512 to 544 GiB
+			s.capacity = 1 << (36 + 2*random.IntN(capacities))
+			s.bytes = s.capacity/2 + random.Int64N(s.capacity/32)
 			s.adding = random.IntN(all.addLimit + 1)
 			s.responds = true
 			s.lost = id < lostStores
@@ -39,13 +41,13 @@ func TestBestTargetIsAmongTheCandidates(t *testing.T) {
 			}
 		}
 		for range 30 {
-			r := &cluster.RegionInfo{Term: 1}
+			r := &cluster.RegionInfo{Term: 1, ApproximateSize: random.Uint64N(1 << 30)}
 			for _, id := range random.Perm(storeCount)[:all.replicas] {
 				r.Region.Peers = append(r.Region.Peers, region.Peer{StoreID: uint64(id)})
 			}
 			r.Leader = r.Region.Peers[0]
 			require.Equal(t, all.check(r, settled), all.checkCandidates(r, settled), "seed %d", seed)
-			require.LessOrEqual(t, len(all.candidates), maxCandidates, "seed %d", seed)
+			require.LessOrEqual(t, len(all.candidates), capacities*maxCandidates, "seed %d", seed)
 		}
 	}
 }
