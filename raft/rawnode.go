@@ -73,6 +73,11 @@ func (rn *RawNode) ApplyConfChange(cc ConfChange) (ConfState, error) {
 // after a while. After ErrNoLeader nothing has happened.
 func (rn *RawNode) ReadIndex(id uint64) error { return rn.r.readIndex(id) }
 
+// ForgetReads drops the requests of ReadIndex that wait for another node's answer, or for a leader
+// to be known. They get no ReadState. Call it after giving up on these reads, because the node
+// would otherwise forward them to the next leader.
+func (rn *RawNode) ForgetReads() { rn.r.forwarded.forget() }
+
 // TransferLeader asks the leader, which may be this node, to transfer leadership to another voter.
 // SoftState shows the result. During the transfer, which lasts at most an election timeout, the
 // leader drops proposals. It returns ErrBadTransfer if the target is not a voter, and ErrNoLeader

@@ -166,13 +166,16 @@ func (r *raft) answerRead(req readRequest) {
 // forwardedReads is a follower's state for reads. It forwards requests to the leader in batches,
 // one at a time: requests that arrive while a batch is in flight form the next one. Reads survive a
 // change of leader, because the batch is sent again to the new one. The caller of this package may
-// still give up on such reads and return an error to its clients, as kv/raftstore does.
+// still give up on such reads (RawNode.ForgetReads), as kv/raftstore does.
 type forwardedReads struct {
 	collected []uint64 // ids that aren't sent yet
 	sent      []uint64 // the ids of the batch in flight
 	batch     uint64   // that batch's number; it starts at random, so that no response from before a restart matches
 	elapsed   int      // ticks since the batch was sent
 }
+
+// forget drops all requests. The batch's number stays, so a late response matches no later batch.
+func (f *forwardedReads) forget() { f.sent, f.collected = f.sent[:0], f.collected[:0] }
 
 // forwardReadsDue reports whether a batch can be sent.
 func (r *raft) forwardReadsDue() bool {
@@ -236,7 +239,7 @@ func (r *raft) takeForwardedReads() {
 	for _, id := range f.collected {
 		r.leader.reads.ask(readRequest{id: id})
 	}
-	f.sent, f.collected = f.sent[:0], f.collected[:0]
+	f.forget()
 }
 
 // keepReadsOfLeader runs when a leader steps down. It keeps this node's own requests for the next

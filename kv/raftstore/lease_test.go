@@ -78,3 +78,30 @@ func TestLeaseReadDoesNotSeeTheDestructionOfItsPeer(t *testing.T) {
 		<-done
 	})
 }
+
+// A read reaches the leader just before it steps down, and fails. No client asks for follower
+// reads, so the next leader must keep its lease while it applies a write.
+func TestFailedReadDoesNotCostTheNextLeaderItsLease(t *testing.T) {
+	var applying stall
+	stallWrites := func(o *Options) { o.Data = stallingEngine{Engine: o.Data, beforeWrite: &applying} }
+	runCluster(t, stallWrites, func(c *cluster) {
+		old := c.leader(1, 2, 3)
+		require.NoError(c, old.write("k", "v"))
+		c.cut(old.id)
+		to := c.nodes[c.others(old.id)[0]].view().Peer
+		require.NoError(c, old.store.TransferLeader(c.Context(), regionID, to.ID)) // ends the lease
+		_, err := old.read("k")
+		require.Error(c, err)
+		next := c.leader(c.others(old.id)...)
+		c.heal(old.id)
+		time.Sleep(20 * tick)
+
+		resume := applying.arm()
+		written := make(chan error)
+		go func() { written <- next.write("other", "v") }()
+		synctest.Wait()
+		assert.NotZero(c, next.view().LeaseUntil)
+		resume()
+		assert.NoError(c, <-written)
+	})
+}

@@ -145,6 +145,11 @@ func (r *Replica) handleRoleChange(w *Work) {
 	}
 	cannotServe := r.leadTerm == 0 && !r.servesFollowerReads()
 	deposed := before != 0 && before != r.leadTerm
+	if cannotServe || deposed {
+		// The next leader would take forwarded reads for follower reads, which slow its own reads
+		// for its whole term. Raft can also have reads that a split or a merge has failed already.
+		r.node.ForgetReads()
+	}
 	if (cannotServe || deposed) && r.reads.waits() {
 		r.reads.failAll(r.notLeader(), w)
 	}
