@@ -59,7 +59,7 @@ type Config struct {
 	// The rest is for a store of a cluster.
 
 	Labels map[string]string // where the store is, such as zone: eu1
-	// TickInterval is Raft's tick; 0 means 100 ms. A leader sends a heartbeat in each tick. A
+	// TickInterval is Raft's tick; 0 means 100 ms. A leader sends a heartbeat every two ticks. A
 	// follower starts an election after 10 to 19 ticks without a heartbeat.
 	TickInterval time.Duration
 	ReadMode     raft.ReadMode // how the leader makes sure that it still leads before it answers a read

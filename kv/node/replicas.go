@@ -24,19 +24,27 @@ const (
 	// silentInterval is the time between two requests to the scheduler about peers without a
 	// leader.
 	silentInterval = 3 * time.Second
-	// An order that finds no quorum is tried wakeAttempts times, with wakePause in between.
+	// An order that finds no quorum or a silent target is tried wakeAttempts times, with wakePause
+	// in between.
 	wakeAttempts = 10
 	wakePause    = 100 * time.Millisecond
+	// respondTicks is how recent a store's last response must be if it is to get a leader. Even if
+	// all regions hibernate, a store answers a heartbeat every four ticks.
+	respondTicks = 6
 )
+
+var errSilentTarget = errors.New("the store doesn't respond")
 
 // execute implements storage. Nothing else in this package changes members or leaders, or merges
 // regions. The scheduler repeats an order until it sees the result.
 func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
 	// An order may wake a hibernating leader, which returns ErrNoQuorum until it has heard from its
 	// followers. Retry here: the leader may hibernate again before the scheduler repeats the order.
+	// On a slow link, the next response of a transfer's target may be just a moment away.
 	for attempts := 1; ; attempts++ {
 		err := s.executeOnce(ctx, o)
-		if !errors.Is(err, replica.ErrNoQuorum) || attempts == wakeAttempts {
+		awaitsResponse := errors.Is(err, replica.ErrNoQuorum) || errors.Is(err, errSilentTarget)
+		if !awaitsResponse || attempts == wakeAttempts {
 			return err
 		}
 		if !every(ctx, wakePause) {
@@ -64,17 +72,26 @@ func (s *replicatedStore) executeOnce(ctx context.Context, o client.Order) error
 	case client.Remove:
 		return s.ChangePeer(ctx, rc, raft.ConfChangeRemoveNode, o.Peer)
 	case client.TransferLeader:
-		// A store that has just stopped leads nothing, and the scheduler needs seconds to notice
-		// the stop. Each transfer to that store would block the region's writes for a second.
-		if s.transport.Failing(o.Peer.StoreID) {
-			return fmt.Errorf("store %d can't be reached, so it can't take over the leadership", o.Peer.StoreID)
-		}
-		return s.TransferLeader(ctx, o.RegionID, o.Peer.ID)
+		return s.transferLeader(ctx, v, o.Peer)
 	case client.Merge:
 		return s.MergeRegion(ctx, o.RegionID, o.Target)
 	default:
 		return fmt.Errorf("unknown order %v", o)
 	}
+}
+
+// transferLeader starts a leadership transfer, unless the target's store is silent.
+//
+// A store that has stopped leads nothing, so the balancer sends it leaders until the scheduler
+// notices the stop. Each such transfer would block the region's writes for an election timeout, and
+// would cost the leader its lease for the rest of the term.
+func (s *replicatedStore) transferLeader(ctx context.Context, v *replica.View, to region.Peer) error {
+	if !s.transport.Responds(to.StoreID, respondTicks*s.tickInterval) {
+		return fmt.Errorf("transfer the leadership to store %d: %w", to.StoreID, errSilentTarget)
+	}
+	s.registration.log.Info("transferring the leadership",
+		"region", v.Region.ID, "term", v.Term, "to_store", to.StoreID)
+	return s.TransferLeader(ctx, v.Region.ID, to.ID)
 }
 
 // removeForgottenPeers asks the scheduler about peers without a leader, until ctx ends. The store

@@ -43,6 +43,7 @@ type replicatedStore struct {
 	*raftstore.RaftStore
 	transport    *transport.Transport
 	registration *registration
+	tickInterval time.Duration
 	sizes        *regionSizes
 	windows      atomic.Pointer[windows] // the flows of the regions: see region_flow.go
 	failPoints   *failpoint.Set          // nil without Config.Faults
@@ -105,7 +106,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	n.measureSpace() // before the first snapshot can arrive
 
 	// Start the replicas and the transport.
-	s := &replicatedStore{registration: n.registration}
+	s := &replicatedStore{registration: n.registration, tickInterval: n.cfg.TickInterval}
 	if n.cfg.Faults {
 		s.failPoints = failpoint.NewSet(FailPoints, n.cfg.Logger, n.cfg.system.crash)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tinykv/kv/raftstore/replica"
+	"tinykv/raft"
 )
 
 func TestMessagesArriveInOrder(t *testing.T) {
@@ -106,19 +107,22 @@ func TestReconnectsToANewAddress(t *testing.T) {
 	})
 }
 
-func TestStoreIsFailingUntilANewStreamIsOpen(t *testing.T) {
+func TestStoreRespondsFromItsResponseUntilItsStreamEnds(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		one, two := cluster.start(1), cluster.start(2)
-		assert.False(t, one.Failing(2), "before the first stream")
-		one.connectTo(t, two)
+		assert.False(t, one.Responds(2, time.Hour), "before the first stream")
+		two.connectTo(t, one)
+		assert.False(t, one.Responds(2, time.Hour), "after messages that are no responses")
+
+		response := heartbeat(2, 1, 1)
+		response.Raft.Type = raft.MsgHeartbeatResp
+		two.Send([]replica.Message{response})
+		one.waitForMessages(t, 1)
+		assert.True(t, one.Responds(2, time.Hour))
+		await(t, "silence", func() bool { return !one.Responds(2, time.Millisecond) })
+
 		two.close()
-		await(t, "loss of the stream", func() bool {
-			one.sendOne(2, 1)
-			return one.losses(2) > 0
-		})
-		assert.True(t, one.Failing(2), "after store 2 has stopped")
-		one.connectTo(t, cluster.start(2))
-		assert.False(t, one.Failing(2), "after store 2 has restarted")
+		await(t, "end of the stream", func() bool { return !one.Responds(2, time.Hour) })
 	})
 }
 

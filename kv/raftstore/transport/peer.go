@@ -29,7 +29,6 @@ type peer struct {
 	// Guarded by the transport's lock.
 	queue      queue
 	backoff    backoff
-	failing    bool               // the stream has failed, and no new one is open yet
 	nextReport time.Time          // the earliest time of the next call of Unreachable
 	cancel     context.CancelFunc // ends the stream or the attempt to open it; may be nil
 }
@@ -178,9 +177,6 @@ func (p *peer) connect() error {
 	p.stream = stream
 	p.opened = time.Now()
 	p.warned = false
-	p.t.mu.Lock()
-	p.failing = false
-	p.t.mu.Unlock()
 	if !inTime { // the timer has cancelled the new stream; fail closes it
 		return fmt.Errorf("connect to store %d: no answer within %v", p.store, p.t.options.ConnectTimeout)
 	}
@@ -259,7 +255,6 @@ func (p *peer) noteFailure(wasOpen bool, cause error) (pause time.Duration) {
 	defer p.t.mu.Unlock()
 	s := &p.t.stats
 	s.Lost++
-	p.failing = true
 	if _, refused := errors.AsType[*RefusedError](cause); refused {
 		s.RefusedByPeers++
 	}

@@ -6,8 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"tinykv/kv/raftstore/replica"
+	"tinykv/raft"
 )
 
 // errSuperseded ends a stream whose store has opened a new one, because it has restarted or the old
@@ -22,6 +25,8 @@ type session struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	done   chan struct{} // closed when this session and all earlier ones have made their last call of Receive
+
+	responded time.Time // when the last response arrived; guarded by the transport's lock
 }
 
 // acceptSession checks a hello and starts a session; the caller must end it. ctx and cancel belong
@@ -96,7 +101,7 @@ func (s *session) receive(messages []replica.Message) bool {
 	for i := range messages {
 		bytes += sizeOf(&messages[i])
 	}
-	accepted := s.countFrame(len(messages), bytes)
+	accepted := s.countFrame(messages, bytes)
 	if accepted && len(messages) > 0 {
 		s.t.handler.Receive(s.ctx, s.from, messages)
 	}
@@ -104,18 +109,26 @@ func (s *session) receive(messages []replica.Message) bool {
 }
 
 // countFrame counts a frame. It returns false if the store is cut off: the frame must be dropped.
-func (s *session) countFrame(messages, bytes int) bool {
+func (s *session) countFrame(messages []replica.Message, bytes int) bool {
 	s.t.mu.Lock()
 	defer s.t.mu.Unlock()
 	if s.t.cut[s.from] {
-		s.t.stats.Cut += uint64(messages)
+		s.t.stats.Cut += uint64(len(messages))
 		return false
 	}
 	received := &s.t.stats.Received
 	received.Frames++
-	received.Messages += uint64(messages)
+	received.Messages += uint64(len(messages))
 	received.Bytes += uint64(bytes)
+	if slices.ContainsFunc(messages, isResponse) {
+		s.responded = time.Now()
+	}
 	return true
+}
+
+// isResponse reports whether m is a follower's response to its leader.
+func isResponse(m replica.Message) bool {
+	return m.Raft.Type == raft.MsgAppResp || m.Raft.Type == raft.MsgHeartbeatResp
 }
 
 // end ends the session after its stream has ended.

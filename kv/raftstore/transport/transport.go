@@ -274,12 +274,14 @@ func (t *Transport) wakePeer(store uint64) {
 	}
 }
 
-// Failing reports whether the stream to a store has failed, and no new one is open yet.
-func (t *Transport) Failing(store uint64) bool {
+// Responds reports whether a store has responded to an append or a heartbeat within the given time,
+// on a stream that is still open. Other messages don't count, because a store may be able to send
+// although it receives nothing.
+func (t *Transport) Responds(store uint64, within time.Duration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p := t.peers[store]
-	return p != nil && p.failing
+	s := t.sessions[store]
+	return s != nil && time.Since(s.responded) <= within
 }
 
 // Stats returns the counters.
