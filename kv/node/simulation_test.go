@@ -87,6 +87,8 @@ type simulation struct {
 	// maxFault is the longest duration of a fault. In long runs a fault can outlast gRPC's
 	// keepalive timeout, and the time after which the scheduler counts a store as down.
 	maxFault time.Duration
+	// followerReads says that some client has asked for follower reads.
+	followerReads bool
 }
 
 // run has two phases. First clients work while one goroutine causes faults and another changes
@@ -95,6 +97,7 @@ func (s *simulation) run() {
 	random := s.newRandom()
 	s.watcher = newServerInvariants(s.t)
 	s.startRandomCluster(random)
+	costs := s.newCostMeter()
 	faultTime := oneOf[time.Duration](random, 8, 8, 12, 12, 15, 30) * time.Second
 	s.maxFault = faultTime * 2 / 3
 	ctx, cancel := context.WithTimeout(s.ctx, faultTime)
@@ -129,6 +132,33 @@ func (s *simulation) run() {
 		s.forgetWrites(random)
 		s.checkRecovery(random)
 	}
+	s.checkCosts(costs, random)
+}
+
+// checkCosts checks that gets and puts cost what they did before the faults.
+func (s *simulation) checkCosts(costs *costMeter, random *rand.Rand) {
+	// Two costs last until the end of their term, because safety needs them: the first is explained
+	// in raft/transfer.go, and the second in kv/raftstore/replica/follower_read.go.
+	allowed := func(v *replica.View) cost {
+		limit := costs.usual
+		if s.hasBegunTransfer(v) {
+			limit.indexReads = 1
+			limit.indexReadsBesidePut = 1
+		}
+		if s.followerReads {
+			limit.indexReadsBesidePut = 1
+		}
+		return limit
+	}
+	regions := s.regions()
+	for _, r := range regions {
+		costs.awaitAtMost(r.Region.Range.Start, allowed)
+	}
+
+	// No cost at all may pass to the next term.
+	start := oneOf(random, regions...).Region.Range.Start
+	s.await(noticeLimit, func() error { return s.transferDuringReads(start) })
+	costs.awaitUsual(start)
 }
 
 // checkMajorityIsEnough keeps a store down, often after all stores have lost power. The others must
@@ -357,6 +387,7 @@ func (s *simulation) startClients(ctx context.Context, random *rand.Rand, actors
 		m := &simulatedClient{ip: fmt.Sprint("10.0.2.", id+1)}
 		s.clients = append(s.clients, m)
 		opts := client.Options{Unary: random.IntN(4) == 0, FollowerReads: random.IntN(4) == 0, Seed: random.Uint64()}
+		s.followerReads = s.followerReads || opts.FollowerReads
 		opts.Interceptor = describeRequests(s.loseCalls(lossPercent))
 		c := &workload.Client{History: s.history, ID: id, Random: s.newRandom()}
 		actors.Go(func() {

@@ -80,12 +80,30 @@ type virtualCluster struct {
 	clockError atomic.Int64   // how far the scheduler's clock is ahead, as a time.Duration
 
 	log     *slog.Logger
-	logText bytes.Buffer // the log of all processes; guarded by the handler of log
+	logText sharedText // the log of all processes
 
 	mu               sync.Mutex // guards all below
 	schedulerOptions scheduler.Options
 	scheduler        *scheduler.Server
 	schedulerSockets *sockets
+}
+
+// sharedText is a text that may be read while other goroutines append to it.
+type sharedText struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (s *sharedText) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.text.Write(p)
+}
+
+func (s *sharedText) String() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.text.String()
 }
 
 // inVirtualTime runs a test with an empty cluster, and returns the log. If the test fails, the log
