@@ -86,9 +86,9 @@ type RunOptions struct {
 // outside of the transaction. If f returns an error, the transaction is rolled back; f must return
 // the errors of the transaction, so that Run can begin again.
 //
-// After a conflict, Run locks the keys that f has written before it calls f again, so that the
-// transaction waits for its turn instead of losing again. The snapshot is taken after these locks.
-// Every call of f reads one snapshot, even if that attempt never commits.
+// After a conflict, Run first locks the keys that the last call of f has written or locked, so that
+// the transaction waits for its turn instead of losing again. The snapshot is taken after these
+// locks. Every call of f reads one snapshot, even if that attempt never commits.
 func (c *Client) Run(ctx context.Context, f func(*Txn) error) error {
 	return c.RunWith(ctx, RunOptions{}, f)
 }
@@ -273,7 +273,7 @@ func (t *Txn) commit(ctx context.Context) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
 	if t.pessimistic && !t.readUnlocked {
-		if err := t.lockWrites(ctx); err != nil {
+		if err := t.LockKeys(ctx, t.core.Keys()...); err != nil {
 			t.rollBack(ctx)
 			return err
 		}
@@ -285,19 +285,6 @@ func (t *Txn) commit(ctx context.Context) error {
 	}
 	t.finish()
 	return nil
-}
-
-// lockWrites locks the keys that the transaction has written.
-func (t *Txn) lockWrites(ctx context.Context) error {
-	changes, err := t.core.Changes(nil, nil) // no bounds: all keys
-	if err != nil {
-		return err
-	}
-	keys := make([][]byte, len(changes))
-	for i, c := range changes {
-		keys[i] = c.Key
-	}
-	return t.LockKeys(ctx, keys...)
 }
 
 // Rollback ends the transaction without a change. After Commit it changes nothing.

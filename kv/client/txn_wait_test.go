@@ -288,3 +288,28 @@ func TestReadOrCommitThatTimesOutNamesTheKeyAndItsHolder(t *testing.T) {
 		}
 	}
 }
+
+// Each attempt writes the key "always" and a key of its own, on which a rival makes it conflict.
+// Each attempt also locks a key without writing it.
+func TestRunLocksOnlyTheKeysOfItsLastAttempt(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		attempts := 0
+		require.NoError(t, c.Run(t.Context(), func(txn *client.Txn) error {
+			attempts++
+			if attempts > 1 {
+				assert.Len(t, cluster.locks(), 3, "locks at the start of attempt %d", attempts)
+			}
+			key := fmt.Sprint("k", attempts)
+			if attempts < 10 {
+				rival := begin(t, c)
+				require.NoError(t, set(rival, key, "theirs"))
+				require.NoError(t, rival.Commit(t.Context()))
+			}
+			require.NoError(t, txn.LockKeys(t.Context(), []byte("locked")))
+			require.NoError(t, set(txn, "always", "mine"))
+			return set(txn, key, "mine")
+		}))
+		assert.Equal(t, 10, attempts)
+	})
+}

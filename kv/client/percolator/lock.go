@@ -50,6 +50,8 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 	for _, key := range slices.SortedFunc(slices.Values(keys), bytes.Compare) {
 		c, known := t.changes[string(key)]
 		if c.locked {
+			c.unused = false
+			t.changes[string(key)] = c
 			continue
 		}
 		if !known {
@@ -124,10 +126,13 @@ func (t *Transaction) lockKeys(ctx context.Context, req txn.LockRequest) ([]txn.
 	}
 }
 
-// Keys returns the keys that the transaction has written, has locked, or has tried to lock.
+// Keys returns the keys that the transaction has written, has locked, or has tried to lock. It
+// leaves out the keys that only LockFirst has locked.
 func (t *Transaction) Keys() (keys [][]byte) {
 	for _, key := range slices.Sorted(maps.Keys(t.changes)) {
-		keys = append(keys, []byte(key))
+		if !t.changes[key].unused {
+			keys = append(keys, []byte(key))
+		}
 	}
 	return keys
 }

@@ -25,6 +25,10 @@ func (t *Transaction) LockFirst(ctx context.Context, keys [][]byte) (Snapshot, e
 	if err := t.LockKeys(ctx, keys...); err != nil {
 		return Snapshot{}, err
 	}
+	for key, c := range t.changes {
+		c.unused = true
+		t.changes[key] = c
+	}
 	ts, err := t.Cluster.Timestamp(ctx)
 	if err != nil {
 		return Snapshot{}, err

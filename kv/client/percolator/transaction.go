@@ -44,6 +44,7 @@ type Change struct {
 	op         txn.Op // OpPut, OpDelete, or OpLock for a key that the transaction has only locked
 	locked     bool   // LockKeys has locked the key, or has tried to
 	lockedAt   uint64 // the ForUpdateTS of that lock
+	unused     bool   // LockFirst has locked the key, and no call has written or locked it since
 }
 
 // Begin starts a transaction.
