@@ -27,7 +27,7 @@ func (r Raw) CF(name string) Raw { return Raw{c: r.c, cf: name} }
 // Pair is a key with its value. Writes also use its time to live.
 type Pair struct {
 	Key, Value []byte
-	TTL        time.Duration // rounded up to seconds; 0: it never expires
+	TTL        time.Duration // see Raw.PutTTL; 0: it never expires
 }
 
 // Get returns the value of key, and whether it has one. An empty value is a value.
@@ -57,6 +57,10 @@ func (r Raw) Put(ctx context.Context, key, value []byte) error {
 }
 
 // PutTTL sets key to value. The pair expires after ttl, or never if ttl is 0.
+//
+// Stores count the whole seconds of their own clocks. PutTTL rounds ttl up to seconds, but the
+// current second counts as the first one. So a pair can expire up to a second early: with a ttl of
+// one second, it may expire immediately. Add a second if the pair must live for all of ttl.
 func (r Raw) PutTTL(ctx context.Context, key, value []byte, ttl time.Duration) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -118,7 +122,7 @@ type Swap struct {
 	ExpectAbsent bool
 	Expected     []byte
 	Value        []byte
-	TTL          time.Duration // the lifetime of the new value; 0: it never expires
+	TTL          time.Duration // the lifetime of the new value, as for Raw.PutTTL; 0: it never expires
 }
 
 // Swapped is the outcome of a Swap.

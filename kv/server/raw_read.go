@@ -1,4 +1,7 @@
 // The raw calls that only read.
+//
+// Each call reads the clock before it takes its snapshot. Otherwise a call that stalls would judge
+// an old snapshot by a new clock, and could miss a pair that was always renewed in time.
 
 package server
 
@@ -15,8 +18,9 @@ import (
 // discards the response.
 func (s *Server) RawGet(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
 	resp := &kvrpcpb.RawGetResponse{}
+	now := s.now()
 	err := s.read(ctx, req.GetContext(), req.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {
-		value, found, err := raw.Get(snap, cf, req.GetKey(), s.now())
+		value, found, err := raw.Get(snap, cf, req.GetKey(), now)
 		resp.Value, resp.NotFound = value, !found
 		return err
 	})
@@ -29,8 +33,9 @@ func (s *Server) RawBatchGet(
 	ctx context.Context, req *kvrpcpb.RawBatchGetRequest,
 ) (*kvrpcpb.RawBatchGetResponse, error) {
 	resp := &kvrpcpb.RawBatchGetResponse{}
+	now := s.now()
 	err := s.read(ctx, req.GetContext(), req.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {
-		pairs, err := raw.BatchGet(snap, cf, req.GetKeys(), s.now())
+		pairs, err := raw.BatchGet(snap, cf, req.GetKeys(), now)
 		resp.Pairs = toWire(pairs)
 		return err
 	})
@@ -45,11 +50,12 @@ func (s *Server) RawBatchGet(
 // error; a client's negative limit wraps around to such a value.
 func (s *Server) RawScan(ctx context.Context, req *kvrpcpb.RawScanRequest) (*kvrpcpb.RawScanResponse, error) {
 	resp := &kvrpcpb.RawScanResponse{}
+	now := s.now()
 	err := s.read(ctx, req.GetContext(), req.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {
 		pairs, err := raw.Scan(snap, cf, raw.ScanOptions{
 			Start: req.GetStartKey(), End: req.GetEndKey(), Limit: req.GetLimit(),
 			KeyOnly: req.GetKeyOnly(), Reverse: req.GetReverse(),
-		}, s.now())
+		}, now)
 		resp.Kvs = toWire(pairs)
 		return err
 	})
@@ -62,6 +68,7 @@ func (s *Server) RawBatchScan(
 	ctx context.Context, req *kvrpcpb.RawBatchScanRequest,
 ) (*kvrpcpb.RawBatchScanResponse, error) {
 	resp := &kvrpcpb.RawBatchScanResponse{}
+	now := s.now()
 	err := s.read(ctx, req.GetContext(), req.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {
 		var ranges []raw.ScanOptions
 		for _, r := range req.GetRanges() {
@@ -70,7 +77,7 @@ func (s *Server) RawBatchScan(
 				KeyOnly: req.GetKeyOnly(), Reverse: req.GetReverse(),
 			})
 		}
-		pairs, err := raw.BatchScan(snap, cf, ranges, s.now())
+		pairs, err := raw.BatchScan(snap, cf, ranges, now)
 		resp.Kvs = toWire(pairs)
 		return err
 	})
@@ -83,8 +90,9 @@ func (s *Server) RawGetKeyTTL(
 	ctx context.Context, req *kvrpcpb.RawGetKeyTTLRequest,
 ) (*kvrpcpb.RawGetKeyTTLResponse, error) {
 	resp := &kvrpcpb.RawGetKeyTTLResponse{}
+	now := s.now()
 	err := s.read(ctx, req.GetContext(), req.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {
-		ttl, found, err := raw.TTL(snap, cf, req.GetKey(), s.now())
+		ttl, found, err := raw.TTL(snap, cf, req.GetKey(), now)
 		resp.Ttl, resp.NotFound = ttl, !found
 		return err
 	})
@@ -97,12 +105,13 @@ func (s *Server) RawChecksum(
 	ctx context.Context, req *kvrpcpb.RawChecksumRequest,
 ) (*kvrpcpb.RawChecksumResponse, error) {
 	resp := &kvrpcpb.RawChecksumResponse{}
+	now := s.now()
 	err := s.read(ctx, req.GetContext(), engine.Default.String(), func(snap engine.Snapshot, cf engine.CF) error {
 		var ranges []region.Range
 		for _, r := range req.GetRanges() {
 			ranges = append(ranges, region.Range{Start: r.GetStartKey(), End: r.GetEndKey()})
 		}
-		sum, err := raw.ChecksumOf(snap, cf, ranges, s.now())
+		sum, err := raw.ChecksumOf(snap, cf, ranges, now)
 		resp.Checksum = sum.XOR
 		resp.TotalKvs = sum.Pairs
 		resp.TotalBytes = sum.Bytes
