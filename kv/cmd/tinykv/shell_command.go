@@ -93,6 +93,8 @@ type terminal struct {
 	in       *os.File
 	out, err io.Writer
 	language shell.Language // a language such as SQL that gets each line before the shell does; may be nil
+
+	stopAtError bool // a pipe ends at the first line that fails
 }
 
 // terminalOf returns the terminal of a command. Its errors and notices are wrapped at words.
@@ -118,6 +120,7 @@ func newShell(
 		JSON:         asJSON,
 		Timeout:      timeout,
 		Language:     t.language,
+		StopAtError:  t.stopAtError,
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tinykv/kv/client"
 	"tinykv/kv/coprocessor"
 	"tinykv/kv/engine/open"
 	"tinykv/kv/node"
@@ -29,6 +30,7 @@ func newSQLCommand() *cobra.Command {
 	f := playFlags{engine: open.Default}
 	var program string
 	var servers int
+	var force bool
 	cmd := &cobra.Command{
 		Use:   "sql --tidb-server PATH [-- FLAGS OF SERVE]",
 		Short: "Try SQL: the cluster of play with TiDB on top, and a prompt",
@@ -36,7 +38,8 @@ func newSQLCommand() *cobra.Command {
 At the end all data is deleted.
 
 ` + tidb.Help + `
-The prompt takes statements from a pipe, too; then the exit status is 1 if one of them failed.`,
+The prompt takes statements from a pipe, too. It stops at the first one that fails, commits no open
+transaction, and exits with status 1.`,
 		Example: `  tinykv sql --tidb-server bin/tidb-server
   echo 'SELECT 1 + 1;' | tinykv sql --tidb-server bin/tidb-server
   tinykv sql --tidb-server bin/tidb-server --servers 2 -- --region-max-size 1MiB`,
@@ -52,6 +55,7 @@ The prompt takes statements from a pipe, too; then the exit status is 1 if one o
 				return errors.New("--stores 1: use more, because TiDB splits regions and a standalone store can't")
 			}
 			t := terminalOf(cmd)
+			t.stopAtError = !t.interactive() && !force
 			run := func(ctx context.Context, p playground) error {
 				return runSQL(ctx, p, t, program, servers, coprocessor.BlacklistSQL())
 			}
@@ -61,6 +65,7 @@ The prompt takes statements from a pipe, too; then the exit status is 1 if one o
 	}
 	cmd.Flags().StringVar(&program, "tidb-server", "", "path of TiDB's server")
 	cmd.Flags().IntVar(&servers, "servers", 1, "number of TiDB servers; the sessions of the prompt take turns on them")
+	cmd.Flags().BoolVar(&force, "force", false, "continue after a statement from a pipe has failed")
 	cmd.Flags().IntVar(&f.stores, "stores", 3, "number of stores")
 	cmd.Flags().StringVar(&f.with, "with", "", "optimizations that the stores turn on: "+node.ExtraOptimizations())
 	cmd.Flags().StringVar(&f.without, "without", "", "optimizations that the stores turn off: "+node.Optimizations())
@@ -110,20 +115,21 @@ func runSQL(ctx context.Context, p playground, t terminal, program string, serve
 	}
 	releaseCtrlC()
 
-	return runPrompt(ctx, p, t, databases)
+	return runPrompt(ctx, p.client, processes{p.cluster}, t, databases)
 }
 
 // runPrompt runs the SQL prompt until the user leaves, the input ends, or ctx ends.
-func runPrompt(ctx context.Context, p playground, t terminal, databases []*sql.DB) error {
+func runPrompt(ctx context.Context, c *client.Client, stores shell.Processes, t terminal, databases []*sql.DB) error {
 	if t.interactive() {
 		fmt.Fprint(t.err,
 			"Try:  CREATE TABLE t (id INT PRIMARY KEY);    SPLIT TABLE t BY (100), (200);    SHOW TABLE t REGIONS\\G\n",
 			tidb.Help)
 	}
 	prompt := tidb.NewPrompt(t.out, databases...)
+	prompt.StopAtError = t.stopAtError
 	t.language = prompt
 	const asJSON = false
-	s := newShell(p.client, nil /* no TLS */, t, asJSON, defaultCommandTimeout, processes{p.cluster})
+	s := newShell(c, nil /* no TLS */, t, asJSON, defaultCommandTimeout, stores)
 	err := t.run(ctx, s, nil) // without arguments, the shell reads its commands from the input
 
 	// At the end of a pipe, a statement may lack its semicolon, or still run in the background.

@@ -104,9 +104,10 @@ func program(t testing.TB, name string) string {
 }
 
 // launch starts "make sql" with flags for "tinykv sql", and reads the cluster's addresses from its
-// greeting. The empty --prefer-addr lets the scheduler take any free port.
+// greeting. The empty --prefer-addr lets the scheduler take any free port. With --force the prompt
+// continues after an error, as it does for a person.
 func launch(t testing.TB, flags string) *cluster {
-	c := &cluster{cmd: runMake("sql", "FLAGS=--prefer-addr= "+flags)}
+	c := &cluster{cmd: runMake("sql", "FLAGS=--force --prefer-addr= "+flags)}
 	output, writer, err := os.Pipe()
 	require.NoError(t, err)
 	c.output = output

@@ -18,8 +18,8 @@ const maxLineBytes = 64 << 20
 var ErrFailed = errors.New("a command failed")
 
 // RunPipe runs each line of r until its end or quit. It reports failed commands with their line
-// numbers, continues, and then returns ErrFailed. Empty lines and lines that begin with # are
-// ignored.
+// numbers, continues, and then returns ErrFailed, unless Options.StopAtError is set. Empty lines
+// and lines that begin with # are ignored.
 //
 // A failure in a transaction rolls it back, and RunPipe skips the lines up to its commit or
 // rollback. Otherwise a typo would commit half a transaction, or its puts would write raw pairs.
@@ -59,6 +59,9 @@ func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 		}
 		if err == nil {
 			continue
+		}
+		if s.opts.StopAtError {
+			return fmt.Errorf("stopped at line %d: %w", lineNumber, err)
 		}
 		failed++
 		fmt.Fprintf(s.opts.Err, "line %d: %v\n", lineNumber, err)

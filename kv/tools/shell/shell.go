@@ -85,6 +85,8 @@ type Options struct {
 	// Processes adds commands that inject faults; may be nil.
 	Processes Processes
 	Language  Language // may be nil
+	// StopAtError makes RunPipe end at the first line that fails, and return that line's error.
+	StopAtError bool
 
 	Out     io.Writer     // results
 	Err     io.Writer     // errors

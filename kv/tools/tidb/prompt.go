@@ -26,6 +26,9 @@ quit or ctrl-D leaves.
 
 // Prompt runs what a person types. It implements shell.Language. Only one goroutine may use it.
 type Prompt struct {
+	// StopAtError keeps a call from starting further statements after it has seen one fail.
+	StopAtError bool
+
 	out      io.Writer
 	servers  []*sql.DB
 	sessions map[int]*session // by number, from 1
@@ -77,7 +80,7 @@ func (p *Prompt) RunLine(ctx context.Context, line string) (command string, err 
 	var statements []statement
 	statements, p.typed = split(p.typed + line + "\n")
 	for _, s := range statements {
-		if ctx.Err() == nil {
+		if p.continues(ctx, err) {
 			earlierErr := p.start(ctx, s)
 			ownErr := p.session().wait(ctx, p.out)
 			err = errors.Join(err, earlierErr, ownErr)
@@ -141,8 +144,13 @@ func (p *Prompt) session() *session {
 // first waits for it. The error belongs to that earlier statement.
 func (p *Prompt) start(ctx context.Context, s statement) error {
 	err := p.session().wait(ctx, p.out)
-	if ctx.Err() == nil {
+	if p.continues(ctx, err) {
 		p.session().start(s)
 	}
 	return err
+}
+
+// continues reports whether the next statement may start. err is the error of the earlier ones.
+func (p *Prompt) continues(ctx context.Context, err error) bool {
+	return ctx.Err() == nil && (err == nil || !p.StopAtError)
 }
