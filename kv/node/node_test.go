@@ -255,6 +255,24 @@ func TestStoresOfOtherClustersAreRefused(t *testing.T) {
 	assert.NoDirExists(t, cfg.DataDir)
 }
 
+// "tinykv serve" has no --recover-cluster, which is the advice for other schedulers.
+func TestStandaloneStoreWithACorruptSchedulerLogAdvisesARestore(t *testing.T) {
+	cfg := config(t)
+	n := start(t, cfg)
+	require.NoError(t, n.Close(step(t)))
+	logs, err := filepath.Glob(filepath.Join(n.dir.Scheduler(), "member/wal/*.wal"))
+	require.NoError(t, err)
+	require.Len(t, logs, 1)
+	content, err := os.ReadFile(logs[0])
+	require.NoError(t, err)
+	content[40] ^= 1
+	require.NoError(t, os.WriteFile(logs[0], content, 0o600))
+
+	_, err = Start(step(t), cfg)
+	require.ErrorContains(t, err, restoreAdvice)
+	assert.NotContains(t, err.Error(), "--recover-cluster")
+}
+
 func TestCopyOfARunningStoreIsRefused(t *testing.T) {
 	n := startCluster(t, 1)[0]
 	require.NoError(t, n.Close(step(t)))

@@ -187,6 +187,9 @@ func (m *registration) adviseRecovery(err error) error {
 	if !errors.Is(err, client.ErrOtherCluster) {
 		return err
 	}
+	if m.self.Version == standaloneKind {
+		return fmt.Errorf("%w: %s", err, restoreAdvice)
+	}
 	return fmt.Errorf("%w: correct --scheduler or --data-dir; or, if the scheduler has lost its data, restart it with "+
 		"--recover-cluster %d", err, m.dir.Identity().ClusterID)
 }

@@ -25,6 +25,9 @@ import (
 	scheduler "tinykv/scheduler/node"
 )
 
+// restoreAdvice says what to do about a standalone store whose scheduler has lost its data.
+const restoreAdvice = "start a store with an empty --data-dir, and load a backup with tinykv restore"
+
 // standaloneStore adapts standalone.Storage to the storage interface.
 type standaloneStore struct {
 	*standalone.Storage
@@ -90,6 +93,7 @@ func (n *Node) startScheduler(ctx context.Context, lis net.Listener) error {
 		Listener:            lis,
 		DataDir:             n.dir.Scheduler(),
 		AdvertiseClientURLs: []url.URL{{Scheme: n.cfg.TLS.Scheme(), Host: n.SchedulerAddr()}},
+		Advice:              restoreAdvice,
 		TLS:                 n.cfg.TLS,
 		API:                 n.cfg.API,
 		Logger:              n.cfg.Logger,
@@ -118,8 +122,7 @@ func (n *Node) checkSchedulerData() error {
 		return err
 	}
 	if !hasData && n.dir.Identity().Joined() {
-		return fmt.Errorf("%s is empty, but the store has data: start a store with an empty --data-dir, "+
-			"and load a backup with tinykv restore", n.dir.Scheduler())
+		return fmt.Errorf("%s is empty, but the store has data: %s", n.dir.Scheduler(), restoreAdvice)
 	}
 	return nil
 }

@@ -41,7 +41,7 @@ const (
 	transferLimit = time.Second
 	// history is how long etcd keeps overwritten values.
 	history = "1h"
-	// damagedAdvice is what to do with corrupt files.
+	// damagedAdvice is the default of Config.Advice.
 	damagedAdvice = "start with an empty --data-dir, and add --recover-cluster unless a majority of the schedulers " +
 		"runs: see doc/operations/recovery.md"
 )
@@ -190,7 +190,7 @@ func launchEtcd(cfg *Config, c *embed.Config) (*etcd, error) {
 
 	e, err := embed.StartEtcd(c)
 	if errors.Is(err, wal.ErrCRCMismatch) {
-		return nil, fmt.Errorf("the log in %s is corrupt (%w): %s", cfg.DataDir, err, damagedAdvice)
+		return nil, fmt.Errorf("the log in %s is corrupt (%w): %s", cfg.DataDir, err, cfg.advice())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("start etcd in %s: %w", cfg.DataDir, err)
@@ -250,13 +250,19 @@ func (e *etcd) stop() {
 // has started: those warnings are about defaults, and startEtcd returns any error that prevents the
 // start.
 type etcdLog struct {
-	to    *slog.Logger
-	dir   string          // the data directory, for messages
-	level zap.AtomicLevel // zapcore.InvalidLevel passes nothing
+	to     *slog.Logger
+	dir    string          // the data directory, for messages
+	advice string          // what to do with corrupt files
+	level  zap.AtomicLevel // zapcore.InvalidLevel passes nothing
 }
 
 func newEtcdLog(cfg *Config) *etcdLog {
-	return &etcdLog{to: cfg.Logger, dir: cfg.DataDir, level: zap.NewAtomicLevelAt(zapcore.InvalidLevel)}
+	return &etcdLog{
+		to:     cfg.Logger,
+		dir:    cfg.DataDir,
+		advice: cfg.advice(),
+		level:  zap.NewAtomicLevelAt(zapcore.InvalidLevel),
+	}
 }
 
 // zap returns the logger that etcd uses. It writes each entry to l.to as a warning, and calls
@@ -292,7 +298,7 @@ func (l *etcdLog) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
 	}
 	l.to.Error(
 		"the disk failed, the scheduler stops: repair the disk or make room on it, then start again; "+
-			"if files are corrupt, "+damagedAdvice,
+			"if files are corrupt, "+l.advice,
 		"dir", l.dir, "err", cause)
 	os.Exit(1)
 }

@@ -45,6 +45,10 @@ type Config struct {
 	DataDir             string    // required; created if it doesn't exist
 	AdvertiseClientURLs []url.URL // required: how clients reach Listener
 
+	// Advice says what to do if the files in DataDir are corrupt. The default is the advice for a
+	// scheduler that is a process of its own.
+	Advice string
+
 	// The addresses in a group of schedulers, each as HOST:PORT. A standalone scheduler has none.
 	PeerAddr          string   // where this scheduler listens for the others; the host is an IP address
 	AdvertisePeerAddr string   // how the other schedulers reach PeerAddr
@@ -56,6 +60,9 @@ func (c *Config) alone() bool { return len(c.Peers) == 0 }
 
 // name returns the name of this scheduler in its group.
 func (c *Config) name() string { return cmp.Or(c.AdvertisePeerAddr, "scheduler") }
+
+// advice returns what to do with corrupt files.
+func (c *Config) advice() string { return cmp.Or(c.Advice, damagedAdvice) }
 
 func (c *Config) peerURL(addr string) *url.URL { return &url.URL{Scheme: c.TLS.Scheme(), Host: addr} }
 
