@@ -46,7 +46,8 @@ func TestOnlyOrdersOfTheSchedulerChangeRegions(t *testing.T) {
 	want := map[string][]string{ // for each method: the functions that may use it, sorted
 		"ChangePeer":     {"executeOnce"},
 		"ReplaceVoter":   {"executeOnce"},
-		"TransferLeader": {"executeOnce"},
+		"TransferLeader": {"executeOnce", "transferLeader"}, // the first one names the kind of order
+		"transferLeader": {"executeOnce"},
 		"MergeRegion":    {"executeOnce"},
 		"executeOnce":    {"execute"},
 		"execute":        {"sendRegionHeartbeats"},

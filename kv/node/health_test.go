@@ -524,7 +524,7 @@ func TestLeaderRefusesATransferToAStoppedStore(t *testing.T) {
 		s.follower.takeDown(time.Hour, (*process).kill)
 		time.Sleep(time.Second)
 		order := pd.Order{RegionID: r.ID, Epoch: r.Epoch, Kind: pd.TransferLeader, Peer: peer}
-		assert.ErrorContains(s.t, s.leader.store().execute(s.ctx, order), "can't be reached")
+		assert.ErrorIs(s.t, s.leader.store().execute(s.ctx, order), errSilentTarget)
 	})
 }
 
