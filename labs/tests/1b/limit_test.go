@@ -147,6 +147,9 @@ func checkCancellation(h *harness) {
 			return err
 		}
 		c.do(ctx)
+		if ctx.Err() == nil {
+			h.fail("the service calls the storage", "no call")
+		}
 		select {
 		case err := <-ended:
 			if err == nil {
@@ -154,7 +157,7 @@ func checkCancellation(h *harness) {
 					fmt.Sprintf("it has not ended after %v", stall))
 			}
 		case <-time.After(testTimeout):
-			h.fail("the service calls the storage", "no call")
+			h.fail("the request ends", fmt.Sprintf("it still runs after %v", testTimeout))
 		}
 	}
 }
@@ -182,7 +185,7 @@ func checkWaitForLatch(h *harness, first, second call) {
 	case <-reached:
 		h.requireTimeout(second, first.name+" holds the latch of the key")
 		close(release)
-	case <-time.After(testTimeout):
+	case <-done:
 		close(release)
 		h.step("%s", first.name)
 		h.fail("the service writes a batch to the storage", "no batch")

@@ -119,7 +119,7 @@ func TestCompareAndSwapIsAtomic(t *testing.T) {
 		}()
 		select {
 		case <-reached:
-		case <-time.After(testTimeout):
+		case <-first:
 			close(release)
 			h.fail("the first compare-and-swap writes a batch to the storage", "no batch")
 		}
@@ -221,7 +221,7 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 		}
 		select {
 		case <-reached:
-		case <-time.After(testTimeout):
+		case <-written:
 			close(letWrite)
 			h.fail("the service writes a batch to the storage", "no batch")
 		}
@@ -297,7 +297,7 @@ func checkPutDuringSweep(h *harness, key string) {
 	}()
 	select {
 	case <-reached:
-	case <-time.After(testTimeout):
+	case <-sweep:
 		close(release)
 		h.fail("the service writes a batch to the storage", "no batch")
 	}
@@ -377,7 +377,7 @@ func TestConcurrentCompareAndSwapLosesNoUpdate(t *testing.T) {
 	failures := make(chan string, clients)
 	for range clients {
 		wg.Go(func() {
-			if failed := h.increment(ctx, "n", times); failed.any() {
+			if failed := h.increment(ctx, "n", times, clients*times); failed.any() {
 				failures <- failed.String()
 			}
 		})
@@ -393,10 +393,14 @@ func TestConcurrentCompareAndSwapLosesNoUpdate(t *testing.T) {
 }
 
 // increment adds 1 to the number at key, the given number of times. It repeats each swap that
-// another client has overtaken, and stops at the first request that fails.
-func (h *harness) increment(ctx context.Context, key string, times int) failure {
+// another client has overtaken, and stops at the first request that fails. So it needs at most as
+// many attempts as all clients together have increments, which is the argument total.
+func (h *harness) increment(ctx context.Context, key string, times, total int) failure {
 	current := "0" // the last value that this client has seen
-	for done := 0; done < times; {
+	for done, attempts := 0, 0; done < times; attempts++ {
+		if attempts == total {
+			return failure{text: "swaps keep failing, although no other client has changed the number"}
+		}
 		n := 0
 		fmt.Sscan(current, &n)
 		next := fmt.Sprint(n + 1)
@@ -415,8 +419,7 @@ func (h *harness) increment(ctx context.Context, key string, times int) failure 
 }
 
 // TestCompareAndSwapReleasesItsLatch lets swaps of one key fail in each possible way. If one of
-// them kept the key's latch, the next request would wait until its deadline, and end with a gRPC
-// status.
+// them kept the key's latch, the next request would wait until its deadline.
 func TestCompareAndSwapReleasesItsLatch(t *testing.T) {
 	h := newHarness(t, atomicSwap)
 	h.put("k", "1")
