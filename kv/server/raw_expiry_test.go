@@ -56,6 +56,7 @@ func TestStalledReadFindsAPairThatNeverExpired(t *testing.T) {
 		add(s.RawBatchScan(ctx, &kvrpcpb.RawBatchScanRequest{Ranges: allKeys, EachLimit: 1}))
 		add(s.RawGetKeyTTL(ctx, &kvrpcpb.RawGetKeyTTLRequest{Key: key}))
 		add(s.RawChecksum(ctx, &kvrpcpb.RawChecksumRequest{Ranges: allKeys}))
+		add(s.RawCompareAndSwap(ctx, &kvrpcpb.RawCASRequest{Key: key, PreviousValue: []byte("other")}))
 		return responses
 	}
 	stalling := New(stallingStorage{storage, renew}, Options{Now: c.now})

@@ -77,12 +77,13 @@ func (s *Server) RawDeleteRange(
 func (s *Server) RawCompareAndSwap(ctx context.Context, req *kvrpcpb.RawCASRequest) (*kvrpcpb.RawCASResponse, error) {
 	resp := &kvrpcpb.RawCASResponse{}
 	keys := [][]byte{req.GetKey()}
+	now := s.now() // before the snapshot, as in raw_read.go: a swap that fails has only read
 	err := s.readModifyWrite(ctx, req.GetContext(), req.GetCf(), keys,
 		func(snap engine.Snapshot, cf engine.CF) (*engine.Batch, error) {
 			swapped, batch, err := raw.CompareAndSwap(snap, cf, raw.Swap{
 				Key: req.GetKey(), ExpectAbsent: req.GetPreviousNotExist(), Expected: req.GetPreviousValue(),
 				Value: req.GetValue(), TTL: req.GetTtl(),
-			}, s.now())
+			}, now)
 			resp.Succeed = swapped.Succeeded
 			resp.PreviousNotExist = !swapped.Existed
 			resp.PreviousValue = swapped.Previous

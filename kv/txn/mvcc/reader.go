@@ -201,5 +201,8 @@ func decodeVersion(it engine.Iterator) (Version, error) {
 		return Version{}, err
 	}
 	w, err := decodeWrite(it.Value())
+	if it.Err() != nil { // the read of the value has failed
+		return Version{}, it.Err()
+	}
 	return Version{CommitTS: ts, Write: w}, err
 }

@@ -69,11 +69,8 @@ func NewScanner(snapshot engine.Snapshot, options ScanOptions) (*Scanner, error)
 // error from the snapshot, or engine.ErrCorrupt.
 func (s *Scanner) Close() error {
 	s.reader.Close()
-	for _, it := range []engine.Iterator{s.locks, s.writes} {
-		if err := it.Close(); s.err == nil {
-			s.err = err
-		}
-	}
+	// A value whose read has failed looks corrupt, so the iterator's error comes first.
+	s.err = cmp.Or(s.locks.Close(), s.writes.Close(), s.err)
 	return s.err
 }
 

@@ -51,7 +51,7 @@ func entriesOf(snap engine.Snapshot, options ScanOptions) (entries []Entry, err 
 
 var errDisk = errors.New("the test's disk has failed")
 
-// failingSnapshot fails one read. A read is a Get, or the opening or a move of an iterator.
+// failingSnapshot fails one read. A read is a Get, or an iterator's opening, move or value.
 type failingSnapshot struct {
 	engine.Snapshot
 	failAt int // the number of that read, or 0 for none
@@ -103,3 +103,11 @@ func (it *failingIterator) SeekGE(key []byte) bool { return it.moves() && it.Ite
 func (it *failingIterator) SeekLT(key []byte) bool { return it.moves() && it.Iterator.SeekLT(key) }
 func (it *failingIterator) Err() error             { return it.err }
 func (it *failingIterator) Close() error           { return cmp.Or(it.err, it.Iterator.Close()) }
+
+// Value can fail too, because an engine may keep a large value apart from its key.
+func (it *failingIterator) Value() []byte {
+	if !it.moves() {
+		return nil
+	}
+	return it.Iterator.Value()
+}
