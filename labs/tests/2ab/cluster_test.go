@@ -175,6 +175,9 @@ func TestReplicationWithSmallLimits(t *testing.T) {
 		MustCover: []string{"log truncated"},
 		Options: rafttest.Options{
 			Config: raft.Config{MaxInflightMessages: 1, MaxMessageBytes: 30, LinearBacktrack: true},
+			// A follower can lack hundreds of entries. With these limits each of them takes a round
+			// trip to find, and another one to send.
+			LivenessTicks: 1600,
 		},
 	})
 }
