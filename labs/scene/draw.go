@@ -16,6 +16,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"tinykv/internal/screen"
 )
 
 // Sizes in pixels. A panel fits the screen of a phone. Texts have a font of fixed width, so the
@@ -82,14 +84,11 @@ func clip(text string, room float64) string {
 
 // wrap breaks a text into lines that fit the room.
 func wrap(text string, room float64) (lines []string) {
-	for word := range strings.FieldsSeq(text) {
-		last := len(lines) - 1
-		fitsLastLine := last >= 0 && widthOf(lines[last]+" "+word) <= room
-		if fitsLastLine {
-			lines[last] += " " + word
-		} else {
-			lines = append(lines, clip(word, room))
-		}
+	if text == "" {
+		return nil
+	}
+	for _, line := range screen.Wrap(text, int(room/charWidth), "") {
+		lines = append(lines, clip(line, room))
 	}
 	return lines
 }

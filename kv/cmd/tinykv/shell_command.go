@@ -13,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
 
 	"tinykv/internal/screen"
@@ -146,7 +145,7 @@ func (t terminal) run(ctx context.Context, s *shell.Shell, args []string) error 
 
 // interactive reports whether the input is a terminal.
 func (t terminal) interactive() bool {
-	return isatty.IsTerminal(t.in.Fd()) || isatty.IsCygwinTerminal(t.in.Fd())
+	return screen.IsTerminal(t.in)
 }
 
 // historyFile returns the path of the shell's history, or "" if the user has no home directory.

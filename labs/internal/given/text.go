@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"tinykv/internal/screen"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/starter"
@@ -188,14 +189,8 @@ func (c *Code) withComments(above *ast.CommentGroup, node ast.Node, after *ast.C
 
 // comment returns a text as lines of a comment.
 func comment(text string) string {
-	lines := []string{"//"}
-	for word := range strings.FieldsSeq(text) {
-		if len(lines[len(lines)-1])+1+len(word) > commentColumns {
-			lines = append(lines, "//")
-		}
-		lines[len(lines)-1] += " " + word
-	}
-	return strings.Join(lines, "\n")
+	line := "// " + strings.Join(strings.Fields(text), " ")
+	return strings.Join(screen.Wrap(line, commentColumns, "// "), "\n")
 }
 
 // ruleStart matches the line that begins a rule in the page of a package: "// R4 - Exactly once."

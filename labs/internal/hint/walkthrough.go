@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"tinykv/internal/screen"
 	"tinykv/labs/course"
 )
 
@@ -113,17 +114,6 @@ func items(block string) (list []string) {
 // wrap breaks an item into lines. The further lines of a list's item begin below its first word.
 func wrap(item string, columns int) []string {
 	marker := listMarker.FindString(item)
-	lines := []string{marker}
-	for i, word := range strings.Fields(item[len(marker):]) {
-		last := &lines[len(lines)-1]
-		switch {
-		case i == 0:
-			*last += word
-		case len(*last)+1+len(word) <= columns:
-			*last += " " + word
-		default:
-			lines = append(lines, strings.Repeat(" ", len(marker))+word)
-		}
-	}
-	return lines
+	text := strings.Join(strings.Fields(item[len(marker):]), " ")
+	return screen.Wrap(marker+text, columns, strings.Repeat(" ", len(marker)))
 }
