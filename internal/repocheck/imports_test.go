@@ -36,6 +36,7 @@ var directions = map[string][]string{
 	"internal/style":           {},
 	"internal/sys/atomicfile":  {},
 	"internal/sys/clock":       {},
+	"internal/sys/delay":       {},
 	"internal/sys/dial":        {},
 	"internal/sys/failpoint":   {},
 	"internal/sys/launcher":    {},
@@ -72,6 +73,7 @@ var directions = map[string][]string{
 	"kv/server/latch":        {},
 	"kv/security":            {},
 	"kv/server/codec":        {},
+	"kv/node/tuning":         {"raft"},
 	"kv/node/datadir":        {"internal/sys/atomicfile"},
 	"kv/engine":              {},
 	"kv/engine/internal/...": {"kv/engine", "kv/engine/internal/..."},
@@ -177,7 +179,7 @@ var directions = map[string][]string{
 	},
 	"kv/tools/play": {
 		"kv/node/statusapi", "internal/sys/launcher", "kv/tools/admin", "internal/sys/listener", "scheduler/balance",
-		"scheduler/client", "scheduler/node", "scheduler/server",
+		"scheduler/client", "scheduler/node", "scheduler/server", "internal/sys/delay",
 	},
 	"kv/tools/tidb": {"internal/sys/launcher"},
 	"kv/tools/play/page": {
@@ -188,7 +190,7 @@ var directions = map[string][]string{
 		"kv/tools/backup", "kv/coprocessor", "internal/sys/listener", "internal/sys/launcher", "kv/tools/admin",
 		"kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/tools/tidb", "kv/security",
 		"kv/tools/shell", "raft", "internal/sys/atomicfile", "internal/sys/memlimit", "scheduler/node",
-		"scheduler/server", "internal/screen/...",
+		"scheduler/server", "internal/screen/...", "kv/node/tuning",
 	},
 
 	"scheduler/tso":                 {},
@@ -211,7 +213,7 @@ var directions = map[string][]string{
 	"scheduler/client": {"internal/sys/dial", "scheduler/tso", "scheduler/cluster", "kv/region/...", "proto/..."},
 
 	"labs/...":   {"labs/...", "internal/screen/...", "internal/style", "internal/sys/listener", "internal/tracedir"},
-	"labs/scene": {"internal/style"},
+	"labs/scene": {"internal/screen", "internal/style"},
 	"labs/scene/...": {
 		"labs/...", "raft", "raft/rafttest", "kv/...", "scheduler/balance", "scheduler/cluster", "internal/...",
 	},

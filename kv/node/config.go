@@ -16,6 +16,7 @@ import (
 
 	"tinykv/internal/sys/listener"
 	"tinykv/kv/engine/open"
+	"tinykv/kv/node/tuning"
 	"tinykv/kv/security"
 	"tinykv/raft"
 	"tinykv/scheduler/client"
@@ -64,10 +65,14 @@ type Config struct {
 	TickInterval time.Duration
 	ReadMode     raft.ReadMode // how the leader makes sure that it still leads before it answers a read
 	LogEntries   uint64        // entries that a region's log may have before it is compacted; 0: 65536
-	With         []string      // optimizations that are turned on: see ExtraOptimizations
-	Without      []string      // optimizations that are turned off: see Optimizations
+	With         []string      // optimizations that are turned on: see tuning.Extras
+	Without      []string      // optimizations that are turned off: see tuning.Defaults
 	Compression  string        // compresses messages and snapshots to other stores: "gzip"; "none" or "" for off
 	Faults       bool          // let the status page cut the connections to other stores, and set fail points
+
+	// Injected delays, for measurements. They need Faults. NetworkDelay is added to each round trip
+	// to Addr, and SyncDelay is the mean time of a sync of the raft log.
+	NetworkDelay, SyncDelay time.Duration
 
 	// A region with more than RegionMaxSize bytes or RegionMaxKeys keys splits into parts of about
 	// RegionSplitSize bytes, or a proportional number of keys. A field that is 0 gets TiKV's
@@ -120,6 +125,13 @@ func (c *Config) splitLimits() splitLimits {
 	return newSplitLimits(c.RegionMaxSize, c.RegionMaxKeys, c.RegionSplitSize)
 }
 
+// tuning returns the options of a store of a cluster, or an error about an unknown name.
+func (c *Config) tuning() (tuning.Options, error) {
+	o, err := tuning.New(c.With, c.Without)
+	o.Raft.ReadMode = c.ReadMode
+	return o, err
+}
+
 // standalone reports whether the node is a cluster of its own.
 func (c *Config) standalone() bool { return len(c.Schedulers) == 0 }
 
@@ -157,7 +169,22 @@ func (c *Config) check() error {
 		return fmt.Errorf("--region-split-size %d: use at most --region-max-size, %d",
 			c.RegionSplitSize, c.RegionMaxSize)
 	}
-	return c.checkAddresses()
+	return cmp.Or(c.checkDelays(), c.checkAddresses())
+}
+
+// checkDelays checks the injected delays. An election takes two round trips and two syncs. With
+// two ticks for each of them, it ends within the shortest election timeout of ten ticks.
+func (c *Config) checkDelays() error {
+	shorter, longer := min(c.NetworkDelay, c.SyncDelay), max(c.NetworkDelay, c.SyncDelay)
+	limit := 2 * c.TickInterval
+	switch {
+	case shorter < 0 || longer > limit:
+		return fmt.Errorf("--network-delay %v, --sync-delay %v: use 0 to %v, or a longer --tick, "+
+			"so that an election ends before its timeout", c.NetworkDelay, c.SyncDelay, limit)
+	case longer > 0 && !c.Faults:
+		return errors.New("--network-delay and --sync-delay slow the store down on purpose: set --faults too")
+	}
+	return nil
 }
 
 // checkAddresses checks the form of the addresses that the node dials and listens on.

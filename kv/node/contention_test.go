@@ -27,7 +27,7 @@ func TestBriefWaitsSaveRequests(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: ten seconds of CPU time")
 	}
-	off := updateHotKeys(t, briefLockWaits) // without the optimization
+	off := updateHotKeys(t, "brief-lock-waits") // without the optimization
 	on := updateHotKeys(t)
 	for _, what := range slices.Sorted(maps.Keys(off)) {
 		t.Logf("%-16s for each commit: %5.2f without, %5.2f with", what, off[what], on[what])

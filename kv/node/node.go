@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"tinykv/internal/sys/atomicfile"
+	"tinykv/internal/sys/delay"
 	"tinykv/internal/sys/listener"
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/open"
@@ -234,10 +235,10 @@ type ports struct{ store, scheduler, status net.Listener }
 
 // listen opens all ports.
 func (n *Node) listen() (p ports, err error) {
-	if p.store, n.addr, err = n.listenOn("addr", n.cfg.Addr); err != nil {
+	if p.store, n.addr, err = n.listenOn("addr", n.cfg.Addr, n.cfg.NetworkDelay); err != nil {
 		return p, err
 	}
-	if p.status, n.statusAddr, err = n.listenOn("status-addr", n.cfg.StatusAddr); err != nil {
+	if p.status, n.statusAddr, err = n.listenOn("status-addr", n.cfg.StatusAddr, 0); err != nil {
 		return p, err
 	}
 	n.schedulers = n.cfg.Schedulers
@@ -246,7 +247,7 @@ func (n *Node) listen() (p ports, err error) {
 	}
 	if n.cfg.standalone() {
 		n.schedulers = make([]string, 1)
-		p.scheduler, n.schedulers[0], err = n.listenOn("scheduler-addr", n.cfg.SchedulerAddr)
+		p.scheduler, n.schedulers[0], err = n.listenOn("scheduler-addr", n.cfg.SchedulerAddr, 0)
 	}
 	return p, err
 }
@@ -255,13 +256,13 @@ func (n *Node) listen() (p ports, err error) {
 var ErrListen = errors.New("cannot listen")
 
 // listenOn listens on addr, and returns the listener and the address that clients dial. flag is the
-// name of the command-line flag that sets addr, for error messages.
-func (n *Node) listenOn(flag, addr string) (net.Listener, string, error) {
+// name of the command-line flag that sets addr, for error messages. roundTrip is an injected delay.
+func (n *Node) listenOn(flag, addr string, roundTrip time.Duration) (net.Listener, string, error) {
 	lis, err := n.cfg.system.listen("tcp", addr)
 	if err != nil {
 		return nil, "", fmt.Errorf("%w (%w): set --%s to a free port, or to port 0 for any", ErrListen, err, flag)
 	}
-	lis = n.limit.Wrap(lis)
+	lis = n.limit.Wrap(delay.Listener(lis, roundTrip))
 	n.onClose(func(context.Context) error {
 		lis.Close()
 		return nil
@@ -302,7 +303,7 @@ func (n *Node) openDirectory() error {
 	dir, err := datadir.Open(files, path, datadir.Wanted{
 		Replicated:  !n.cfg.standalone(),
 		Engine:      n.cfg.Engine,
-		LogInEngine: tuning.logInEngine,
+		LogInEngine: tuning.LogInEngine,
 	})
 	if err != nil {
 		return err
@@ -406,6 +407,7 @@ func (n *Node) serve(s storage, p ports) {
 
 // serverOptions connects the service for clients with the node, and with the other stores.
 func (n *Node) serverOptions(metrics *server.Metrics) server.Options {
+	tuning, _ := n.cfg.tuning() // Start has called Config.check, which returns this error
 	options := server.Options{
 		Logger:            n.cfg.Logger,
 		Metrics:           metrics,
@@ -417,7 +419,7 @@ func (n *Node) serverOptions(metrics *server.Metrics) server.Options {
 		CheckPut:          n.checkPut,
 		HasOtherReplicas:  n.hasOtherReplicas,
 		StoreID:           n.registration.dir.Identity().StoreID,
-		NoBriefWaits:      slices.Contains(n.cfg.Without, briefLockWaits),
+		NoBriefWaits:      tuning.NoBriefLockWaits,
 	}
 	if !n.cfg.standalone() {
 		deadlocks := deadlock.NewClient(n.registration.deadlockDetector, n.cfg.dialOptions()...)

@@ -2,8 +2,13 @@ package node
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/client"
+	"tinykv/scheduler/balance"
 )
 
 func TestUnknownOptimizationIsRefused(t *testing.T) {
@@ -11,4 +16,33 @@ func TestUnknownOptimizationIsRefused(t *testing.T) {
 	assert.ErrorContains(t, c.check(), "--without pipeline: use some of batched-apply, ")
 	c = Config{DataDir: "data", With: []string{"async"}}
 	assert.ErrorContains(t, c.check(), "--with async: use some of async-apply, ")
+}
+
+func TestWrongDelaysAreRefused(t *testing.T) {
+	for want, c := range map[string]Config{
+		"set --faults too":        {SyncDelay: time.Millisecond},
+		"an election ends before": {NetworkDelay: time.Second, Faults: true},
+		"use 0 to 200ms":          {SyncDelay: -1, Faults: true},
+	} {
+		c.DataDir = "data"
+		c = c.withDefaults()
+		assert.ErrorContains(t, c.check(), want)
+	}
+}
+
+// In virtual time only the delays take time.
+func TestPutWaitsForTheInjectedDelays(t *testing.T) {
+	const roundTrip, meanSync = 100 * time.Millisecond, 40 * time.Millisecond
+	inVirtualTime(t, 1, func(c *virtualCluster) {
+		c.network.maxDelay = time.Microsecond
+		c.start(3, Config{NetworkDelay: roundTrip, SyncDelay: meanSync}, balance.Options{})
+		kv, _ := c.connect("10.0.2.1", client.Options{})
+		put := func() { require.NoError(c.t, kv.Raw().Put(c.ctx, []byte("a"), []byte("1"))) }
+		put() // the client connects, and finds the leader
+		time.Sleep(time.Second)
+
+		began := time.Now()
+		put()
+		assert.InDelta(c.t, 2*roundTrip+meanSync, time.Since(began), float64(meanSync/2+time.Millisecond))
+	})
 }

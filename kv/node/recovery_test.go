@@ -29,6 +29,7 @@ import (
 
 	"tinykv/kv/client"
 	"tinykv/kv/engine"
+	"tinykv/kv/node/tuning"
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/raftlog/segment"
 	"tinykv/kv/raftstore/replica"
@@ -164,7 +165,7 @@ func newLoss(c *virtualCluster) *loss {
 // run starts five stores, lets three fail, recovers, and checks the data. Then it checks that new
 // stores get replicas, and that the failed stores can't return.
 func (l *loss) run() {
-	cfg := Config{LogEntries: oneOf[uint64](l.random, 8, 0), With: someOf(l.random, extras, 0.3)}
+	cfg := Config{LogEntries: oneOf[uint64](l.random, 8, 0), With: someOf(l.random, tuning.Extras, 0.3)}
 	l.start(5, cfg, balance.Options{})
 	l.kv, _ = l.connect("10.0.2.1", client.Options{Interceptor: l.countPuts})
 	l.split()

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"tinykv/internal/sys/atomicfile"
+	"tinykv/internal/sys/delay"
 	"tinykv/internal/sys/failpoint"
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/open"
@@ -32,10 +33,6 @@ import (
 // has acknowledged.
 const ReplaceAdvice = "the other replicas have its data: drain this store (tinykv shell drain ID), and start a " +
 	"new store with an empty --data-dir; see doc/operations/troubleshooting.md"
-
-// hibernateTicks is how many ticks without a request pass before a region hibernates: about three
-// election timeouts.
-const hibernateTicks = 30
 
 // replicatedStore implements storage for a store of a cluster, with a raftstore.RaftStore and its
 // transport.
@@ -61,8 +58,8 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	// write-ahead log of its own.
 	data, err := n.openEngine(n.dir.Engine(), open.Options{
 		Unlogged:       true,
-		WriteBuffer:    !tuning.noWriteBuffer,
-		SeparateValues: !tuning.valuesInTables,
+		WriteBuffer:    tuning.FullBatchBytes != 1, // the buffer would batch the writes again
+		SeparateValues: !tuning.ValuesInTables,
 		Advice:         ReplaceAdvice,
 	})
 	if err != nil {
@@ -110,7 +107,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	if n.cfg.Faults {
 		s.failPoints = failpoint.NewSet(FailPoints, n.cfg.Logger, n.cfg.system.crash)
 	}
-	if !tuning.asyncLogWrites {
+	if !tuning.AsyncLogWrites {
 		syncLog = nil // the store's loop then syncs the log itself
 	}
 	metrics := raftstore.NewMetrics()
@@ -122,11 +119,11 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 		Data:            watched,
 		Snapshots:       snapshots,
 		TickInterval:    n.cfg.TickInterval,
-		Raft:            tuning.raft,
-		OneEventPerTurn: tuning.oneEventPerTurn,
-		Limits:          replica.Limits{CompactEntries: n.cfg.LogEntries, FullBatchBytes: tuning.fullBatchBytes},
-		HibernateTicks:  tuning.hibernateTicks,
-		AsyncApply:      tuning.asyncApply,
+		Raft:            tuning.Raft,
+		OneEventPerTurn: tuning.OneEventPerTurn,
+		Limits:          replica.Limits{CompactEntries: n.cfg.LogEntries, FullBatchBytes: tuning.FullBatchBytes},
+		HibernateTicks:  tuning.HibernateTicks,
+		AsyncApply:      tuning.AsyncApply,
 		SyncLog:         syncLog,
 		Clock:           n.cfg.system.clock,
 		FailPoints:      s.failPoints,
@@ -139,7 +136,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 				StoreID:    n.StoreID(),
 				Resolver:   n.registration,
 				Log:        n.cfg.Logger,
-				FrameBytes: tuning.frameBytes,
+				FrameBytes: tuning.FrameBytes,
 				Removed:    n.registration.isRemoved,
 				Network:    transport.GRPC(n.cfg.transportOptions()...),
 			}, diskSpaceGuard{Handler: r, node: n})
@@ -177,7 +174,11 @@ func (n *Node) startRegionTasks(s *replicatedStore, data *watchedEngine) {
 // syncs the log from any goroutine.
 func (n *Node) openLog(disks *diskMetrics) (raftlog.Log, func() error, error) {
 	dir := n.dir.Raft()
-	options := open.Options{ShortLived: true, Advice: ReplaceAdvice}
+	options := open.Options{
+		FS:         delay.FS(n.cfg.system.fs, n.cfg.SyncDelay),
+		ShortLived: true,
+		Advice:     ReplaceAdvice,
+	}
 	if !n.dir.Identity().LogInEngine {
 		log, err := segment.Open(dir, segment.Options{FS: pebble.FileSystem(dir, n.cfg.engineOptions(options))})
 		if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
+	"tinykv/kv/node/tuning"
 	"tinykv/kv/sim/workload"
 	"tinykv/raft"
 	"tinykv/scheduler/balance"
@@ -46,7 +47,7 @@ func (s *simulation) runRollingRestart() {
 	s.watcher = newServerInvariants(s.t)
 	s.network.maxDelay = oneOf(random, time.Millisecond, 2*time.Millisecond, 10*time.Millisecond)
 	stores := oneOf(random, 3, 3, 5)
-	cfg := Config{ReadMode: oneOf(random, raft.ReadLease, raft.ReadQuorum), With: someOf(random, extras, 0.3)}
+	cfg := Config{ReadMode: oneOf(random, raft.ReadLease, raft.ReadQuorum), With: someOf(random, tuning.Extras, 0.3)}
 	s.log.Info("cluster", "stores", stores, "config", fmt.Sprintf("%+v", cfg), "max_delay", s.network.maxDelay)
 	s.start(stores, cfg, balance.Options{Replicas: stores})
 	changes := newNemesis(s, nil)

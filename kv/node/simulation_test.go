@@ -26,6 +26,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
+	"tinykv/kv/node/tuning"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/sim/workload"
 	"tinykv/raft"
@@ -296,8 +297,8 @@ func (s *simulation) startRandomCluster(random *rand.Rand) {
 		ReadMode:      oneOf(random, raft.ReadLease, raft.ReadQuorum),
 		LogEntries:    oneOf[uint64](random, 8, 32, 128, 0),
 		RegionMaxKeys: oneOf[uint64](random, 0, 0, 30),
-		With:          someOf(random, extras, 0.3),
-		Without:       someOf(random, switches, 0.15),
+		With:          someOf(random, tuning.Extras, 0.3),
+		Without:       someOf(random, tuning.Defaults, 0.15),
 	}
 	if random.IntN(3) == 0 {
 		balancing.MaxMergeMiB = 20

@@ -79,7 +79,9 @@ func (c *Config) transportOptions() []grpc.DialOption {
 
 // engineOptions adds what all engines of the node have in common.
 func (c *Config) engineOptions(o open.Options) open.Options {
-	o.FS = c.system.fs
+	if o.FS == nil {
+		o.FS = c.system.fs
+	}
 	o.Fatal = c.system.fatal
 	o.Logger = c.Logger
 	o.CacheBytes = int64(c.BlockCacheSize)

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
+	"tinykv/kv/node/tuning"
 	"tinykv/kv/sim/workload"
 	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/kvrpcpb"
@@ -65,7 +66,7 @@ func (s *simulation) runWithoutFaults() {
 	s.watcher = newServerInvariants(s.t)
 	s.network.maxDelay = oneOf(random, 0, time.Millisecond, 2*time.Millisecond)
 	reads := oneOf(random, raft.ReadLease, raft.ReadQuorum)
-	s.start(3, Config{ReadMode: reads, With: someOf(random, extras, 0.2)}, balance.Options{})
+	s.start(3, Config{ReadMode: reads, With: someOf(random, tuning.Extras, 0.2)}, balance.Options{})
 	changes := newNemesis(s, []string{"split", "transfer"})
 	changes.kv, changes.sockets = s.connect("10.0.3.1", client.Options{})
 

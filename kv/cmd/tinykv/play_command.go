@@ -27,7 +27,7 @@ import (
 	"tinykv/internal/sys/memlimit"
 	"tinykv/kv/client"
 	"tinykv/kv/engine/open"
-	"tinykv/kv/node"
+	"tinykv/kv/node/tuning"
 	"tinykv/kv/tools/admin"
 	"tinykv/kv/tools/play"
 	"tinykv/kv/tools/play/page"
@@ -119,9 +119,9 @@ The shell takes commands from a pipe, too; then the exit status is 1 if one of t
 	cmd.Flags().IntVar(&f.stores, "stores", 3,
 		"number of stores; 1 means a standalone store, the only one that can use badger")
 	cmd.Flags().StringVar(&f.with, "with", "",
-		"optimizations that stores with replicas turn on: "+node.ExtraOptimizations())
+		"optimizations that stores with replicas turn on: "+tuning.Extras.String())
 	cmd.Flags().StringVar(&f.without, "without", "",
-		"optimizations that stores with replicas turn off: "+node.Optimizations())
+		"optimizations that stores with replicas turn off: "+tuning.Defaults.String())
 	cmd.Flags().StringVar(&f.addr, "prefer-addr", "",
 		"address for the scheduler; if it is empty or in use, any free one")
 	cmd.Flags().StringVar(&f.logDir, "log-dir", "", logDirUsage)

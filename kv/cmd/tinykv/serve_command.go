@@ -19,6 +19,7 @@ import (
 	"tinykv/internal/sys/memlimit"
 	"tinykv/kv/engine/open"
 	"tinykv/kv/node"
+	"tinykv/kv/node/tuning"
 	"tinykv/raft"
 )
 
@@ -37,7 +38,7 @@ const (
 // clusterFlags are the flags that have an effect only with --scheduler.
 var clusterFlags = []string{
 	"labels", "reads", "with", "without", "tick", "log-entries", "faults", "region-max-size", "region-max-keys",
-	"region-split-size", "region-split-qps", "grpc-compression-type",
+	"region-split-size", "region-split-qps", "grpc-compression-type", "network-delay", "sync-delay",
 }
 
 // readModes are the values of --reads.
@@ -133,13 +134,16 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
 	flags.Uint64Var(&f.LogEntries, "log-entries", 0,
 		"entries that the log of a region may have before it is compacted (65536); a "+
 			"store that lacks four times as many gets a snapshot")
-	flags.StringSliceVar(&f.With, "with", nil, "optimizations to turn on: "+node.ExtraOptimizations())
+	flags.StringSliceVar(&f.With, "with", nil, "optimizations to turn on: "+tuning.Extras.String())
 	flags.StringSliceVar(&f.Without, "without", nil,
-		"optimizations to turn off, for measurements: "+node.Optimizations())
+		"optimizations to turn off, for measurements: "+tuning.Defaults.String())
 	flags.StringVar(&f.Compression, "grpc-compression-type", "none",
 		"compression of messages and snapshots to other stores: none, gzip")
 	flags.BoolVar(&f.Faults, "faults", false,
 		"let the status address cut the connections to other stores, and set fail points")
+	flags.DurationVar(&f.NetworkDelay, "network-delay", 0,
+		"with --faults: time that is added to each round trip to this store")
+	flags.DurationVar(&f.SyncDelay, "sync-delay", 0, "with --faults: mean time that a sync of the raft log takes")
 	return cmd, f
 }
 

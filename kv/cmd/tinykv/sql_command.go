@@ -17,7 +17,7 @@ import (
 	"tinykv/kv/client"
 	"tinykv/kv/coprocessor"
 	"tinykv/kv/engine/open"
-	"tinykv/kv/node"
+	"tinykv/kv/node/tuning"
 	"tinykv/kv/tools/shell"
 	"tinykv/kv/tools/tidb"
 )
@@ -67,8 +67,9 @@ transaction, and exits with status 1.`,
 	cmd.Flags().IntVar(&servers, "servers", 1, "number of TiDB servers; the sessions of the prompt take turns on them")
 	cmd.Flags().BoolVar(&force, "force", false, "continue after a statement from a pipe has failed")
 	cmd.Flags().IntVar(&f.stores, "stores", 3, "number of stores")
-	cmd.Flags().StringVar(&f.with, "with", "", "optimizations that the stores turn on: "+node.ExtraOptimizations())
-	cmd.Flags().StringVar(&f.without, "without", "", "optimizations that the stores turn off: "+node.Optimizations())
+	cmd.Flags().StringVar(&f.with, "with", "", "optimizations that the stores turn on: "+tuning.Extras.String())
+	cmd.Flags().StringVar(&f.without, "without", "",
+		"optimizations that the stores turn off: "+tuning.Defaults.String())
 	cmd.Flags().StringVar(&f.addr, "prefer-addr", "",
 		"address for the scheduler; if it is empty or in use, any free one")
 	cmd.Flags().StringVar(&f.logDir, "log-dir", "", logDirUsage)

@@ -27,6 +27,9 @@ type Config struct {
 	Balance      balance.Options  // the options of the scheduler
 	Flags        []string         // the flags of "tinykv serve", for all stores
 
+	// NetworkDelay is added to each round trip to the scheduler or to a store with replicas.
+	NetworkDelay time.Duration
+
 	PreferredAddr string // the address of the scheduler; if it is empty or in use, any free one
 }
 
@@ -79,6 +82,9 @@ func New(cfg Config) (*Cluster, error) {
 	var flags []string
 	if !cfg.Standalone {
 		flags = []string{"--tick", cmp.Or(cfg.TickInterval, defaultTick).String(), "--faults"}
+	}
+	if cfg.NetworkDelay != 0 {
+		flags = append(flags, "--network-delay", cfg.NetworkDelay.String())
 	}
 	processes, err := launcher.NewCluster(launcher.ClusterConfig{
 		Dir:           cfg.Dir,

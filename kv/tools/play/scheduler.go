@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"tinykv/internal/sys/delay"
 	"tinykv/internal/sys/listener"
 	"tinykv/scheduler/node"
 	"tinykv/scheduler/server"
@@ -49,10 +50,11 @@ func (c *Cluster) startScheduler(lost *server.Recovery) error {
 	}
 	log := slog.New(slog.NewTextHandler(file, nil))
 	limit := listener.NewLimit(listener.MaxConnections(), log)
-	lis, err := listen(ctx, limit, c.SchedulerAddr())
+	lis, err := listen(ctx, c.SchedulerAddr())
 	if err != nil {
 		return errors.Join(err, file.Close())
 	}
+	lis = limit.Wrap(delay.Listener(lis, c.cfg.NetworkDelay))
 	s := &runningScheduler{log: file, stopped: make(chan struct{})}
 	s.Node, err = node.Start(ctx, node.Config{
 		Listener:            lis,
@@ -85,9 +87,9 @@ func (c *Cluster) reportFailure(s *runningScheduler) {
 // listen listens on addr. If the port is in use, it tries again until ctx ends. A listener that was
 // just closed may still hold the port, because a child process has copies of all sockets between
 // its fork and its exec.
-func listen(ctx context.Context, limit *listener.Limit, addr string) (net.Listener, error) {
+func listen(ctx context.Context, addr string) (net.Listener, error) {
 	for {
-		lis, err := limit.Listen(addr)
+		lis, err := net.Listen("tcp", addr)
 		if !errors.Is(err, syscall.EADDRINUSE) || ctx.Err() != nil {
 			return lis, err
 		}
