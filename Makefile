@@ -254,9 +254,9 @@ stress/shrink: ## seeded failures must shrink, and be drawn | STAGE=2ab
 	go test -count=1 -timeout 60m -v -run '^TestFailuresShrink' ./labs/internal/mutant -shrink '^$(STAGE)'
 	go test -count=1 -run '^TestBrowser' ./labs/study
 
-stress/study: ## the pages of doc/optimizations, and a learner's ladder
+stress/study: ## the pages of doc/optimizations, and a learner's studies
 	go test -count=1 ./labs/study/...
-	go test -count=1 -timeout 60m -v -run '^TestLadder' ./labs/cmd/labs -ladder
+	go test -count=1 -timeout 60m -v -run '^Test(Ladder|OwnOptimization)' ./labs/cmd/labs -ladder
 
 # On arm64 Go fuses multiply and add, so a computation with floats can differ in its last bit.
 stress/arm64: ## projects 1 to 4 and the figures on emulated arm64 | SHORT=1
@@ -287,6 +287,17 @@ bench/layers: ## throughput, latency and CPU of each layer, beside etcd's
 
 bench/scale-out: ## grow from three to nine stores under load, beside etcd (9 min)
 	cd kv/tests/bench && go test -timeout 40m -run '^$$' -bench ScaleOut -benchtime 1x .
+
+# measured stores the figures of all experiments on real processes, without descriptions and predictions.
+# The flag --value changes no workload, but leaves out the one experiment that has no cluster.
+measured = $(LABS) study --real --runs 3 --value 256 --csv $(2) > bin/$(1) && \
+	sed 's/,".*",/,/' bin/$(1) | cut -d, -f1-4 | grep ',real ' > labs/study/testdata/$(1)
+delays = --network 20ms --disk 10ms
+
+bench/study: labs ## the real measurements of doc/optimizations (14 min)
+	$(call measured,real-delays.csv,$(delays))
+	$(call measured,real.csv)
+	$(LABS) study ladder --real $(delays) --svg doc/optimizations/charts/ladder-real.svg
 
 bench/redis: ## redis-benchmark on three stores, beside redis-server
 	cd examples/redis && go test -timeout 40m -run '^TestBenchmarkTable$$' -table

@@ -19,7 +19,6 @@ require (
 	github.com/ergochat/readline v0.1.3
 	github.com/go-sql-driver/mysql v1.11.0
 	github.com/golang/snappy v0.0.5-0.20231225225746-43d5d4cd4e0e
-	github.com/mattn/go-isatty v0.0.24
 	github.com/ngaut/log v0.0.0-20180314031856-b8e36e7ba5ac
 	github.com/petar/GoLLRB v0.0.0-20210522233825-ae3b015fd3e9
 	github.com/prometheus/client_golang v1.25.0
@@ -91,6 +90,7 @@ require (
 	github.com/kr/pretty v0.3.1 // indirect
 	github.com/kr/text v0.2.0 // indirect
 	github.com/lucasb-eyer/go-colorful v1.3.0 // indirect
+	github.com/mattn/go-isatty v0.0.24 // indirect
 	github.com/mattn/go-runewidth v0.0.17 // indirect
 	github.com/minio/minlz v1.0.1-0.20250507153514-87eb42fe8882 // indirect
 	github.com/muesli/termenv v0.16.0 // indirect

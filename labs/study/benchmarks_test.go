@@ -38,7 +38,7 @@ func TestChartOfBenchmarksMatchesTheTables(t *testing.T) {
 		bar("bank, 900 accounts", cell("900 | 32", 2)/cell("900 | 32", 0)),
 		bar("bank, 9 accounts", cell("9 | 32", 2)/cell("9 | 32", 0)),
 	}
-	const caption = "Three replicas on two cores, with 32 to 100 clients. " +
+	const caption = "Real processes: three replicas on two cores, with 32 to 100 clients. " +
 		"The last two banks are forced into three regions."
 	picture := chart.Bars("TinyKV beside etcd", caption, []string{"throughput, as a multiple of etcd's"}, rows)
 	checkFile(t, "../pictures/benchmarks.svg", chart.SVG(picture))

@@ -4,6 +4,7 @@ package study
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -31,6 +32,18 @@ type difference struct {
 	off, on         float64 // the medians
 	lowest, highest float64 // the range of the factors on/off, over all pairs of runs
 	verdict         verdict
+}
+
+// comparison is the result of an experiment.
+type comparison struct {
+	measured  []difference
+	predicted []difference // for real processes: the simulator's result, if it has the experiment
+}
+
+// changesNothing reports whether a comparison has figures, and all of them are equal in all pairs.
+func changesNothing(differences []difference) bool {
+	differs := func(d difference) bool { return d.lowest != 1 || d.highest != 1 }
+	return len(differences) > 0 && !slices.ContainsFunc(differences, differs)
 }
 
 // factor returns on/off, which is 1 for two zeros.
@@ -88,6 +101,9 @@ func (e *Experiment) Variants(s request.Setting) (off, on Variant) {
 
 // check returns an error if the request doesn't suit the experiment.
 func (e *Experiment) check(r *request.Request) error {
+	if err := e.checkSides(r.Real); err != nil {
+		return err
+	}
 	flags := []string{"network", "disk", "value", "with", "without", "sweep", "runs"}
 	switch {
 	case e.Workload.Clients == 0: // the experiment has no cluster
@@ -110,10 +126,25 @@ func (e *Experiment) check(r *request.Request) error {
 	for _, s := range r.Sweep.Settings(r.Setting) {
 		off, on := e.Variants(s)
 		for _, v := range []Variant{off, on} {
-			if err := checkWorkload(&v.Workload); err != nil {
+			if err := checkWorkload(&v.Workload, r.Real); err != nil {
 				return err
 			}
 		}
+	}
+	return nil
+}
+
+// checkSides returns an error unless this kind of cluster can run both sides of the experiment, and
+// tell them apart.
+func (e *Experiment) checkSides(isReal bool) error {
+	switch {
+	case isReal && len(e.Workload.Faults) > 0:
+		return errors.New("only the simulator can inject its faults: leave out --real")
+	case e.Off == nil:
+		return checkSwitch(e.switchName(), isReal)
+	case isReal && !slices.Contains(RealOnly, e.Name):
+		return fmt.Errorf("real stores need a switch instead of Off: leave out --real, or declare one in %s",
+			tuningFile)
 	}
 	return nil
 }
@@ -125,13 +156,13 @@ func errOwnSwitch(name string) error {
 // setting describes how the experiment runs.
 func (l *lab) setting(e *Experiment) string {
 	text := e.What
-	if e.Assumes != "" && !l.Real {
+	if e.Assumes != "" {
 		text += " (" + e.Assumes + ")"
 	}
 	if _, on := e.Variants(l.Setting); on.Clients > 0 {
 		text += "; " + describe(&on.Workload, l.Request)
 	}
-	return text + "; " + l.medians()
+	return l.caption(text)
 }
 
 // compare measures an experiment. The result has the mode's metrics and the experiment's own, as

@@ -66,7 +66,7 @@ func (e *Experiment) draw(s request.Setting) (*chart.Picture, error) {
 	if err != nil {
 		return nil, err
 	}
-	caption := fmt.Sprintf("network %v, disk %v%s. There are three stores, and store 1 leads at first.",
+	caption := fmt.Sprintf("simulated; network %v, disk %v%s. There are three stores, and store 1 leads at first.",
 		d.workload.RoundTrip, d.workload.Sync, describeSwitches(s))
 	if !d.differs() {
 		caption += " With this code and these flags, the optimization changes nothing in a small run."

@@ -4,7 +4,6 @@ package study
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"tinykv/kv/client/percolator"
@@ -21,7 +20,7 @@ type Experiment struct {
 	Assumes    string   // what only the simulator can arrange; may be empty
 
 	Workload sim.Workload
-	Switch   string // the optimization's name in the table of switches; default: Name
+	Switch   string // the optimization's name in package tuning or in switches; default: Name
 	Off      change // turns off an optimization that has no switch
 	Longer   int    // multiplies the operations, where chance would hide a small gain; default 1
 
@@ -33,11 +32,6 @@ type Experiment struct {
 }
 
 func (e *Experiment) switchName() string { return cmp.Or(e.Switch, e.Name) }
-
-// RunsOnRealStores reports whether real processes can run the experiment.
-func (e *Experiment) RunsOnRealStores() bool {
-	return len(e.Workload.Faults) == 0 && !slices.Contains(virtualSwitches, e.switchName())
-}
 
 // The sweeps of the pages.
 const (

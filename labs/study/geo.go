@@ -170,9 +170,9 @@ func (l *lab) measureLayout(ctx context.Context, y layout) (table, error) {
 	w.Think = zones
 	t := table{
 		Name: "geo, replicas in " + strings.Join(y, " "),
-		Setting: fmt.Sprintf("p50 ms of one client; a letter is a city, and a digit a data centre; "+
+		Setting: fmt.Sprintf("%s; p50 ms of one client; a letter is a city, and a digit a data centre; "+
 			"the leader is in %s unless a row moves it; network %v between cities and %v within, disk %v%s; %s",
-			y[0], w.RoundTrip, zones, w.Sync, describeSwitches(l.Setting), l.medians()),
+			l.kind(), y[0], w.RoundTrip, zones, w.Sync, describeSwitches(l.Setting), l.medians()),
 	}
 	for _, city := range y.cities() {
 		t.Columns = append(t.Columns, "from "+city+": put", "from "+city+": get")

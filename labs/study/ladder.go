@@ -50,10 +50,14 @@ var stageOf = map[string]string{
 	"parallel-append": "5b", "follower-reads": "5c", "async-apply": "5d",
 }
 
+func allRungs() []string {
+	return slices.Concat(writeLadder.rungs, writeLadder.extras, readLadder.rungs, readLadder.extras)
+}
+
 // climb leaves a workload with these optimizations of the ladders, and without the others. What the
 // user has fixed stays as it is.
 func climb(w *sim.Workload, s request.Setting, reached []string) {
-	for _, name := range slices.Concat(writeLadder.rungs, writeLadder.extras, readLadder.rungs, readLadder.extras) {
+	for _, name := range allRungs() {
 		if !isFixed(s, name) {
 			turn(w, slices.Contains(reached, name), name)
 		}
@@ -61,15 +65,28 @@ func climb(w *sim.Workload, s request.Setting, reached []string) {
 }
 
 // ladders measures both ladders in a rack and between distant cities, or in the user's network.
+// Real processes have only one network.
 func (l *lab) ladders(ctx context.Context) (all report, err error) {
+	for _, name := range allRungs() {
+		if err := checkSwitch(name, l.Real); err != nil {
+			return all, err
+		}
+	}
+	measure := either(l.Real, l.realRungs, l.measureRungs)
+	if l.Sweep.Name != "" {
+		measure = l.sweepEnds
+	}
 	for _, ladder := range []ladder{writeLadder, readLadder} {
 		roundTrips := []time.Duration{rack, distantCities}
-		if l.Network != 0 || l.Sweep.Name == "network" {
+		if l.Real || l.Network != 0 || l.Sweep.Name == "network" {
 			roundTrips = []time.Duration{l.Network}
 		}
 		for _, roundTrip := range roundTrips {
-			measure := either(l.Sweep.Name == "", l.measureRungs, l.sweepEnds)
-			one, err := measure(ctx, ladder, workload(ladder.operation, ladderClients, roundTrip))
+			w := workload(ladder.operation, ladderClients, roundTrip)
+			if l.Real {
+				undelayed(&w)
+			}
+			one, err := measure(ctx, ladder, w)
 			if err != nil {
 				return all, err
 			}
@@ -98,18 +115,29 @@ func (l *lab) sweepEnds(ctx context.Context, d ladder, w sim.Workload) (report, 
 	})
 }
 
-// measureRungs measures each rung of a ladder. An optimization that the user has fixed has no rung.
-func (l *lab) measureRungs(ctx context.Context, d ladder, w sim.Workload) (report, error) {
-	w = adjust(w, l.Setting)
-	w.Record = true
-	rungs := slices.DeleteFunc(slices.Concat(d.rungs, d.extras), func(name string) bool {
-		return isFixed(l.Setting, name)
-	})
-	variants := make([]Variant, len(rungs)+1)
-	for i := range variants {
-		variants[i].Workload = w
-		climb(&variants[i].Workload, l.Setting, rungs[:i])
+// starMeans ends the description of a ladder.
+const starMeans = "; * off by default"
+
+// variants returns the label and the workload of each rung. An optimization that the user has fixed
+// has no rung.
+func (d ladder) variants(w sim.Workload, s request.Setting) (labels []string, variants []Variant) {
+	rungs := slices.DeleteFunc(slices.Concat(d.rungs, d.extras), func(name string) bool { return isFixed(s, name) })
+	labels = []string{"the paper's Raft"}
+	for _, name := range rungs {
+		labels = append(labels, "+ "+name+either(slices.Contains(d.extras, name), "*", ""))
 	}
+	variants = make([]Variant, len(labels))
+	for i := range variants {
+		variants[i].Workload = adjust(w, s)
+		climb(&variants[i].Workload, s, rungs[:i])
+	}
+	return labels, variants
+}
+
+// measureRungs measures each rung of a ladder in the simulator, with the parts of its latency.
+func (l *lab) measureRungs(ctx context.Context, d ladder, w sim.Workload) (report, error) {
+	w.Record = true
+	labels, variants := d.variants(w, l.Setting)
 	title := d.title(w.RoundTrip)
 	samples, err := l.measure(ctx, title, variants)
 	if err != nil {
@@ -119,15 +147,12 @@ func (l *lab) measureRungs(ctx context.Context, d ladder, w sim.Workload) (repor
 	parts := []string{string(inQueue), string(inNetwork), string(inSync), string(inApply)}
 	t := table{
 		Name:    title,
-		Setting: fmt.Sprintf("%s; %s", describe(&w, l.Request), l.medians()),
+		Setting: l.caption(describe(&variants[0].Workload, l.Request)) + starMeans,
 		Columns: slices.Concat([]string{string(Throughput), meanColumn}, parts, []string{string(Messages)}),
 	}
 	var bars []chart.Rung
 	for i, s := range samples {
-		bar := chart.Rung{Name: "the paper's Raft", Throughput: s.median(Throughput)}
-		if i > 0 {
-			bar.Name = "+ " + rungs[i-1] + either(slices.Contains(d.extras, rungs[i-1]), "*", "")
-		}
+		bar := chart.Rung{Name: labels[i], Throughput: s.median(Throughput)}
 		mean := 0.0
 		for _, part := range parts {
 			bar.Millis = append(bar.Millis, s.median(Metric(part)))
@@ -137,7 +162,6 @@ func (l *lab) measureRungs(ctx context.Context, d ladder, w sim.Workload) (repor
 		values := slices.Concat([]float64{bar.Throughput, mean}, bar.Millis, []float64{s.median(Messages)})
 		t.add(bar.Name, "", values...)
 	}
-	t.Setting += "; * off by default"
 	if l.Reference != "" {
 		if t, err = l.besideReference(t); err != nil {
 			return report{}, err

@@ -76,6 +76,23 @@ func Timings(latencies []time.Duration, elapsed time.Duration) Figures {
 
 func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
+// Measurer measures each of some variants once, in their order.
+type Measurer func(context.Context, *request.Request, []Variant) ([]Figures, error)
+
+// OneByOne returns a Measurer for variants that share no preparation.
+func OneByOne(measure func(context.Context, *request.Request, Variant) (Figures, error)) Measurer {
+	return func(ctx context.Context, r *request.Request, variants []Variant) (all []Figures, err error) {
+		for _, v := range variants {
+			figures, err := measure(ctx, r, v)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, figures)
+		}
+		return all, nil
+	}
+}
+
 // simulate measures a variant once, in virtual time.
 func simulate(_ context.Context, _ *request.Request, v Variant) (Figures, error) {
 	m, err := sim.Measure(v.Workload)
@@ -134,44 +151,63 @@ type lab struct {
 
 func (l *lab) runs() int { return cmp.Or(l.Runs, l.mode.Runs) }
 
+// kind says whether the figures are simulated or real. Each table and each picture begins with it.
+func (l *lab) kind() string { return either(l.Real, "real processes", "simulated") }
+
 // medians says what the figures of a table are.
 func (l *lab) medians() string {
 	if l.runs() == 1 {
 		return "one run"
 	}
-	return fmt.Sprintf("medians of %d %s", l.runs(), either(l.Real, "pairs of runs", "seeds"))
+	return fmt.Sprintf("medians of %d %s", l.runs(), either(l.Real, "runs", "seeds"))
 }
+
+// caption returns the description of a table, given its setting.
+func (l *lab) caption(setting string) string { return l.kind() + "; " + setting + "; " + l.medians() }
 
 // measure returns a sample for each variant. Each round measures all variants with one seed. Every
 // other round takes them in reverse order, so that a machine that slows down favours none.
 func (l *lab) measure(ctx context.Context, name string, variants []Variant) ([]sample, error) {
-	n := len(variants)
-	samples := make([]sample, n)
 	for i := range variants {
-		if err := checkWorkload(&variants[i].Workload); err != nil {
+		if err := checkWorkload(&variants[i].Workload, l.Real); err != nil {
 			return nil, err
 		}
-		samples[i] = make(sample, l.runs())
 	}
-	err := l.each(ctx, name, n*l.runs(), func(job int) (err error) {
-		round, i := job/n, job%n
-		if round%2 == 1 {
-			i = n - 1 - i
+	var jobs []Variant
+	var variantOf []int // by job
+	for round := range l.runs() {
+		for i := range variants {
+			if round%2 == 1 {
+				i = len(variants) - 1 - i
+			}
+			v := variants[i]
+			v.Seed = uint64(round + 1)
+			jobs = append(jobs, v)
+			variantOf = append(variantOf, i)
 		}
-		v := variants[i]
-		v.Seed = uint64(round + 1)
-		samples[i][round], err = l.mode.Measure(ctx, l.Request, v)
+	}
+
+	results := make([]Figures, len(jobs))
+	err := l.each(ctx, name, len(jobs), l.mode.Batch, func(first int) error {
+		end := min(first+l.mode.Batch, len(jobs))
+		figures, err := l.mode.Measure(ctx, l.Request, jobs[first:end])
+		copy(results[first:end], figures)
 		return err
 	})
+	samples := make([]sample, len(variants))
+	for job, i := range variantOf {
+		samples[i] = append(samples[i], results[job])
+	}
 	return samples, err
 }
 
 // progressInterval is the least time between two lines about progress.
 const progressInterval = 5 * time.Second
 
-// each runs the jobs 0 to n-1 on the mode's workers, and reports progress if that takes long. It
-// returns the error of the first job that has one.
-func (l *lab) each(ctx context.Context, name string, n int, run func(job int) error) error {
+// each runs the jobs 0 to n-1 on the mode's workers, and reports progress if that takes long. One
+// call of run does a batch of jobs, and gets the number of the first. each returns the error of the
+// first batch that has one.
+func (l *lab) each(ctx context.Context, name string, n, batch int, run func(job int) error) error {
 	var mu sync.Mutex // guards done and reported
 	done := 0
 	reported := time.Now()
@@ -179,12 +215,12 @@ func (l *lab) each(ctx context.Context, name string, n int, run func(job int) er
 	errs := make([]error, n)
 	workers, running := errgroup.WithContext(ctx)
 	workers.SetLimit(l.mode.Workers)
-	for job := 0; job < n && running.Err() == nil; job++ {
+	for job := 0; job < n && running.Err() == nil; job += batch {
 		workers.Go(func() error {
 			errs[job] = run(job)
 			mu.Lock()
 			defer mu.Unlock()
-			done++
+			done += batch
 			if done < n && time.Since(reported) >= progressInterval {
 				fmt.Fprintf(l.progress, "%s: %d of %d runs\n", name, done, n)
 				reported = time.Now()

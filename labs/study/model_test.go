@@ -1,12 +1,14 @@
-// The simulator's counts, beside the counts of real processes. To measure those again:
+// The simulator's results, beside the stored results of real processes. To measure those again, on
+// an idle machine:
 //
-//	bin/labs study --real --runs 3 --csv | grep -E '(messages|syncs|batches)/op,o' > labs/study/testdata/real.csv
-//	go test ./labs/study -run RealCounts -update
+//	make bench NAME=study
+//	go test ./labs/study -run PageExplains -update
 
 package study
 
 import (
 	"encoding/csv"
+	"math"
 	"os"
 	"strconv"
 	"strings"
@@ -20,21 +22,18 @@ import (
 	"tinykv/labs/study/request"
 )
 
-// oneMachine resembles three stores that share a busy machine.
-var oneMachine = request.Setting{Network: rack, Disk: time.Millisecond}
-
 // realFigure identifies a number in the output of a real run.
-type realFigure struct{ experiment, metric, side string }
+type realFigure struct{ experiment, metric, column string }
 
-func readRealFigures(t *testing.T) map[realFigure]float64 {
-	file, err := os.Open("testdata/real.csv")
+func readRealFigures(t *testing.T, name string) map[realFigure]float64 {
+	file, err := os.Open("testdata/" + name)
 	require.NoError(t, err)
 	defer file.Close()
 	lines, err := csv.NewReader(file).ReadAll()
 	require.NoError(t, err)
 	figures := map[realFigure]float64{}
-	for _, line := range lines { // name, setting, row, column, value, note
-		figures[realFigure{line[0], line[2], line[3]}], err = strconv.ParseFloat(line[4], 64)
+	for _, line := range lines { // name, row, column, value
+		figures[realFigure{line[0], line[1], line[2]}], err = strconv.ParseFloat(line[3], 64)
 		require.NoError(t, err)
 	}
 	return figures
@@ -46,21 +45,20 @@ func farApart(a, b float64) bool { return max(a, b) > 1.5*min(a, b) && max(a, b)
 
 func TestPageExplainsEachDifferenceFromRealCounts(t *testing.T) {
 	skipIfShort(t)
-	figures := readRealFigures(t)
+	figures := readRealFigures(t, "real.csv")
 	_, explanations, _ := strings.Cut(readPage(t, "model.md"), "<!-- end -->")
 	cells := [][]string{{"simulated / real", "", string(Messages), string(Syncs), string(DataWrites)}}
-	for _, e := range Experiments {
-		if !e.RunsOnRealStores() {
+	for _, e := range RealExperiments() {
+		if e.checkSides(true) != nil {
 			continue
 		}
-		e.Workload.Apply = costs.Apply // real stores have no slow engine
 		off, on := e.Variants(oneMachine)
 		samples, err := newLab(request.Request{}).measure(t.Context(), e.Name, []Variant{off, on})
 		require.NoError(t, err)
 		for i, side := range []string{"off", "on"} {
 			row := []string{either(i == 0, e.Name, ""), side}
 			for _, m := range []Metric{Messages, Syncs, DataWrites} {
-				measured, found := figures[realFigure{e.Name, string(m), side}]
+				measured, found := figures[realFigure{e.Name, string(m), "real " + side}]
 				require.True(t, found, "testdata/real.csv lacks %s: see the top of this file", e.Name)
 				simulated := samples[i].median(m)
 				cell := chart.Number(simulated) + " / " + chart.Number(measured)
@@ -75,4 +73,82 @@ func TestPageExplainsEachDifferenceFromRealCounts(t *testing.T) {
 		}
 	}
 	checkGenerated(t, "model.md", markdown(cells))
+}
+
+// storedRuns are the measurements of make bench NAME=study. Each is a panel of the chart of gains,
+// and has a section of model.md.
+var storedRuns = []struct {
+	heading, file string
+	delays        request.Setting
+}{
+	{"With delays", "real-delays.csv", request.Setting{Network: 20 * time.Millisecond, Disk: 10 * time.Millisecond}},
+	{"Without delays", "real.csv", request.Setting{}},
+}
+
+// tolerance is the share by which a real gain may differ from the predicted one.
+const tolerance = 0.1
+
+// storedGain returns the real gain of an experiment in a metric, beside the predicted factor.
+func storedGain(t *testing.T, figures map[realFigure]float64, name string, m Metric, predicted float64) chart.Gain {
+	gain := func(factor float64) float64 { return either(m == Throughput, factor, 1/factor) }
+	stored := func(column string) float64 {
+		value, found := figures[realFigure{name, string(m), column}]
+		require.True(t, found, "testdata lacks %s of %s: see the top of this file", m, name)
+		return gain(value)
+	}
+	g := chart.Gain{
+		Simulated: gain(predicted),
+		Real:      stored(realFactor),
+		Lowest:    min(stored(realMin), stored(realMax)),
+		Highest:   max(stored(realMin), stored(realMax)),
+	}
+	g.Missed = math.Abs(g.Real/g.Simulated-1) > tolerance
+	return g
+}
+
+// gainRows returns an experiment's gain in throughput, and in the figure that it aims at. It checks
+// that the page explains each miss.
+func gainRows(t *testing.T, e *Experiment) []chart.GainRow {
+	metrics := []Metric{Throughput}
+	rows := []chart.GainRow{{Name: e.Name}}
+	if aim := e.Better[0]; aim != Throughput {
+		metrics = append(metrics, aim)
+		rows = append(rows, chart.GainRow{Name: difference{metric: aim}.name(), Further: true})
+	}
+	for _, run := range storedRuns {
+		predicted, err := newLab(request.Request{Setting: run.delays}).simulator().compare(t.Context(), e)
+		require.NoError(t, err)
+		figures := readRealFigures(t, run.file)
+		_, section, _ := strings.Cut(readPage(t, "model.md"), "### "+run.heading)
+		section, _, _ = strings.Cut(section, "\n#")
+		for i, m := range metrics {
+			g := storedGain(t, figures, e.Name, m, factorOf(predicted, m))
+			rows[i].Gains = append(rows[i].Gains, g)
+			explained := strings.Contains(section, "`"+e.Name+"`")
+			assert.True(t, explained || !g.Missed, "model.md, %q must explain %s, %s: %+v", run.heading, e.Name, m, g)
+		}
+	}
+	return rows
+}
+
+func TestPageExplainsEachMissedGain(t *testing.T) {
+	skipIfShort(t)
+	var rows []chart.GainRow
+	for _, e := range RealExperiments() {
+		if e.checkSides(true) == nil {
+			rows = append(rows, gainRows(t, &e)...)
+		}
+	}
+	var panels []string
+	unpredicted := chart.GainRow{Name: "segmented-log"}
+	for _, run := range storedRuns {
+		panels = append(panels, run.heading)
+		g := storedGain(t, readRealFigures(t, run.file), unpredicted.Name, Throughput, math.NaN())
+		unpredicted.Gains = append(unpredicted.Gains, g)
+	}
+	const caption = "Simulated (ring) and real (dot, with the range of three pairs of runs): the factor by which " +
+		"the throughput rises, or an indented figure falls. Bold orange: more than 10% apart. " +
+		"The delays are injected: network 20ms, disk 10ms."
+	picture := chart.Gains("predicted and measured gains", caption, panels, append(rows, unpredicted))
+	checkFile(t, "charts/model.svg", chart.SVG(picture))
 }

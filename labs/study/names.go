@@ -18,19 +18,42 @@ var RealOnly = []string{"segmented-log", "key-value-separation"}
 // longestName is the most words in a name: "append log in parallel".
 const longestName = 4
 
-// hyphenated returns a name as a command line has it: "lease-read" for "Lease Read".
-func hyphenated(words ...string) string {
-	return strings.ToLower(strings.ReplaceAll(strings.Join(words, "-"), " ", "-"))
+// spelling returns what all spellings of a name share: "readindex" for "read-index", "Read Index"
+// and "ReadIndex".
+func spelling(name string) string { return strings.ToLower(separators.Replace(name)) }
+
+var separators = strings.NewReplacer("-", "", "_", "", " ", "")
+
+// among returns the names that differ from name at most in their spelling.
+func among(name string, names ...string) (found []string) {
+	for _, other := range names {
+		if spelling(other) == spelling(name) {
+			found = append(found, other)
+		}
+	}
+	return found
 }
 
 // called returns the experiments with this name, or that are also called so.
 func called(name string) (found []*Experiment) {
 	for i := range Experiments {
 		e := &Experiments[i]
-		isName := func(other string) bool { return hyphenated(other) == name }
-		if e.Name == name || slices.ContainsFunc(e.AlsoCalled, isName) {
+		if among(name, e.Name) != nil || among(name, e.AlsoCalled...) != nil {
 			found = append(found, e)
 		}
+	}
+	return found
+}
+
+// studiesCalled returns our names of the experiments and larger studies that these words name.
+func studiesCalled(words []string) []string {
+	name := strings.Join(words, " ")
+	found := among(name, RealOnly...)
+	for _, s := range largeStudies {
+		found = append(found, among(name, s.name)...)
+	}
+	for _, e := range called(name) {
+		found = append(found, e.Name)
 	}
 	return found
 }
@@ -40,16 +63,11 @@ func called(name string) (found []*Experiment) {
 func ourNames(words []string) (names []string) {
 	for len(words) > 0 {
 		n := min(len(words), longestName)
-		for n > 1 && called(hyphenated(words[:n]...)) == nil {
+		for n > 1 && studiesCalled(words[:n]) == nil {
 			n--
 		}
-		found := called(hyphenated(words[:n]...))
-		if found == nil {
-			names = append(names, words[0])
-		}
-		for _, e := range found {
-			names = append(names, e.Name)
-		}
+		found := studiesCalled(words[:n])
+		names = append(names, either(found == nil, words[:1], found)...)
 		words = words[n:]
 	}
 	return names
@@ -61,7 +79,7 @@ func resolveSwitches(r *request.Request) error {
 	for _, list := range []*[]string{&r.With, &r.Without} {
 		var resolved []string
 		for _, name := range *list {
-			found, err := switchesOf(hyphenated(name), r.Real)
+			found, err := switchesOf(name, r.Real)
 			if err != nil {
 				return fmt.Errorf("--with and --without: %w", err)
 			}
@@ -80,19 +98,17 @@ func resolveSwitches(r *request.Request) error {
 // switchesOf returns the switches that a name stands for. An error says what to use instead.
 func switchesOf(name string, isReal bool) (found []string, err error) {
 	known := slices.Sorted(maps.Keys(switches))
-	if isReal {
-		known = slices.DeleteFunc(known, func(s string) bool { return slices.Contains(virtualSwitches, s) })
-	}
-	if slices.Contains(known, name) {
-		return []string{name}, nil
+	if own := among(name, known...); own != nil {
+		return own, checkSwitch(own[0], isReal)
 	}
 	for _, e := range called(name) {
+		switchErr := checkSwitch(e.switchName(), isReal)
 		switch {
 		case e.Off != nil:
 			return nil, fmt.Errorf("%s is an event and has no switch: see make study NAME=%s", name, e.Name)
-		case !slices.Contains(known, e.switchName()):
-			return nil, fmt.Errorf("real stores have no switch for %s: leave out --real", name)
-		case e.Name == name:
+		case switchErr != nil:
+			return nil, switchErr
+		case among(name, e.Name) != nil:
 			return nil, fmt.Errorf("the switch %s covers %s, together with other optimizations: name that switch",
 				e.switchName(), name)
 		}
@@ -101,7 +117,7 @@ func switchesOf(name string, isReal bool) (found []string, err error) {
 	switch {
 	case found != nil:
 		return found, nil
-	case slices.Contains(RealOnly, name):
+	case among(name, RealOnly...) != nil:
 		return nil, fmt.Errorf("only its own experiment switches %s: see make study NAME=%[1]s FLAGS=--real", name)
 	}
 	return nil, fmt.Errorf("there is no switch %q: use some of %s", name, strings.Join(known, ", "))

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/screen"
 	"tinykv/kv/client/percolator"
 	"tinykv/kv/sim"
 	"tinykv/labs/study/chart"
@@ -35,9 +37,9 @@ func TestFirstSeedIsAsWhenThePagesWereWritten(t *testing.T) {
 	l := newLab(request.Request{Runs: 1})
 	var out strings.Builder
 	for _, e := range Experiments {
-		one, differences, err := l.experiment(t.Context(), &e)
+		one, c, err := l.experiment(t.Context(), &e)
 		require.NoError(t, err)
-		checkPrediction(t, &e, differences)
+		checkPrediction(t, &e, c.measured)
 		out.WriteString(terminal{}.table(&one.tables[0]))
 	}
 	out.WriteString(output(t, request.Request{Names: []string{"geo"}, Runs: 1}))
@@ -71,6 +73,21 @@ func TestPagesShowTheCurrentDrawings(t *testing.T) {
 	}
 }
 
+// kindWords matches the beginning of the caption of a table or a picture.
+const kindWords = `(?i:simulated|real processes)`
+
+func TestEachPictureSaysWhetherItIsSimulated(t *testing.T) {
+	files, err := fs.Glob(os.DirFS(pages), "*/*.svg")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	for _, file := range files {
+		for _, picture := range strings.Split(readPage(t, file), "<g ")[1:] {
+			caption := strings.Split(picture, "\n")[2] // after the group's tag and the title
+			assert.Regexp(t, ">"+kindWords, caption, file)
+		}
+	}
+}
+
 func skipIfShort(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: make stress NAME=study")
@@ -82,9 +99,9 @@ func TestPagesShowTheCurrentResults(t *testing.T) {
 	for _, e := range Experiments {
 		t.Run(e.Name, func(t *testing.T) {
 			l := newLab(request.Request{})
-			one, differences, err := l.experiment(t.Context(), &e)
+			one, c, err := l.experiment(t.Context(), &e)
 			require.NoError(t, err)
-			checkPrediction(t, &e, differences)
+			checkPrediction(t, &e, c.measured)
 			result := &one.tables[0]
 			want := fmt.Sprintf("%s\n\n`make study NAME=%s`: %s.\n\n%s",
 				prediction(&e), e.Name, result.Setting, markdown(result.cells()))
@@ -121,6 +138,7 @@ func TestPagesShowTheLargeStudies(t *testing.T) {
 			}
 			var parts []string
 			for _, one := range all.tables {
+				assert.Regexp(t, "^"+kindWords, one.Setting)
 				parts = append(parts, fmt.Sprintf("**%s:** %s.\n\n%s", one.Name, one.Setting, markdown(one.cells())))
 			}
 			checkGenerated(t, s.name+".md", strings.Join(parts, "\n"))
@@ -139,12 +157,12 @@ func checkPrediction(t *testing.T, e *Experiment, differences []difference) {
 			assert.Equal(t, worse, d.verdict, "%s: %+v", e.Name, d)
 		}
 	}
-	checkFitsTerminal(t, terminal{}.line(e, false, differences))
+	checkFitsTerminal(t, terminal{}.line(e.Name, e, differences))
 }
 
 func checkFitsTerminal(t *testing.T, text string) {
 	for line := range strings.SplitSeq(text, "\n") {
-		assert.LessOrEqual(t, len([]rune(line)), terminalColumns, line)
+		assert.LessOrEqual(t, len([]rune(line)), screen.DefaultColumns, line)
 	}
 }
 
@@ -185,7 +203,7 @@ func TestGuideShowsTheCostsOfOperations(t *testing.T) {
 		}
 	}
 	checkGenerated(t, "README.md", markdown([][]string{
-		{"operation", "system", "round trips", "syncs in a row", "syncs in all", "messages"},
+		{"operation", "system (TinyKV is simulated)", "round trips", "syncs in a row", "syncs in all", "messages"},
 		measured("put", "", sim.OpPut),
 		{"", "etcd", "2", "1", "3", "8"},
 		{"", "limit", "2", "1", "2", "2"},

@@ -35,7 +35,7 @@ func (l *lab) reads(ctx context.Context) (report, error) {
 		return report{}, err
 	}
 
-	t := table{Name: title, Setting: describe(&w, l.Request) + "; " + l.medians()}
+	t := table{Name: title, Setting: l.caption(describe(&w, l.Request))}
 	metrics := []Metric{Throughput, GetP50, GetP99, PutP50, Messages, Syncs}
 	for _, m := range metrics {
 		t.Columns = append(t.Columns, string(m))
@@ -58,7 +58,7 @@ func (l *lab) reads(ctx context.Context) (report, error) {
 		}
 		diagrams = append(diagrams, sketch.diagram(way.name, events))
 	}
-	caption := fmt.Sprintf("Client A puts, and client B gets while the leader syncs that put. "+
+	caption := fmt.Sprintf("Simulated. Client A puts, and client B gets while the leader syncs that put. "+
 		"Network %v, disk %v. Store 1 leads.", w.RoundTrip, w.Sync)
 	all := report{tables: []table{t}, pictures: []*chart.Picture{chart.Sequences(title, caption, diagrams...)}}
 	three, err := l.besideThreeStores(ctx, namedWorkload{"local read", w})

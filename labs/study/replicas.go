@@ -37,7 +37,7 @@ func (l *lab) besideThreeStores(ctx context.Context, rows ...namedWorkload) (rep
 	shared.Stores = 0 // the columns name the stores
 	t := table{
 		Name:    fmt.Sprintf("%d stores beside %d", l.Stores, usualReplicas),
-		Setting: describe(&shared, l.Request) + "; " + l.medians(),
+		Setting: l.caption(describe(&shared, l.Request)),
 		Heading: "stores",
 	}
 	samples, err := l.measure(ctx, t.Name, variants)

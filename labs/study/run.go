@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 
+	"tinykv/internal/screen"
 	"tinykv/labs/study/chart"
 	"tinykv/labs/study/request"
 )
@@ -21,24 +22,26 @@ import (
 // Mode is a way to run experiments.
 type Mode struct {
 	Experiments []Experiment
-	Measure     func(context.Context, *request.Request, Variant) (Figures, error)
+	Measure     Measurer
 	Metrics     []Metric // what the table of each experiment shows
 
 	Runs           int // the default of --runs
 	RunsForVerdict int // with fewer runs, no figure counts as better or worse
-	Workers        int // how many runs may be in progress concurrently
+	Batch          int // the most variants in one call of Measure
+	Workers        int // how many calls of Measure may be in progress concurrently
 }
 
 // Virtual runs experiments in virtual time.
 var Virtual = Mode{
 	Experiments: Experiments,
-	Measure:     simulate,
+	Measure:     OneByOne(simulate),
+	Batch:       1,
 	Metrics:     []Metric{Throughput, P50, P99, Messages, Bytes, Syncs},
 	Runs:        5,
 	Workers:     min(runtime.GOMAXPROCS(0), 4), // the limit bounds the memory
 }
 
-// largeStudy compares more than two variants. It needs virtual time.
+// largeStudy compares more than two variants. Only the ladder also runs on real processes.
 type largeStudy struct {
 	name  string
 	run   runner
@@ -58,9 +61,10 @@ var largeStudies = []largeStudy{
 // Main serves the request in the program's arguments. After an error it ends the program.
 func (m Mode) Main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	stderr := screen.NewWriter(os.Stderr)
 	r, err := request.Decode(os.Args[1:])
 	if err == nil {
-		l := &lab{Request: &r, mode: m, progress: os.Stderr}
+		l := &lab{Request: &r, mode: m, progress: stderr}
 		err = l.serve(ctx, os.Stdout)
 	}
 	if ctx.Err() != nil {
@@ -68,7 +72,7 @@ func (m Mode) Main() {
 	}
 	stop()
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "study:", err)
+		fmt.Fprintln(stderr, "study:", err)
 		os.Exit(1)
 	}
 }
@@ -146,7 +150,10 @@ type runner func(*lab, context.Context) (report, error)
 // find returns the study with this name, or an error if the request doesn't suit that study.
 func (l *lab) find(name string) (runner, error) {
 	var known []string
-	for _, s := range either(l.Real, nil, largeStudies) {
+	for _, s := range largeStudies {
+		if l.Real && s.name != "ladder" {
+			continue
+		}
 		if s.name == name {
 			return s.run, checkFlags(l.Request, s.flags...)
 		}
@@ -162,8 +169,10 @@ func (l *lab) find(name string) (runner, error) {
 	switch {
 	case slices.Contains(RealOnly, name):
 		return nil, errors.New("the simulator has no model of it: add FLAGS=--real")
-	case isLarge || called(name) != nil:
-		return nil, errors.New("it runs only in virtual time: leave out --real")
+	case isLarge:
+		return nil, errors.New("it runs only in the simulator: leave out --real")
+	case switches[name] != nil:
+		return nil, errors.New("this switch has no experiment: add one to Experiments in labs/study/experiments.go")
 	}
 	return nil, fmt.Errorf("there is no such experiment: use one of %s", strings.Join(known, ", "))
 }
@@ -183,9 +192,13 @@ func (e *Experiment) run(l *lab, ctx context.Context) (report, error) {
 	if l.Sweep.Name != "" {
 		return l.sweep(ctx, e)
 	}
-	one, _, err := l.experiment(ctx, e)
+	one, c, err := l.experiment(ctx, e)
 	if err != nil {
 		return one, err
+	}
+	if changesNothing(either(l.Real, c.predicted, c.measured)) {
+		fmt.Fprintf(l.progress, "%s: all figures are equal in the simulator. Either this workload has no use for "+
+			"the optimization, or its code is in a file of an unfinished stage.\n", e.Name)
 	}
 	_, on := e.Variants(l.Setting)
 	three, err := l.besideThreeStores(ctx, namedWorkload{e.Name + " on", on.Workload})
@@ -194,18 +207,26 @@ func (e *Experiment) run(l *lab, ctx context.Context) (report, error) {
 }
 
 // experiment returns the table of an experiment, and its drawing if the request has a file for it.
-func (l *lab) experiment(ctx context.Context, e *Experiment) (report, []difference, error) {
-	differences, err := l.compare(ctx, e)
-	if err != nil {
-		return report{}, nil, err
+func (l *lab) experiment(ctx context.Context, e *Experiment) (one report, c comparison, err error) {
+	// The simulator runs first, because it finds a broken invariant within a second.
+	if l.predicts(e) {
+		if c.predicted, err = l.simulator().compare(ctx, e); err != nil {
+			return one, c, fmt.Errorf("in the simulator: %w", err)
+		}
 	}
-	one := report{tables: []table{l.comparisonTable(e, differences)}}
-	if wanted := l.SVG != "" || l.HTML != ""; wanted && !l.Real {
+	if c.measured, err = l.compare(ctx, e); err != nil {
+		return one, c, err
+	}
+	if l.Real {
+		return report{tables: []table{l.realTable(e, c)}}, c, nil
+	}
+	one.tables = []table{l.comparisonTable(e, c.measured)}
+	if l.SVG != "" || l.HTML != "" {
 		picture, err := e.draw(l.Setting)
 		if err != nil {
-			return report{}, nil, err
+			return report{}, c, err
 		}
 		one.pictures = append(one.pictures, picture)
 	}
-	return one, differences, nil
+	return one, c, nil
 }

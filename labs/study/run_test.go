@@ -47,7 +47,7 @@ func slowGets() request.Request {
 
 func TestTableFollowsTheSetting(t *testing.T) {
 	out := output(t, slowGets())
-	assert.Contains(t, out, "leases: gets; clients 1, value 256, network 40ms, disk 1ms; one run\n")
+	assert.Contains(t, out, "leases: simulated; gets; clients 1, value 256, network 40ms, disk 1ms; one run\n")
 	assert.Regexp(t, `p50 ms +80.1 +40.0 +0.50 .* ▲ better\n`, out)
 }
 
@@ -119,10 +119,10 @@ func invented(off, on []float64) *lab {
 	l.mode = Mode{
 		Experiments: []Experiment{{Name: "leases"}},
 		Metrics:     []Metric{Throughput},
-		Runs:        len(off), RunsForVerdict: 3, Workers: 1,
-		Measure: func(_ context.Context, _ *request.Request, v Variant) (Figures, error) {
+		Runs:        len(off), RunsForVerdict: 3, Batch: 4, Workers: 1,
+		Measure: OneByOne(func(_ context.Context, _ *request.Request, v Variant) (Figures, error) {
 			return Figures{Throughput: either(v.On, on, off)[v.Seed-1]}, nil
-		},
+		}),
 	}
 	return l
 }
@@ -156,10 +156,10 @@ func TestSummaryReportsTheMedian(t *testing.T) {
 func TestPairsAlternateTheirOrder(t *testing.T) {
 	l := invented(make([]float64, 3), nil)
 	var order []bool
-	l.mode.Measure = func(_ context.Context, _ *request.Request, v Variant) (Figures, error) {
+	l.mode.Measure = OneByOne(func(_ context.Context, _ *request.Request, v Variant) (Figures, error) {
 		order = append(order, v.On)
 		return Figures{Throughput: 1}, nil
-	}
+	})
 	require.NoError(t, l.serve(t.Context(), io.Discard))
 	assert.Equal(t, []bool{false, true, true, false, false, true}, order)
 }
@@ -168,18 +168,12 @@ func TestLongWorkShowsProgress(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		l := &lab{mode: Mode{Workers: 1}, progress: &out}
-		require.NoError(t, l.each(t.Context(), "sweep", 5, func(int) error {
+		require.NoError(t, l.each(t.Context(), "sweep", 5, 1, func(int) error {
 			time.Sleep(progressInterval / 2)
 			return nil
 		}))
 		assert.Equal(t, "sweep: 2 of 5 runs\nsweep: 4 of 5 runs\n", out.String())
 	})
-}
-
-func TestRealSettingOmitsWhatOnlyTheSimulatorHas(t *testing.T) {
-	e := Experiment{Name: "leases", What: "gets", Assumes: "a slow engine", Workload: workload(sim.OpGet, 4, rack)}
-	assert.Equal(t, "gets; clients 4, value 256, real processes; medians of 6 pairs of runs",
-		newLab(request.Request{Real: true, Runs: 6}).setting(&e))
 }
 
 func TestWrongRequestGetsTheValidChoices(t *testing.T) {
@@ -215,6 +209,8 @@ func TestNamesOfOtherSystemsAreAccepted(t *testing.T) {
 	for typed, want := range map[string]string{
 		"lease-read read-index local-read": "leases read-index local-read",
 		"Lease Read ladder":                "leases ladder",
+		"ReadIndex PreVote async_apply":    "read-index pre-vote async-apply",
+		"ScaleOut Ladder segmented log":    "scale-out ladder segmented-log",
 		"append log in parallel":           "parallel-append",
 		"batch and pipeline":               "batched-proposals pipelining",
 		"batch async apply":                "batched-proposals async-apply",
@@ -259,9 +255,9 @@ func TestMoreStoresAreShownBesideThree(t *testing.T) {
 		l.Names = strings.Fields(name)
 		l.Stores = 5
 		l.mode.Experiments[0].Workload = workload(sim.OpGet, 1, rack)
-		l.mode.Measure = func(_ context.Context, _ *request.Request, v Variant) (Figures, error) {
+		l.mode.Measure = OneByOne(func(_ context.Context, _ *request.Request, v Variant) (Figures, error) {
 			return Figures{Throughput: 100 * float64(v.Stores)}, nil
-		}
+		})
 		var out strings.Builder
 		require.NoError(t, l.serve(t.Context(), &out))
 		assert.Regexp(t, `(?s)5 stores beside 3: .* 300 +500 `, out.String(), name)
@@ -272,9 +268,9 @@ func TestSummaryWithWritesFitsOnOneScreen(t *testing.T) {
 	l := newLab(request.Request{Setting: request.Setting{Writes: 10}, Runs: 1})
 	var out strings.Builder
 	l.progress = &out
-	l.mode.Measure = func(context.Context, *request.Request, Variant) (Figures, error) {
+	l.mode.Measure = OneByOne(func(context.Context, *request.Request, Variant) (Figures, error) {
 		return Figures{Throughput: 1}, nil
-	}
+	})
 	require.NoError(t, l.serve(t.Context(), &out))
 	assert.Contains(t, out.String(), "Left out")
 	assert.Less(t, strings.Count(out.String(), "\n"), 24)
@@ -282,7 +278,7 @@ func TestSummaryWithWritesFitsOnOneScreen(t *testing.T) {
 }
 
 func TestSummaryShowsTheWorstLossOfEachKind(t *testing.T) {
-	line := terminal{}.line(&Experiment{Name: "follower-reads", Worse: []Metric{Messages}}, false, []difference{
+	line := terminal{}.line("follower-reads", &Experiment{Worse: []Metric{Messages}}, []difference{
 		{metric: Messages, off: 1, on: 3, verdict: worse},
 		{metric: Bytes, off: 1, on: 4, verdict: worse},
 		{metric: P50, off: 10, on: 12, verdict: worse},

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"tinykv/kv/sim"
 	"tinykv/labs/study/chart"
@@ -31,6 +32,9 @@ const (
 	clientsPerStore = 128 // enough to keep three stores busy
 	// A transaction takes the simulator several times as long as a put, so fewer clients run them.
 	transactorsPerStore = 64
+
+	// With a slower disk than fastDisk, the clients mostly wait and the stores have time to spare.
+	fastDisk = 100 * time.Microsecond
 )
 
 // growth is one curve of the study.
@@ -61,6 +65,7 @@ func (g growth) variant(stores int, s request.Setting) Variant {
 		clients, operationsEach = transactorsPerStore, 4
 	}
 	s.Stores = stores
+	s.Disk = cmp.Or(s.Disk, fastDisk)
 	w := adjust(workload(g.operation, clients*stores, rack), s)
 	w.Keys = g.keys
 	if !g.oneGroup {
@@ -120,6 +125,28 @@ func (l *lab) grow(ctx context.Context, curves []growth, sizes []int) (map[growt
 	return results, nil
 }
 
+// checkSaturated returns an error unless the clients keep one Raft group of three stores busy. The
+// study adds clients with the stores, so otherwise it would credit the stores with the clients'
+// gain. Many regions can't serve as the test, because more clients also enlarge their batches.
+func (l *lab) checkSaturated(ctx context.Context) error {
+	for _, g := range []growth{groupPuts, groupGets, groupTxns} {
+		usual := g.variant(usualReplicas, l.Setting)
+		doubled := usual
+		doubled.Clients *= 2
+		doubled.Operations *= 2
+		samples, err := l.measure(ctx, "scale-out", []Variant{usual, doubled})
+		if err != nil {
+			return err
+		}
+		if gain := samples[1].median(Throughput) / samples[0].median(Throughput); gain > clearly {
+			return fmt.Errorf("network %v and disk %v don't saturate the stores: twice the clients alone raise "+
+				"%q by %.0f%%, which would look like a gain of more stores: use times closer to "+
+				"--network %v --disk %v", usual.RoundTrip, usual.Sync, g.name, 100*(gain-1), rack, fastDisk)
+		}
+	}
+	return nil
+}
+
 // scaleOut measures and draws all curves.
 func (l *lab) scaleOut(ctx context.Context) (report, error) {
 	largest := cmp.Or(l.Stores, defaultLargest)
@@ -132,6 +159,11 @@ func (l *lab) scaleOut(ctx context.Context) (report, error) {
 	if largest > largestParallel {
 		own.mode.Workers = 1
 	}
+	if l.Network != 0 || l.Disk != 0 { // a test checks the defaults
+		if err := own.checkSaturated(ctx); err != nil {
+			return report{}, err
+		}
+	}
 	results, err := own.grow(ctx, growths, sizes)
 	if err != nil {
 		return report{}, err
@@ -142,11 +174,12 @@ func (l *lab) scaleOut(ctx context.Context) (report, error) {
 		"value %d, network %v, disk %v; %s",
 		leadersPerStore, clientsPerStore, transactorsPerStore, w.ValueBytes, w.RoundTrip, w.Sync, own.medians())
 	t := growthTable(results, sizes)
-	t.Setting = "thousands of operations a second. The stores form one Raft group, " +
+	t.Setting = l.kind() + "; thousands of operations a second. The stores form one Raft group, " +
 		"or have many regions with random, ascending or skewed keys. " +
 		"The last two columns describe a row's largest cluster: its gain over 3 stores, " +
 		"and the busiest store's share of the requests. " + setting
-	return report{tables: []table{t}, pictures: []*chart.Picture{growthPlots(results, sizes, setting)}}, nil
+	picture := growthPlots(results, sizes, "Simulated. "+setting)
+	return report{tables: []table{t}, pictures: []*chart.Picture{picture}}, nil
 }
 
 // growthTable returns a row for each curve, and a column for each size.

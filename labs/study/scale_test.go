@@ -4,6 +4,7 @@ package study
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -52,4 +53,24 @@ func TestScaleOutEndsAtTheRequestedStores(t *testing.T) {
 	assert.Equal(t, []int{3, 4}, sizesUpTo(4))
 	assert.Equal(t, []int{3, 7, 16}, sizesUpTo(16))
 	assert.Equal(t, []int{3, 7, 16, 20}, sizesUpTo(20))
+}
+
+func TestDefaultsOfScaleOutSaturateTheStores(t *testing.T) {
+	skipIfShort(t)
+	assert.NoError(t, newLab(request.Request{Runs: 1}).checkSaturated(t.Context()))
+}
+
+func TestScaleOutRefusesToLeaveTheStoresIdle(t *testing.T) {
+	skipIfShort(t)
+	for _, s := range []request.Setting{{Network: cities}, {Disk: time.Millisecond}} {
+		_, err := newLab(request.Request{Setting: s}).scaleOut(t.Context())
+		assert.ErrorContains(t, err, "don't saturate the stores")
+	}
+}
+
+func TestManyRegionsSpeedUpPutsOnThreeStores(t *testing.T) {
+	skipIfShort(t)
+	results, err := newLab(request.Request{Runs: 1}).grow(t.Context(), []growth{groupPuts, randomPuts}, []int{3})
+	require.NoError(t, err)
+	assert.Greater(t, results[randomPuts].throughput[0], 1.3*results[groupPuts].throughput[0])
 }

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"tinykv/labs/study/chart"
+	"tinykv/internal/screen"
 )
 
 // summarize measures all experiments that suit the request, and writes a line for each. If an
@@ -22,6 +22,9 @@ func (l *lab) summarize(ctx context.Context, w io.Writer) (all report, err error
 	var firstRefusal error
 	for i := range l.mode.Experiments {
 		e := &l.mode.Experiments[i]
+		if err := e.checkSides(false); err != nil { // no flag can help, so the experiment is wrong
+			return all, fmt.Errorf("%s: %w", e.Name, err)
+		}
 		if err := e.check(l.Request); err != nil {
 			leftOut = append(leftOut, e.Name)
 			firstRefusal = cmp.Or(firstRefusal, fmt.Errorf("%s: %w", e.Name, err))
@@ -34,10 +37,10 @@ func (l *lab) summarize(ctx context.Context, w io.Writer) (all report, err error
 	}
 
 	term := terminalOf(w)
-	fmt.Fprintln(w, term.columns("optimization", "▲ gains", "▼ costs"))
+	fmt.Fprintln(w, term.columns(l.kind(), "▲ gains", "▼ costs"))
 	var errs []error
 	for _, e := range chosen {
-		one, differences, err := l.experiment(ctx, e)
+		one, c, err := l.experiment(ctx, e)
 		if ctx.Err() != nil {
 			return all, ctx.Err()
 		}
@@ -46,14 +49,17 @@ func (l *lab) summarize(ctx context.Context, w io.Writer) (all report, err error
 			continue
 		}
 		all.append(one)
-		fmt.Fprintln(w, term.line(e, l.Real, differences))
+		fmt.Fprintln(w, term.line(e.Name+either(e.Assumes != "", "*", ""), e, c.measured))
+		if c.predicted != nil {
+			fmt.Fprintln(w, term.line("  simulated", e, c.predicted))
+		}
 	}
 	if len(leftOut) > 0 {
 		text := "Left out, because the flags don't suit them (NAME= says why): " + strings.Join(leftOut, ", ") + "."
-		fmt.Fprintln(l.progress, strings.Join(chart.Wrap(text, terminalColumns), "\n"))
+		fmt.Fprintln(l.progress, screen.Fit(text, screen.DefaultColumns))
 	}
 	for _, e := range chosen {
-		if e.Assumes != "" && !l.Real {
+		if e.Assumes != "" {
 			fmt.Fprintf(w, "* %s: %s.\n", e.Name, e.Assumes)
 		}
 	}
@@ -62,12 +68,12 @@ func (l *lab) summarize(ctx context.Context, w io.Writer) (all report, err error
 	for _, t := range three.tables {
 		fmt.Fprint(w, "\n", term.table(&t))
 	}
-	fmt.Fprintf(w, conclusion, l.medians())
+	fmt.Fprintf(w, conclusion, l.kind(), l.medians())
 	return all, errors.Join(append(errs, err)...)
 }
 
 const conclusion = `
-The figures are from %s. A dash means no clear difference.
+Figures: %s, %s. A dash means no clear difference.
 Each line has a workload that suits it, so the gains don't add up. Go on with:
   make study NAME=ladder            how they add up on one workload
   make study NAME=pipelining        all figures of one line
@@ -127,9 +133,8 @@ func (t terminal) columns(name, gains, costs string) string {
 }
 
 // line returns the two main gains of an optimization and its worst loss, as measured. Losses of
-// other kinds follow below it. A star refers to what the experiment assumes in virtual time.
-func (t terminal) line(e *Experiment, isReal bool, all []difference) string {
-	name := e.Name + either(e.Assumes != "" && !isReal, "*", "")
+// other kinds follow below it.
+func (t terminal) line(name string, e *Experiment, all []difference) string {
 	if all[0].verdict == tooFew {
 		return t.columns(name, string(tooFew), "")
 	}

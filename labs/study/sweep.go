@@ -9,8 +9,14 @@ import (
 	"tinykv/labs/study/chart"
 )
 
-// sweep measures an experiment at each point of the request's sweep.
-func (l *lab) sweep(ctx context.Context, e *Experiment) (report, error) {
+// sweep measures an experiment at each point of the request's sweep. The simulator's prediction
+// comes before a sweep of real processes.
+func (l *lab) sweep(ctx context.Context, e *Experiment) (all report, err error) {
+	if l.predicts(e) {
+		if all, err = l.simulator().sweep(ctx, e); err != nil {
+			return all, err
+		}
+	}
 	var variants []Variant
 	for _, s := range l.Sweep.Settings(l.Setting) {
 		off, on := e.Variants(s)
@@ -41,7 +47,8 @@ func (l *lab) sweep(ctx context.Context, e *Experiment) (report, error) {
 		judgements = append(judgements, d)
 		t.add(point.Text, d.sentence(), values...)
 	}
-	return report{tables: []table{t}, pictures: []*chart.Picture{l.curves(&t, metrics, judgements)}}, nil
+	all.append(report{tables: []table{t}, pictures: []*chart.Picture{l.curves(&t, metrics, judgements)}})
+	return all, nil
 }
 
 // thirdMetric returns what a sweep shows besides throughput and latency: the first other metric of

@@ -7,11 +7,8 @@ import (
 	"io"
 	"os"
 	"strings"
-	"unicode/utf8"
 
-	"github.com/mattn/go-isatty"
-
-	"tinykv/labs/study/chart"
+	"tinykv/internal/screen"
 )
 
 // terminal formats results. Better is blue and worse is orange, as on our web pages; the words say
@@ -19,12 +16,9 @@ import (
 type terminal struct{ colours bool }
 
 func terminalOf(w io.Writer) terminal {
-	f, isFile := w.(*os.File)
 	coloursAllowed := os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
-	return terminal{colours: isFile && isatty.IsTerminal(f.Fd()) && coloursAllowed}
+	return terminal{colours: screen.IsTerminal(w) && coloursAllowed}
 }
-
-const terminalColumns = 80
 
 // Numbers of colours in the palette of xterm.
 const blue, orange = 33, 166
@@ -45,11 +39,11 @@ func (t terminal) table(tab *table) string {
 	widths := make([]int, notes)
 	for _, row := range cells {
 		for i := range widths {
-			widths[i] = max(widths[i], utf8.RuneCountInString(row[i]))
+			widths[i] = max(widths[i], screen.Width(row[i]))
 		}
 	}
 
-	lines := chart.Wrap(tab.Name+": "+tab.Setting, terminalColumns)
+	lines := screen.Wrap(tab.Name+": "+tab.Setting, screen.DefaultColumns, "")
 	for _, row := range cells {
 		line := fmt.Sprintf("  %-*s", widths[0], row[0])
 		for i := 1; i < notes; i++ {

@@ -75,8 +75,9 @@ func (l *lab) measureTimeouts(ctx context.Context, title string, timeouts []time
 	s := election.Setting{RoundTrip: cmp.Or(l.Network, paperNetwork), Sync: cmp.Or(l.Disk, paperDisk)}
 	t := table{
 		Name: title,
-		Setting: fmt.Sprintf("ms without a leader, with the timer of the paper's figure 2, with ours, and with ours "+
-			"and pre-vote; 5 nodes, network %v, disk %v; trials end after %v", s.RoundTrip, s.Sync, election.Limit),
+		Setting: fmt.Sprintf("%s; ms without a leader, with the timer of the paper's figure 2, with ours, and with "+
+			"ours and pre-vote; 5 nodes, network %v, disk %v; trials end after %v",
+			l.kind(), s.RoundTrip, s.Sync, election.Limit),
 		Heading: "timeout",
 	}
 	var names []string
@@ -113,7 +114,7 @@ func (l *lab) measureTimeouts(ctx context.Context, title string, timeouts []time
 func (l *lab) downtimes(ctx context.Context, name string, s election.Setting) (results []time.Duration, err error) {
 	for total := time.Duration(0); len(results) < trials && total < rowLimit; {
 		batch := make([]time.Duration, trialsInBatch)
-		err := l.each(ctx, name, len(batch), func(i int) (err error) {
+		err := l.each(ctx, name, len(batch), 1, func(i int) (err error) {
 			batch[i], err = election.Downtime(s, uint64(len(results)+i))
 			return err
 		})

@@ -1,4 +1,4 @@
-// Workloads: the constants of the cost model, the switches, and the user's changes.
+// Workloads: the constants of the cost model, and the user's changes.
 
 package study
 
@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"tinykv/kv/client/percolator"
+	"tinykv/kv/node/tuning"
 	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/sim"
 	"tinykv/labs/study/request"
@@ -43,15 +43,17 @@ type change = func(*sim.Workload)
 // except that they don't hibernate. It then applies the changes in order.
 func workload(op sim.Operation, clients int, roundTrip time.Duration, changes ...change) sim.Workload {
 	w := sim.Workload{
-		Costs:          costs,
-		Operation:      op,
-		Clients:        clients,
-		Regions:        1,
-		ValueBytes:     256,
-		Raft:           raft.Config{HeartbeatTicks: 2, ReadMode: raft.ReadLease},
-		BriefLockWaits: true,
-		FrameBytes:     transport.FrameBytes,
+		Costs:      costs,
+		Operation:  op,
+		Clients:    clients,
+		Regions:    1,
+		ValueBytes: 256,
+		FrameBytes: transport.FrameBytes,
 	}
+	setStoreOptions(&w, tuning.Default())
+	w.HibernateTicks = 0
+	w.Raft.HeartbeatTicks = 2
+	w.Raft.ReadMode = raft.ReadLease
 	w.RoundTrip = roundTrip
 	for _, change := range changes {
 		change(&w)
@@ -59,57 +61,11 @@ func workload(op sim.Operation, clients int, roundTrip time.Duration, changes ..
 	return w
 }
 
-// switches has the optimizations that --with and --without accept. Each changes one field.
-var switches = map[string]func(w *sim.Workload, on bool){
-	"batching":             func(w *sim.Workload, on bool) { w.OneEventPerTurn = !on },
-	"coalesced-appends":    func(w *sim.Workload, on bool) { w.Raft.EagerAppend = !on },
-	"pipelining":           func(w *sim.Workload, on bool) { w.Raft.MaxInflightMessages = either(on, 0, 1) },
-	"parallel-append":      func(w *sim.Workload, on bool) { w.Raft.SequentialAppend = !on },
-	"lazy-commit":          func(w *sim.Workload, on bool) { w.Raft.EagerCommit = !on },
-	"batched-apply":        func(w *sim.Workload, on bool) { w.Limits.FullBatchBytes = either(on, 0, 1) },
-	"async-apply":          func(w *sim.Workload, on bool) { w.AsyncApply = on },
-	"async-log-writes":     func(w *sim.Workload, on bool) { w.AsyncLogWrites = on },
-	"follower-reads":       func(w *sim.Workload, on bool) { w.FollowerReads = on },
-	"pre-vote":             func(w *sim.Workload, on bool) { w.Raft.DisablePreVote = !on },
-	"check-quorum":         func(w *sim.Workload, on bool) { w.Raft.DisableCheckQuorum = !on },
-	"rejection-hints":      func(w *sim.Workload, on bool) { w.Raft.LinearBacktrack = !on },
-	"hibernation":          func(w *sim.Workload, on bool) { w.HibernateTicks = either(on, 30, 0) },
-	"coalesced-heartbeats": func(w *sim.Workload, on bool) { w.OneMessagePerFrame = !on },
-	"brief-lock-waits":     func(w *sim.Workload, on bool) { w.BriefLockWaits = on },
-	"read-index":           func(w *sim.Workload, on bool) { w.LogReads = !on },
-	"local-read":           func(w *sim.Workload, on bool) { w.LoopReads = !on },
-	"async-commit":         commitSwitch(percolator.AsyncCommit),
-	"one-phase-commit":     commitSwitch(percolator.OnePhase),
-
-	"leases": func(w *sim.Workload, on bool) { w.Raft.ReadMode = either(on, raft.ReadLease, raft.ReadQuorum) },
-}
-
-// commitSwitch returns the switch between a fast way to commit and two phases.
-func commitSwitch(fast percolator.Mode) func(*sim.Workload, bool) {
-	return func(w *sim.Workload, on bool) {
-		if on {
-			w.Commit = fast
-		} else if w.Commit == fast {
-			w.Commit = percolator.TwoPhase
-		}
-	}
-}
-
-// virtualSwitches are the switches that real stores don't have.
-var virtualSwitches = []string{"pre-vote", "check-quorum", "rejection-hints", "local-read"}
-
 func either[T any](first bool, a, b T) T {
 	if first {
 		return a
 	}
 	return b
-}
-
-// turn turns the named optimizations on or off.
-func turn(w *sim.Workload, on bool, names ...string) {
-	for _, name := range names {
-		switches[name](w, on)
-	}
 }
 
 // isFixed reports whether the user has turned an optimization on or off for all runs.
@@ -151,10 +107,15 @@ const (
 
 // maxBacklog is about an election timeout. Without batching, a leader's messages wait behind one
 // sync for each client. If they wait longer, the leader steps down, and so does each later one.
-const maxBacklog = 1300 * time.Millisecond
+// Real syncs end late, so real stores get a margin below the shortest election timeout.
+const (
+	maxBacklog     = 1300 * time.Millisecond
+	maxRealBacklog = 800 * time.Millisecond
+)
 
 // checkWorkload returns an error if the user's setting has led to a workload that can't run.
-func checkWorkload(w *sim.Workload) error {
+func checkWorkload(w *sim.Workload, isReal bool) error {
+	backlog := either(isReal, maxRealBacklog, maxBacklog)
 	transacts := w.Operation == sim.OpTransaction || w.Operation == sim.OpUpdate
 	syncs := w.Operation != sim.OpGet || w.LogReads || w.WritePercent > 0
 	switch {
@@ -167,17 +128,16 @@ func checkWorkload(w *sim.Workload) error {
 		return nil
 	case transacts && w.Clients > maxTransactors:
 		return fmt.Errorf("use at most %d clients for transactions", maxTransactors)
-	case w.OneEventPerTurn && syncs && time.Duration(w.Clients)*w.Sync > maxBacklog:
+	case w.OneEventPerTurn && syncs && time.Duration(w.Clients)*w.Sync > backlog:
 		return fmt.Errorf("without batching, the queue would outlast the election timeout and no leader would stay: "+
-			"use at most %d clients with a disk of %v", maxBacklog/w.Sync, w.Sync)
+			"use at most %d clients with a disk of %v", backlog/w.Sync, w.Sync)
 	case w.Clients*w.ValueBytes > maxBytesInFlight:
 		return fmt.Errorf("use at most %d clients for values of %d bytes", maxBytesInFlight/w.ValueBytes, w.ValueBytes)
 	}
 	return nil
 }
 
-// describe returns the setting of a workload, without the parameter of a sweep, and without what
-// has no effect on real stores.
+// describe returns the setting of a workload, without the parameter of a sweep.
 func describe(w *sim.Workload, r *request.Request) string {
 	var parts []string
 	add := func(name string, value any) {
@@ -193,11 +153,13 @@ func describe(w *sim.Workload, r *request.Request) string {
 	if w.Stores > 0 {
 		add("stores", w.Stores)
 	}
-	if r.Real {
-		parts = append(parts, "real processes")
-	} else {
-		add("network", w.RoundTrip)
-		add("disk", w.Sync)
+	// Real processes have a delay only if the user injects one.
+	injected := either(r.Real, " injected", "")
+	if w.RoundTrip > 0 {
+		add("network", w.RoundTrip.String()+injected)
+	}
+	if w.Sync > 0 {
+		add("disk", w.Sync.String()+injected)
 	}
 	return strings.Join(parts, ", ") + describeSwitches(r.Setting)
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,6 +26,9 @@ import (
 )
 
 func init() { register(studyCommand()) }
+
+// realDelays are flags with which real processes mostly wait, as stores on separate machines do.
+const realDelays = "--real --network 20ms --disk 10ms"
 
 func studyCommand() *cobra.Command {
 	var r request.Request
@@ -41,15 +45,19 @@ Five more names are larger studies:
   geo               replicas in several data centres and cities
   election-timeout  figure 16 of the Raft paper
 
-The cluster runs in virtual time, so the figures are equal on every machine. Each experiment has a
-network, a disk and a number of clients that suit it; the flags replace them. In a workspace the
-cluster runs the stages that you have completed. The ladder also runs your project 5 while it is
-slow, beside the reference.`,
-		Example: `  labs study ladder --html ladder.html
-  labs study pipelining --network 200us --disk 100us
-  labs study pipelining --with async-log-writes --sweep clients=1,4,16,64,256
-  labs study scale-out --stores 48
-  labs study geo --replicas a1,a1,a2,b1,b1`,
+The cluster is simulated, so the figures are equal on every machine. Each experiment has a network,
+a disk and a number of clients that suit it; the flags replace them. With --real, an experiment or
+the ladder runs on real processes, beside the simulator's prediction. --network and --disk then
+inject delays.
+
+In a workspace the cluster runs the stages that you have completed. The ladder also runs your
+project 5 while it is slow. doc/optimizations/your-own.md shows how to add an optimization.`,
+		Example: `  make study NAME=ladder FLAGS='--html ladder.html'
+  make study NAME=ladder FLAGS='` + realDelays + `'
+  make study NAME=pipelining FLAGS='--network 200us --disk 100us'
+  make study NAME=leases FLAGS='--without batching --sweep clients=1,16,256'
+  make study NAME=scale-out FLAGS='--stores 48'
+  make study NAME=geo FLAGS='--replicas a1,a1,a2,b1,b1'`,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			r.Names = names
 			if err := r.Check(); err != nil {
@@ -64,7 +72,7 @@ slow, beside the reference.`,
 			}
 			run := exec.CommandContext(cmd.Context(), program, r.Encode())
 			run.Stdout = screen.Unwrap(cmd.OutOrStdout()) // the program needs the terminal for colours
-			run.Stderr = cmd.ErrOrStderr()
+			run.Stderr = screen.Unwrap(cmd.ErrOrStderr())
 			run.Cancel = func() error { return run.Process.Signal(os.Interrupt) }
 			run.WaitDelay = 10 * time.Second
 			return silentIfExited(run.Run())
@@ -81,7 +89,7 @@ slow, beside the reference.`,
 	flags.StringSliceVar(&r.Replicas, "replicas", nil,
 		"for geo: the `places` of the replicas, such as a1,a2,b1; a letter is a city, and a digit a data centre")
 	flags.Func("runs", "the `number` of seeds, or of pairs of real runs, behind each median", r.SetRuns)
-	flags.BoolVar(&r.Real, "real", false, "run three real stores on this machine, and report their CPU time")
+	flags.BoolVar(&r.Real, "real", false, "run three real stores on this machine, beside the simulator")
 	flags.BoolVar(&r.JSON, "json", false, "print JSON")
 	flags.BoolVar(&r.CSV, "csv", false, "print CSV")
 	flags.StringVar(&r.SVG, "svg", "", "also write the pictures to this `file`")
@@ -110,7 +118,7 @@ func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err err
 	if err != nil {
 		return "", err
 	}
-	if here.Learner && r.HasLadder() && !r.Real {
+	if here.Learner && r.HasLadder() {
 		keepSlowStages(changes)
 		fmt.Fprintln(stderr, "This measures your project 5, slow or fast, and your other completed stages.")
 		if r.Reference, err = referenceLadder(ctx, stderr, here, *r); err != nil {
@@ -123,7 +131,11 @@ func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err err
 	if !r.Real {
 		return buildWith(ctx, stderr, here.Root, changes, virtualStudy, "study")
 	}
-	fmt.Fprintln(stderr, "The first build takes a few minutes. Then each comparison takes about a minute.")
+	fmt.Fprintln(stderr, "The first build takes a few minutes. Then a comparison takes about half a minute, "+
+		"and the ladder up to three minutes.")
+	if flags := r.Flags(); !slices.Contains(flags, "network") && !slices.Contains(flags, "disk") {
+		fmt.Fprintf(stderr, "One machine has few waits to save. To inject some, use\n  FLAGS='%s'\n", realDelays)
+	}
 	if r.Server, err = buildWith(ctx, stderr, here.Root, changes, "./kv/cmd/tinykv", "tinykv"); err != nil {
 		return "", err
 	}
@@ -140,7 +152,7 @@ func sayWhoseCode(w io.Writer, here *workspace.Tree) error {
 		return err
 	}
 	if len(own) == 0 {
-		fmt.Fprintln(w, "This measures the reference. make study NAME=ladder measures your project 5 beside it.")
+		fmt.Fprintln(w, "All stages run the reference's code. make study NAME=ladder measures your project 5.")
 		return nil
 	}
 	var ids []string
@@ -163,10 +175,10 @@ func keepSlowStages(changes overlay.Files) {
 }
 
 // referenceLadder returns the path of a file with the reference's figures for the ladder of r, or
-// "" for a sweep, which has no room for them. Equal code and equal flags give equal figures, so the
-// file is measured only once.
+// "" for a sweep and for real processes, whose tables have no room for them. Equal code and equal
+// flags give equal figures, so the file is measured only once.
 func referenceLadder(ctx context.Context, stderr io.Writer, here *workspace.Tree, r request.Request) (string, error) {
-	if r.Sweep.Name != "" {
+	if r.Sweep.Name != "" || r.Real {
 		return "", nil
 	}
 	reference, err := here.Reference()

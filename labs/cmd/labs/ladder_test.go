@@ -19,16 +19,21 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-var climbs = flag.Bool("ladder", false, "measure the ladder of a workspace after each stage of project 5")
+var climbs = flag.Bool("ladder", false, "measure a learner's ladder and own optimization in new workspaces")
 
-// figure identifies a number of the ladder.
+// figure identifies a number of a study.
 type figure struct{ Name, Row, Column string }
 
 // measureLadder returns the ladders in one rack, of the workspace in the working directory.
 func measureLadder(t *testing.T) map[figure]float64 {
+	return studyFigures(t, "ladder", "--network", "200us")
+}
+
+// studyFigures runs a study in the working directory.
+func studyFigures(t *testing.T, args ...string) map[figure]float64 {
 	var out, messages bytes.Buffer
 	command := studyCommand()
-	command.SetArgs([]string{"ladder", "--network", "200us", "--json"})
+	command.SetArgs(append(args, "--json"))
 	command.SetOut(&out)
 	command.SetErr(&messages)
 	require.NoError(t, command.ExecuteContext(t.Context()), messages.String())
@@ -44,7 +49,8 @@ func measureLadder(t *testing.T) map[figure]float64 {
 	return figures
 }
 
-func TestLadderRisesWithTheLearnersWork(t *testing.T) {
+// enterStudyWorkspace makes a new workspace the working directory, and returns its path.
+func enterStudyWorkspace(t *testing.T) string {
 	if !*climbs {
 		t.Skip("long: make stress NAME=study")
 	}
@@ -53,6 +59,11 @@ func TestLadderRisesWithTheLearnersWork(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "mine")
 	require.NoError(t, clone.Create(t.Context(), dir, workspace.Setup{From: "1a"}, t.Logf))
 	t.Chdir(dir)
+	return dir
+}
+
+func TestLadderRisesWithTheLearnersWork(t *testing.T) {
+	dir := enterStudyWorkspace(t)
 	here, err := workspace.Find(".")
 	require.NoError(t, err)
 

@@ -12,7 +12,7 @@ type BarRow struct {
 
 // Bars draws all values on one scale. The columns alternate between two colours.
 func Bars(title, caption string, columns []string, rows []BarRow) *Picture {
-	const left, numberWidth = 122, 32
+	const left = 130
 	p := newPicture(title, caption)
 	each := (width - left) / len(columns)
 	p.height += lineHeight + 4
@@ -27,6 +27,7 @@ func Bars(title, caption string, columns []string, rows []BarRow) *Picture {
 			}
 		}
 	}
+	numberWidth := max(32, textWidth(Number(most))+margin)
 	for _, r := range rows {
 		p.height += lineHeight + 2
 		p.text(margin, p.height, "", r.Name)

@@ -1,5 +1,5 @@
 // Package chart draws the pictures of package study as SVG: curves ([Plots]), bars ([Ladder],
-// [Bars]), and sequence diagrams side by side ([Sequences]).
+// [Bars]), dots ([Gains]), and sequence diagrams side by side ([Sequences]).
 //
 // # Invariants
 //

@@ -7,6 +7,8 @@ import (
 	"html"
 	"strings"
 	"unicode/utf8"
+
+	"tinykv/internal/screen"
 )
 
 // Sizes in pixels.
@@ -63,24 +65,11 @@ func newPicture(title, caption string) *Picture {
 	const captionColumns = 86
 	p := &Picture{height: margin + lineHeight}
 	p.text(margin, p.height, "bold", title)
-	for _, line := range Wrap(caption, captionColumns) {
+	for _, line := range screen.Wrap(caption, captionColumns, "") {
 		p.height += lineHeight
 		p.text(margin, p.height, "faint", line)
 	}
 	return p
-}
-
-// Wrap breaks a text at spaces, into lines of at most this many columns.
-func Wrap(text string, columns int) (lines []string) {
-	for word := range strings.FieldsSeq(text) {
-		last := len(lines) - 1
-		if last >= 0 && utf8.RuneCountInString(lines[last]+word) < columns {
-			lines[last] += " " + word
-		} else {
-			lines = append(lines, word)
-		}
-	}
-	return lines
 }
 
 // legend adds a line that names the series, from the position x on.

@@ -3,14 +3,13 @@ package main
 import (
 	"context"
 	"net"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/sys/virtualtime"
 	"tinykv/kv/client"
 	"tinykv/kv/node"
 	"tinykv/kv/sim"
@@ -19,27 +18,39 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// The two workloads of an experiment must give the stores or the client different settings.
-// Otherwise the experiment would compare a cluster with itself. And tinykv serve must know each
-// name after --without, or the stores would not start.
-func TestEachExperimentHasASwitchInRealStores(t *testing.T) {
-	settings := func(w *sim.Workload) []any {
-		flags := serveFlags(w)
-		slices.Sort(flags)
-		return []any{flags, w.FollowerReads, w.LogReads, w.Commit}
-	}
-	for _, e := range realMode().Experiments {
-		if e.Name == separation.Name || e.Name == segmentedLog.Name {
-			continue // these two are not switched by the workload
-		}
-		off, on := e.Variants(request.Setting{})
-		assert.NotEqual(t, settings(&off.Workload), settings(&on.Workload), e.Name)
-		for _, flag := range serveFlags(&off.Workload) {
-			if name, ok := strings.CutPrefix(flag, "--without="); ok {
-				assert.Contains(t, strings.Split(node.Optimizations(), ", "), name)
+func TestSidesOfTheSegmentedLogDiffer(t *testing.T) {
+	off, on := segmentedLog.Variants(request.Setting{})
+	assert.Equal(t, append(storeFlags(&on), "--without=segmented-log"), storeFlags(&off))
+}
+
+// An operation lasts nearly as long as the run, and the first one of each client is slower still.
+func TestShortRunMeasuresTheSteadyThroughput(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		l := &load{Workload: &sim.Workload{Clients: 4}}
+		began := time.Now()
+		got, _, err := l.run(t.Context(), time.Millisecond, time.Second, func(_ context.Context, client int) error {
+			if time.Since(began) == 0 {
+				time.Sleep(time.Duration(client) * time.Second)
 			}
-		}
-	}
+			time.Sleep(800 * time.Millisecond)
+			return nil
+		})
+		require.NoError(t, err)
+		assert.InDelta(t, 4/0.8, got[study.Throughput], 0.001)
+	})
+}
+
+func TestPauseLowersTheThroughputAndNotTheLatency(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		l := &load{Workload: &sim.Workload{Clients: 1, Think: 20 * time.Millisecond}}
+		got, _, err := l.run(t.Context(), 0, 10*time.Second, func(context.Context, int) error {
+			time.Sleep(10 * time.Millisecond)
+			return nil
+		})
+		require.NoError(t, err)
+		assert.InEpsilon(t, 50, got[study.Throughput], 0.05)
+		assert.Equal(t, 10.0, got[study.P99])
+	})
 }
 
 // One store in this process stands for the cluster, so the test needs no binary of the server.
@@ -68,12 +79,13 @@ func TestLoadReadsTheCountersOfAStore(t *testing.T) {
 	defer c.Close()
 
 	l := &load{Workload: &sim.Workload{Regions: 2, Clients: 1, ValueBytes: 8, HotKeys: 1}, client: c}
-	require.NoError(t, l.prepare(ctx))
+	require.NoError(t, l.prepare(ctx, []uint64{store.StoreID()}))
 	for _, op := range []sim.Operation{sim.OpGet, sim.OpPut, sim.OpTransaction, sim.OpUpdate} {
 		l.Operation = op
-		got, err := l.measure(ctx, 0) // even with no time, the client finishes one operation
+		got, err := l.measure(ctx, 0, 0) // even with no time, the client finishes one operation
 		require.NoError(t, err)
 		assert.Positive(t, got[study.Throughput])
+		assert.Positive(t, got[study.Requests])
 		if l.Operation != sim.OpGet {
 			assert.Positive(t, got[study.Syncs])
 		}

@@ -18,26 +18,24 @@ func main() { realMode().Main() }
 // agree on a direction in one comparison of 32.
 const pairs = 6
 
-// realMode returns the experiments that need no simulator: the experiments of package study that
-// real stores can run, and two that exist only here.
+// clustersAtOnce is how many clusters start together. A start takes longer than a measurement, but
+// consists mostly of waiting. Only one cluster at a time gets a load.
+const clustersAtOnce = 6
+
+// realMode has the experiments of package study, and two that exist only here.
 func realMode() study.Mode {
-	mode := study.Mode{
-		Measure: measure,
+	return study.Mode{
+		Experiments: append(study.RealExperiments(), segmentedLog, separation),
+		Measure:     measure,
 		Metrics: []study.Metric{
 			study.Throughput, study.P50, study.P99, study.Messages, study.Bytes, study.Syncs, study.DataWrites,
 			storeCPU, busiestCPU,
 		},
 		Runs:           pairs,
 		RunsForVerdict: pairs,
+		Batch:          clustersAtOnce,
 		Workers:        1,
 	}
-	for _, e := range study.Experiments {
-		if e.RunsOnRealStores() {
-			mode.Experiments = append(mode.Experiments, e)
-		}
-	}
-	mode.Experiments = append(mode.Experiments, segmentedLog, separation)
-	return mode
 }
 
 // segmentedLog has no counterpart in virtual time, because the simulator does not model the CPU
@@ -51,18 +49,19 @@ var segmentedLog = study.Experiment{
 // switchedByMeasure stands for a switch that is no part of a workload.
 func switchedByMeasure(*sim.Workload) {}
 
-// measure runs a variant once, in an empty directory.
-func measure(ctx context.Context, r *request.Request, v study.Variant) (_ study.Figures, err error) {
+// measure runs each variant once, in an empty directory. The variants are of one experiment.
+func measure(ctx context.Context, r *request.Request, variants []study.Variant) (_ []study.Figures, err error) {
 	dir, err := os.MkdirTemp("", "tinykv-study")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	switch {
-	case v.Experiment == separation.Name:
-		return measureEngine(ctx, dir, v.On)
-	case v.Experiment == segmentedLog.Name && !v.On:
-		return measureCluster(ctx, r.Server, dir, &v.Workload, "--without="+v.Experiment)
+	if variants[0].Experiment != separation.Name {
+		return measureClusters(ctx, r.Server, dir, variants)
 	}
-	return measureCluster(ctx, r.Server, dir, &v.Workload)
+	one := func(ctx context.Context, _ *request.Request, v study.Variant) (study.Figures, error) {
+		figures, err := measureEngine(ctx, dir, v.On)
+		return figures, errors.Join(err, os.RemoveAll(dir))
+	}
+	return study.OneByOne(one)(ctx, r, variants)
 }

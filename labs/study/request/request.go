@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // Request says which experiments run, and in which form the results are wanted.
@@ -35,7 +36,8 @@ type Request struct {
 // HasLadder reports whether the request measures the rungs of the ladder, or sweeps over its ends.
 func (r *Request) HasLadder() bool {
 	isDefault := len(r.Names) == 0 && len(r.Replicas) == 0 && r.Sweep.Name != ""
-	return isDefault || slices.Contains(r.Names, "ladder")
+	isLadder := func(name string) bool { return strings.EqualFold(name, "ladder") }
+	return isDefault || slices.ContainsFunc(r.Names, isLadder)
 }
 
 // SetRuns parses the flag --runs.
@@ -73,20 +75,35 @@ func (r *Request) Check() error {
 	switch {
 	case slices.Contains(fixed.Flags(), r.Sweep.Name):
 		return fmt.Errorf("use either --%s or a sweep of %[1]s", r.Sweep.Name)
-	case r.Real && (slices.Contains(flags, "network") || slices.Contains(flags, "disk")):
-		return errors.New("only virtual time can change the network and the disk: with --real, use clients or value")
 	case r.Real && slices.Contains(flags, "stores"):
 		return errors.New("a real region has three replicas: use either --real or another number of stores")
-	case r.Real && r.SVG != "" && r.Sweep.Name == "":
-		return errors.New("with --real, only a sweep has a picture: add --sweep clients=1,16,64, or leave out --svg")
-	case r.Real && r.Sweep.Name != "" && len(r.Names) == 0:
-		return errors.New("with --real, a sweep needs an experiment, such as NAME=pipelining")
+	case r.Real && r.SVG != "" && r.Sweep.Name == "" && !r.HasLadder():
+		return errors.New("with --real, only the ladder and a sweep have a picture: " +
+			"add --sweep clients=1,16,64, or leave out --svg")
 	case r.JSON && r.CSV:
 		return errors.New("use either --json or --csv")
 	case r.SVG != "" && r.SVG == r.HTML:
 		return errors.New("--svg and --html need two different files")
 	}
-	return errors.Join(checkOutput(r.SVG), checkOutput(r.HTML))
+	return errors.Join(r.checkInjected(), checkOutput(r.SVG), checkOutput(r.HTML))
+}
+
+// checkInjected returns an error if real processes can't keep a delay of the request.
+func (r *Request) checkInjected() error {
+	if !r.Real {
+		return nil
+	}
+	const tooShort = "--%s %v: a real timer fires up to a millisecond late, which would distort this delay: " +
+		"with --real, use at least %v, or leave out --%[1]s"
+	for _, s := range r.Sweep.Settings(r.Setting) {
+		switch {
+		case s.Network != 0 && s.Network < 2*minTimer: // each direction has its own timer
+			return fmt.Errorf(tooShort, "network", s.Network, 2*minTimer)
+		case s.Disk != 0 && s.Disk < minTimer:
+			return fmt.Errorf(tooShort, "disk", s.Disk, minTimer)
+		}
+	}
+	return nil
 }
 
 // checkOutput finds a wrong path before the measurements, which may take minutes.

@@ -38,8 +38,9 @@ func TestContradictoryFlagsAreRefused(t *testing.T) {
 	for want, r := range map[string]Request{
 		"either --clients or a sweep": {Setting: Setting{Clients: 1}, Sweep: Sweep{Name: "clients"}},
 		"has three replicas":          {Setting: Setting{Stores: 5}, Real: true},
-		"only virtual time":           {Setting: Setting{Disk: time.Millisecond}, Real: true},
-		"only a sweep has a picture":  {Real: true, SVG: "a.svg"},
+		"use at least 10ms":           {Sweep: Sweep{Name: "network", Points: []Point{{"9ms", 9e6}}}, Real: true},
+		"a millisecond late":          {Setting: Setting{Disk: time.Millisecond}, Real: true},
+		"a sweep have a picture":      {Real: true, SVG: "a.svg"},
 		"either --json or --csv":      {JSON: true, CSV: true},
 		"a directory that exists":     {HTML: "missing/a.html"},
 	} {

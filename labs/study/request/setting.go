@@ -37,6 +37,9 @@ const (
 	maxPoints     = 12 // in a sweep
 )
 
+// minTimer is the shortest wait that is injected into real processes.
+const minTimer = 5 * time.Millisecond
+
 // Parameter is a number of a Setting, with its flag.
 type Parameter struct {
 	Name, Usage string
@@ -97,7 +100,7 @@ func (p Parameter) Set(s *Setting, text string) error {
 func parseDelay(text string, most time.Duration) (int, error) {
 	d, err := time.ParseDuration(text)
 	if err != nil || d < time.Microsecond || d > most {
-		return 0, fmt.Errorf("use a time from 1us to %v", most)
+		return 0, fmt.Errorf("use a time from 1us to %v; longer delays would need a longer election timeout", most)
 	}
 	return int(d), nil
 }

@@ -1,0 +1,57 @@
+// The guide's example of a learner's own optimization, followed in a new workspace:
+//
+//	make stress NAME=study
+
+package main
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// fileOrDiff matches the name of a file in a page, or a block that edits the file named last.
+var fileOrDiff = regexp.MustCompile("(?s)`([\\w/]+\\.go)`|```diff\n(.*?)```")
+
+// applyDiff edits a file. The lines that the diff keeps or removes must occur exactly once.
+func applyDiff(t *testing.T, file, diff string) {
+	var before, after string
+	for line := range strings.Lines(diff) {
+		if line[0] != '+' {
+			before += line[1:]
+		}
+		if line[0] != '-' {
+			after += line[1:]
+		}
+	}
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.Equal(t, 1, strings.Count(string(text), before), "%s must have:\n%s", file, before)
+	require.NoError(t, os.WriteFile(file, []byte(strings.Replace(string(text), before, after, 1)), 0o644))
+}
+
+func TestOwnOptimizationOfTheGuideSavesMessages(t *testing.T) {
+	page, err := os.ReadFile("../../../doc/optimizations/your-own.md")
+	require.NoError(t, err)
+	enterStudyWorkspace(t)
+	var file string
+	for _, match := range fileOrDiff.FindAllStringSubmatch(string(page), -1) {
+		if match[1] != "" {
+			file = match[1]
+		} else {
+			applyDiff(t, file, match[2])
+		}
+	}
+
+	simulated := studyFigures(t, "thrifty")
+	assert.InDelta(t, 0.5, simulated[figure{"thrifty", "messages/op", "factor"}], 0.05)
+
+	// Real counts include heartbeats, whose share depends on the speed of the machine. So the test
+	// demands only that real stores accept the switch and the delays, and serve.
+	measured := studyFigures(t, "thrifty", "--real", "--network", "20ms", "--disk", "10ms", "--runs", "1")
+	assert.Positive(t, measured[figure{"thrifty", "messages/op", "real factor"}])
+}
