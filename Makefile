@@ -294,7 +294,7 @@ measured = $(LABS) study --real --runs 3 --value 256 --csv $(2) > bin/$(1) && \
 	sed 's/,".*",/,/' bin/$(1) | cut -d, -f1-4 | grep ',real ' > labs/study/testdata/$(1)
 delays = --network 20ms --disk 10ms
 
-bench/study: labs ## the real measurements of doc/optimizations (14 min)
+bench/study: labs ## the real measurements of doc/optimizations (13 min)
 	$(call measured,real-delays.csv,$(delays))
 	$(call measured,real.csv)
 	$(LABS) study ladder --real $(delays) --svg doc/optimizations/charts/ladder-real.svg
