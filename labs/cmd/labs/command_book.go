@@ -27,7 +27,7 @@ func init() {
 		Long: `Serve the guide and all handouts as a website on this machine, until you press ctrl-C.
 
 With --export, write it as static files instead: they need no server and no network.`,
-		Example: "  labs book\n  labs book --export site",
+		Example: "  bin/labs book\n  bin/labs book --export site",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			here, err := workspace.Find(".")

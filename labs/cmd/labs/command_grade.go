@@ -47,8 +47,8 @@ A hidden pack is a directory with tests that learners do not see, and a pack.tom
 
 A grade shows that code works, not who wrote it: every workspace contains the reference.
 doc/reference/grading.md says what the grader prevents, and when you need a container.`,
-		Example: "  labs grade ../alice --json alice.json\n" +
-			"  labs grade ../alice --stages 1 --hidden ../midterm --gradescope results.json",
+		Example: "  bin/labs grade ../alice --json alice.json\n" +
+			"  bin/labs grade ../alice --stages 1 --hidden ../midterm --junit alice.xml",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, err := workspace.Find(".")

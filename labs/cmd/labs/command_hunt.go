@@ -63,7 +63,7 @@ its finished stages.
 
 Without a STAGE the command checks your repair, or begins a hunt in any finished stage if there is
 none. The exit status is 1 while a test fails after your repair.`,
-		Example: "  labs hunt 2ab\n  labs hunt\n  labs hunt --answer",
+		Example: "  bin/labs hunt 2ab\n  bin/labs hunt\n  bin/labs hunt --answer",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, stages, err := treeAndStages(args)

@@ -34,7 +34,7 @@ The chapters put, split and transaction prepare you for the stages 2ba, 3bb and 
 
 The handout is in the language of your locale (LC_ALL, LC_MESSAGES, LANG) if it has a translation,
 and else in English. On a terminal the text opens in $PAGER, or in less.`,
-		Example: "  labs read 1a\n  labs read 1a --answers\n  labs read 2ba.code\n  labs read put",
+		Example: "  bin/labs read 1a\n  bin/labs read 1a --answers\n  bin/labs read 2ba.code\n  bin/labs read put",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, err := workspace.Find(".")

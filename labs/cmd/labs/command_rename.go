@@ -24,7 +24,7 @@ implementations change too.
 Nothing is written if the code would not compile. If other things have the same name, a page may not
 say which one it means. And a name such as push may be a word of English. The command lists those
 places, and leaves them to you.`,
-		Example: "  labs rename raft.stepInTerm dispatch",
+		Example: "  bin/labs rename raft.stepInTerm dispatch",
 		RunE:    runRename,
 	})
 }

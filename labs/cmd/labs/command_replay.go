@@ -43,8 +43,8 @@ up to 20 seconds. It names two files: the shorter trace with all events, and a p
 a browser.
 
 Without a FILE the command lists the stored runs.`,
-		Example: "  labs replay .labs/soak/2aa-TestElectionsUnderFaults-seed17.txt\n" +
-			"  labs replay .labs/traces/labs-tests-2aa-TestElectionsUnderFaults-seed17.trace",
+		Example: "  bin/labs replay .labs/soak/2aa-TestElectionsUnderFaults-seed17.txt\n" +
+			"  bin/labs replay \\\n    .labs/traces/labs-tests-2aa-TestElectionsUnderFaults-seed17.trace",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, err := workspace.Find(".")

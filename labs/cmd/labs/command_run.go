@@ -26,8 +26,9 @@ func init() {
 Each test runs in its own process, so one that hangs or panics does not affect the others.
 
 ` + exitStatus,
-		Example: "  labs test 1a\n  labs test 1a --run TestSnapshot -v\n  labs test 1 --json report.json\n" +
-			"  labs test 2aa --run TestElectionsUnderFaults --seed 17",
+		Example: "  bin/labs test 1a\n  bin/labs test 1a --run TestSnapshot -v\n" +
+			"  bin/labs test 1 --json report.json\n" +
+			"  bin/labs test 2aa --run TestElectionsUnderFaults --seed 17",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, err := workspace.Find(".")
 			if err != nil {

@@ -32,7 +32,7 @@ On the page you can take over at any step, and save your run. A saved run fails 
 or breaks an invariant.
 
 A FILE is a saved run, a scene of your own, or a script of raft/rafttest/testdata.`,
-		Example: "  labs scenes 2ab\n  labs scenes mine.txt",
+		Example: "  bin/labs scenes 2ab\n  bin/labs scenes mine.txt",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, err := workspace.Find(".")

@@ -55,8 +55,8 @@ used. The STAGE "all" runs all of your stages together in one cluster, and says 
 Each failure is stored in .labs/soak, with the output of the test and a trace of the run; labs
 replay FILE replays it. The command continues after failures. Press ctrl-C to end it. The exit
 status is 0 if all seeds have run and none failed.`,
-		Example: "  labs soak 2aa --seeds 10000\n  labs soak 2b --minutes 10 --jobs 4\n" +
-			"  labs soak 2ab --run TestClusterKeepsItsLog --first 10001 --seeds 10000",
+		Example: "  bin/labs soak 2aa --seeds 10000\n  bin/labs soak 2b --minutes 10 --jobs 4\n" +
+			"  bin/labs soak 2ab --run TestClusterKeepsItsLog --first 10001 --seeds 10000",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, err := workspace.Find(".")

@@ -26,7 +26,7 @@ that you implement. It needs no network later.
 
 The comment above a stub says what must hold, and you work out how. With --guided, each stub also
 contains its walkthrough: the steps of a solution. Project 1 is always guided.`,
-		Example: "  labs start --dir ../my-tinykv\n  labs start --dir ../my-tinykv --from 2ab",
+		Example: "  bin/labs start --dir ../my-tinykv\n  bin/labs start --dir ../my-tinykv --from 2ab",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var words []string // without words, Select returns all stages

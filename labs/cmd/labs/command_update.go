@@ -27,7 +27,7 @@ are kept, and the command names the files. Commit your work first.
 Before it changes anything, the command tries your stages with the new version. If one would no
 longer compile or would have a new stub, or if a file would lose lines of yours, it says why and
 asks. The update is one ordinary commit, and works after any amend, squash or rebase.`,
-		Example: "  labs update --dir ../my-tinykv",
+		Example: "  bin/labs update --dir ../my-tinykv",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			here, err := workspace.Find(".")
