@@ -2,10 +2,42 @@
 
 package launcher
 
-import "syscall"
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"syscall"
+	"time"
+)
 
 // Pause stops the process as SIGSTOP does. It is an error on systems without that signal.
-func (p *Process) Pause() error { return p.cmd.Process.Signal(syscall.SIGSTOP) }
+func (p *Process) Pause() error {
+	if err := p.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+		return err
+	}
+	// On Linux one thread takes the signal, and stops the others. Until it gets a CPU, they go on
+	// serving requests.
+	for deadline := time.Now().Add(waitLimit); p.hasActiveThread(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			return fmt.Errorf("the process has not paused after %v", waitLimit)
+		}
+	}
+	return nil
+}
+
+// activeState matches the status of a thread that runs, or that a request can wake.
+var activeState = regexp.MustCompile(`(?m)^State:\s+[RS]`)
+
+// hasActiveThread reports false on a system without Linux's /proc.
+func (p *Process) hasActiveThread() bool {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", p.PID())) // the pattern is valid
+	return slices.ContainsFunc(threads, func(file string) bool {
+		status, err := os.ReadFile(file) // it fails if the thread has ended
+		return err == nil && activeState.Match(status)
+	})
+}
 
 // Resume lets a paused process continue.
 func (p *Process) Resume() error { return p.cmd.Process.Signal(syscall.SIGCONT) }

@@ -121,3 +121,12 @@ func TestLimitedLogKeepsItsBeginningAndItsEnd(t *testing.T) {
 	assert.True(t, strings.HasPrefix(p.Log(), "first"))
 	assert.Contains(t, p.LastLine(), "panic: no disk")
 }
+
+func TestPauseReturnsWhenAllThreadsHaveStopped(t *testing.T) {
+	p := start(t, "0")
+	for range 100 {
+		require.NoError(t, p.Pause())
+		require.False(t, p.hasActiveThread())
+		require.NoError(t, p.Resume())
+	}
+}
