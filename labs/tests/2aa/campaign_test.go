@@ -9,6 +9,7 @@ package stage2aa_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"tinykv/raft"
@@ -109,7 +110,8 @@ func TestGrantedPreVoteLeavesVoteFree(t *testing.T) {
 
 // A node in term 6 rejects pre-votes. The rejection carries term 6, so that an outdated
 // pre-candidate learns it. But it never carries less than the pre-candidate's own term, which is
-// one below the requested term. Only the outdated pre-candidate needs a response.
+// one below the requested term. Silence is no rejection, because a response also carries the commit
+// index: see raft/election_commit.go.
 func TestRejectedPreVoteCarriesTerm(t *testing.T) {
 	c := newCluster(t, terms)
 	disk := logOf(votersUpTo(3), 1, 1)
@@ -129,10 +131,10 @@ func TestRejectedPreVoteCarriesTerm(t *testing.T) {
 	}
 	for _, asked := range []uint64{7, 9} { // the candidate's term is 6 or 8, and its log is too short
 		ms := n.Receive(raft.Message{Type: raft.MsgPreVote, From: 2, Term: asked})
-		for _, m := range find(ms, raft.MsgPreVoteResp, 2) {
-			if !m.Reject || m.Term != asked-1 {
-				c.Broken(fmt.Sprintf("a rejection with the candidate's term, %d", asked-1), format(ms))
-			}
+		answers := find(ms, raft.MsgPreVoteResp, 2)
+		isWrong := func(m raft.Message) bool { return !m.Reject || m.Term != asked-1 }
+		if len(answers) == 0 || slices.ContainsFunc(answers, isWrong) {
+			c.Broken(fmt.Sprintf("a rejection with the candidate's term, %d", asked-1), format(ms))
 		}
 	}
 
