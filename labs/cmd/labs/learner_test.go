@@ -337,7 +337,7 @@ func TestLearnerWhoseMessagesMultiplyGetsACount(t *testing.T) {
 
 func TestLearnerIsToldTheRuleOfTheCheckThatFailed(t *testing.T) {
 	for _, c := range []struct{ id, mistake, test, says string }{
-		{"2ac", "advance_covers_what_came_later", "TestInputBetweenReadyAndAdvance", "a test of INV-2ac.7"},
+		{"2ac", "advance_covers_what_came_later", "TestInputBetweenReadyAndAdvance", "INV-2ac.7 is broken"},
 		{"4b", "repetition_replaces_the_lock", "TestReadersPassLocksWithoutAChange", "INV-4b.7 is broken"},
 		{"4d", "any_answer_is_a_rollback", "TestLostCommitOfThePrimaryIsUndetermined", "a response was lost"},
 		{"6b", "commit_ignores_a_rollback_record", "TestSmallWorlds", "INV-6b.3 is broken"},
