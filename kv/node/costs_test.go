@@ -48,8 +48,23 @@ func TestLostStoreGetsNoLeader(t *testing.T) {
 	}
 }
 
-// The stores of a hibernating region exchange few messages, but they are not silent. The tests of
-// the balancer and of rolling restarts cover the stores that have just started.
+// No leader has heard from a new store, but it is not silent.
+func TestNewStoreGetsALeader(t *testing.T) {
+	log := inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.splitAt("b", "c", "d", "e", "f")
+		time.Sleep(15 * time.Second) // the leaders spread, and their regions hibernate
+		added := s.awaitStart(s.addStore())
+		s.await(noticeLimit, func() error {
+			if !slices.ContainsFunc(added.store().Views(), func(v replica.View) bool { return v.Leads() }) {
+				return errors.New("the new store leads no region")
+			}
+			return nil
+		})
+	})
+	assert.NotContains(t, log, errSilentTarget.Error())
+}
+
+// The stores of a hibernating region exchange few messages, but they are not silent.
 func TestHibernatingRegionGetsALeaderOverASlowLink(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.network.setDistant(s.follower.ip)
