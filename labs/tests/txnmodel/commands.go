@@ -17,10 +17,13 @@ import (
 	"tinykv/kv/txn/scripttest"
 )
 
-// second is the timestamp at one second: a timestamp has its milliseconds above the lowest 18 bits.
-// Transactions start at timestamps far below it, and their locks have a TTL of about a second. So a
-// lock is alive at the timestamp 999, and has expired at 2*second.
-const second = 1000 << 18
+// A timestamp has its milliseconds above the lowest 18 bits. Most transactions start in the first
+// millisecond, and their locks have a TTL of about a second. Such a lock is alive at the timestamp
+// 999, and has expired at 2*second.
+const (
+	millisecond = 1 << 18
+	second      = 1000 * millisecond
+)
 
 var keys = []string{"a", "b", "ab"}
 

@@ -398,7 +398,7 @@ func (o outcome) status(req txn.StatusRequest) (txn.Status, keyState, error) {
 	l := k.Lock
 	pessimistic := l.Kind == mvcc.KindPessimistic
 	mismatch := req.VerifyIsPrimary && string(l.Primary) != key
-	expired := req.CurrentTS > second // all generated locks expire between second and 2*second
+	expired := req.CurrentTS/millisecond > l.StartTS/millisecond+l.TTL
 	caller := req.CallerStartTS
 	mayPush := caller == txn.Latest || (caller > 0 && l.MinCommitTS > 0)
 	switch {
