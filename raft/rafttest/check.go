@@ -4,6 +4,7 @@ package rafttest
 
 import (
 	"fmt"
+	"maps"
 	"math"
 
 	"tinykv/internal/simkit"
@@ -116,6 +117,19 @@ func (c *checker) registerLeader(id, term uint64) {
 		c.fail("election-safety", "nodes %d and %d are leaders of term %d", other, id, term)
 	}
 	c.leaders[term] = id
+}
+
+// forgetLostTerms forgets the terms that a node has led, and that a crash has erased from its disk.
+// A single voter wins before its term is durable. Until then it sends nothing (checkSent), so such
+// a term may get another leader and other entries.
+func (c *Cluster) forgetLostTerms(n *node) {
+	hard, _, _ := n.disk.InitialState()
+	for term, leader := range c.leaders {
+		if leader == n.id && term > hard.Term {
+			delete(c.leaders, term)
+			maps.DeleteFunc(c.entries, func(at entryID, _ uint64) bool { return at.term == term })
+		}
+	}
 }
 
 // noteCommit records that the leader of a term has committed up to index. The leader's commit index

@@ -107,6 +107,7 @@ func (n *node) crash(crash *Crash) {
 	if err != nil {
 		n.c.fail("disk", "node %d: %v", n.id, err)
 	}
+	n.c.forgetLostTerms(n)
 	n.c.cover("crash")
 	if lost > 0 {
 		n.c.cover("writes lost in a crash")

@@ -12,6 +12,7 @@ package raftharness
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"tinykv/raft"
@@ -147,6 +148,11 @@ func (m *member) started() {
 			reported:    m.applied,
 		},
 	}
+
+	// A single voter wins before its term is durable, but sends nothing until then. If a restart
+	// erases the term, it may get another leader.
+	maps.DeleteFunc(m.leaders, func(term, leader uint64) bool { return leader == m.id && term > hard.Term })
+
 	m.wasVoter = !m.conf.members().has(m.id) // the node may have been removed before its restart
 	if m.cfg.ReadMode == raft.ReadLease && hard.Term > 0 {
 		m.noVoteBefore = m.cfg.ElectionTicks
