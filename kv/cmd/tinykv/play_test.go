@@ -115,8 +115,12 @@ func (c *command) press(keys string) {
 	require.NoError(c.t, err)
 }
 
+// failedLine matches the shell's report of a line from a pipe that has failed.
+var failedLine = regexp.MustCompile(`(?m)^line \d+: .*\n`)
+
 // await waits for output that matches a pattern, and returns the pattern's groups. It searches only
-// the output after its previous match.
+// the output after its previous match. A failed line ends the test, so a test that expects one must
+// send Stderr to c.out.
 func (c *command) await(pattern string) []string {
 	c.t.Helper()
 	match := regexp.MustCompile(pattern)
@@ -128,6 +132,7 @@ func (c *command) await(pattern string) []string {
 			c.read += found[1] // the end of the match
 			return submatches
 		}
+		require.Empty(c.t, failedLine.FindString(c.err.String()), "a line has failed instead of printing %q", pattern)
 		require.True(c.t, time.Now().Before(deadline), "no %s in %q after %v\n%s",
 			pattern, text, stepLimit, c.err.String())
 		time.Sleep(5 * time.Millisecond)
