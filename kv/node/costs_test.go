@@ -78,6 +78,26 @@ func TestHibernatingRegionGetsALeaderOverASlowLink(t *testing.T) {
 	})
 }
 
+// A follower catches up just after a transfer, so only the old leader has seen it lag. While the
+// scheduler takes it for pending, it can't become the leader, and the health report is not ok.
+func TestFollowerThatCatchesUpUnderANewLeaderIsNotPending(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		const isolation = 3 * time.Second
+		s.network.isolate(s.follower.ip, isolation)
+		require.NoError(s.t, s.put("k"))
+		time.Sleep(isolation - 200*time.Millisecond)
+		before := s.regions()[0]
+		require.Len(s.t, before.Pending, 1)
+
+		next, _ := before.Region.PeerOn(s.other.id())
+		require.NoError(s.t, s.leader.store().TransferLeader(s.ctx, before.Region.ID, next.ID))
+		time.Sleep(heartbeatInterval / 2)
+		after := s.regions()[0]
+		require.Equal(s.t, next, after.Leader)
+		assert.Empty(s.t, after.Pending, "the pending peers in the scheduler's view")
+	})
+}
+
 // cost is the work for three calls: a get, a put, and a get while the leader applies that put.
 type cost struct {
 	requests int // from the client to the stores

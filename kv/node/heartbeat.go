@@ -20,12 +20,18 @@ import (
 // changed.
 const heartbeatInterval = 10 * time.Second
 
+// secondHeartbeatTicks is the time between the first two heartbeats of a region's new leader: two
+// election timeouts. By then the leader knows which followers lag. Until the second heartbeat, the
+// scheduler keeps the pending peers of the previous leader, although they may have caught up.
+const secondHeartbeatTicks = 20
+
 // heartbeats sends the heartbeats of the regions that this store leads. It remembers what it has
 // sent, so that it can skip regions that haven't changed.
 type heartbeats struct {
 	*registration
 	storage storage
 	stream  *client.Heartbeats
+	tick    time.Duration              // Config.TickInterval
 	regions map[uint64]regionHeartbeat // by region id
 
 	// stores has the ids of the stores that share a region with this store. When an id is added,
@@ -42,9 +48,15 @@ const orderLimit = 10 * time.Second
 type regionHeartbeat struct {
 	term    uint64
 	epoch   region.Epoch
-	pending int // the number of peers without the data
-	down    int // the number of peers that don't respond
-	sent    time.Time
+	pending []uint64  // the peers without the data
+	down    []uint64  // the peers that don't respond
+	nextDue time.Time // when the next heartbeat is due even if nothing changes
+}
+
+// describes reports whether v has nothing new for the scheduler.
+func (h regionHeartbeat) describes(v *replica.View) bool {
+	return h.term == v.Term && h.epoch == v.Region.Epoch &&
+		slices.Equal(h.pending, v.Pending) && slices.Equal(h.down, v.Down)
 }
 
 // storeHeartbeat is a heartbeat of the store that was sent, and its outcome.
@@ -186,9 +198,9 @@ func (m *registration) sendStore(ctx context.Context, stats client.StoreStats) (
 }
 
 // sendRegionHeartbeats reports all regions every heartbeatInterval, until ctx ends. It reports a
-// region at once if its term, its epoch or its number of pending or down peers changes. It carries
-// out the orders that the scheduler responds with.
-func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage) {
+// region early if its term, its epoch or its pending or down peers change, and secondHeartbeatTicks
+// after an election. It carries out the orders that the scheduler responds with.
+func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage, tick time.Duration) {
 	var orders sync.WaitGroup
 	defer orders.Wait()
 
@@ -206,7 +218,7 @@ func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage) {
 	onOrder := func(o client.Order) {
 		orders.Go(func() { execute(o) })
 	}
-	h := &heartbeats{registration: m, storage: s, stream: m.scheduler.Heartbeats(m.log, onOrder)}
+	h := &heartbeats{registration: m, storage: s, stream: m.scheduler.Heartbeats(m.log, onOrder), tick: tick}
 	defer h.stream.Close()
 
 	ticker := time.NewTicker(heartbeatInterval / 10)
@@ -281,14 +293,7 @@ func (h *heartbeats) noteStores(views []replica.View) bool {
 // returns the last heartbeat of the region.
 func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) (regionHeartbeat, error) {
 	last := h.regions[v.Region.ID]
-	next := regionHeartbeat{
-		term:    v.Term,
-		epoch:   v.Region.Epoch,
-		pending: len(v.Pending),
-		down:    len(v.Down),
-		sent:    last.sent, // so that next == last if nothing else has changed
-	}
-	upToDate := next == last && time.Since(last.sent) < heartbeatInterval
+	upToDate := last.describes(v) && time.Now().Before(last.nextDue)
 	if !v.ShouldReport() || upToDate {
 		return last, nil
 	}
@@ -304,6 +309,16 @@ func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) (regionHea
 		Down:            v.Down,
 		Flow:            h.storage.regionFlow(v),
 	})
-	next.sent = time.Now()
-	return next, err
+
+	pause := heartbeatInterval
+	if v.Term != last.term {
+		pause = min(pause, secondHeartbeatTicks*h.tick)
+	}
+	return regionHeartbeat{
+		term:    v.Term,
+		epoch:   v.Region.Epoch,
+		pending: v.Pending,
+		down:    v.Down,
+		nextDue: time.Now().Add(pause),
+	}, err
 }

@@ -122,7 +122,7 @@ func (n *Node) start(ctx context.Context) error {
 			n.fail(err)
 		}
 	})
-	n.goUntilClosed(func(ctx context.Context) { n.registration.sendRegionHeartbeats(ctx, s) })
+	n.goUntilClosed(func(ctx context.Context) { n.registration.sendRegionHeartbeats(ctx, s, n.cfg.TickInterval) })
 	n.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_SERVING)
 	return nil
 }

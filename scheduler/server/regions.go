@@ -118,7 +118,8 @@ func (l *leader) handleHeartbeat(req *pdpb.RegionHeartbeatRequest, out responses
 
 // stillPending returns the voters that count as pending although the heartbeat info doesn't say so.
 // A new leader reports immediately, but needs an election timeout to notice that a voter lags. So
-// what the previous leader has reported holds until the new leader's second heartbeat.
+// what the previous leader has reported holds until the new leader's second heartbeat, which a
+// store sends after two election timeouts.
 func stillPending(previous, info cluster.RegionInfo) (ids []uint64) {
 	if info.Term <= previous.Term {
 		return nil
