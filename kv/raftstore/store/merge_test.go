@@ -103,6 +103,25 @@ func TestMergeIntoRegionThatIsBeingMergedIsRefused(t *testing.T) {
 	assert.Equal(t, map[uint64]string{1: `["", "b")`, 3: `["b", end)`}, ranges(leader))
 }
 
+// A store that is cut off never sees the merge end. "Busy" would keep its clients there for ever.
+func TestFrozenPeerThatDoesNotLeadSendsClientsAway(t *testing.T) {
+	c, leader := newMergeCluster(t, storetest.Options{})
+	c.Network = dropTarget
+	leader.Merge(1, 2)
+	c.Run()
+	atLeader, atFollower := leader.Read("a"), c.Store(2).Read("a")
+	c.Run()
+	require.ErrorAs(t, atLeader.Err(), new(*region.BusyError))
+	assert.ErrorAs(t, atFollower.Err(), new(*region.NotLeaderError))
+
+	c.Isolate(leader)
+	c.Tick(30) // the leader steps down
+	read, put := leader.Read("a"), leader.Put("a", "3")
+	c.Run()
+	assert.ErrorAs(t, read.Err(), new(*region.NotLeaderError))
+	assert.ErrorAs(t, put.Err(), new(*region.NotLeaderError))
+}
+
 // The target may take a long time to commit the merge, so a cancelled request doesn't wait for the
 // outcome.
 func TestCancelledMergeIsAnsweredAtOnce(t *testing.T) {

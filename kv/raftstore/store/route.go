@@ -77,7 +77,8 @@ func (s *Store) route(e Event) {
 // find returns the peer that a request is for. Errors: ClusterError if the request names another
 // cluster, region.StoreNotMatchError if it names another store, region.NotFoundError if this store
 // has no peer of the region, region.NotLeaderError if that peer does not run yet (slot.pending),
-// and region.BusyError if the region is being merged into another one.
+// and, while the region is being merged into another one, region.BusyError from its leader and
+// region.NotLeaderError from the other peers.
 func (s *Store) find(rc *RequestContext) (*peer, error) {
 	p := s.peer(rc.RegionID)
 	switch {
@@ -91,6 +92,14 @@ func (s *Store) find(rc *RequestContext) (*peer, error) {
 		return nil, &region.NotFoundError{RegionID: rc.RegionID}
 	}
 	s.wake(p)
+	if p.Merging() == nil {
+		return p, nil
+	}
+	// A peer that is cut off stays frozen after the merge has ended on the other stores. TiKV's
+	// clients retry a busy store, so only the leader may say that it is busy.
+	if err := p.CheckLeader(&RequestContext{RegionID: rc.RegionID}); err != nil {
+		return p, err
+	}
 	return p, p.CheckMerging()
 }
 

@@ -126,6 +126,7 @@ func TestFrozenSourceRefusesRequests(t *testing.T) {
 		mustFail[*region.BusyError](leader.Read("a"))
 		mustFail[*region.BusyError](leader.Split(1, "aa"))
 		leader.Restart(storetest.KeepAll)
+		c.Campaign(leader.ID)
 	}
 }
 

@@ -105,13 +105,16 @@ func (n *node) dueRefusal(q question) *refusal {
 	const wrongPeer = "2bb.1 2bc.6 5c.5" // the rules for a request that names a wrong peer or epoch
 	rc := q.context
 	v := n.View(rc.RegionID)
+	frozen := n.records[rc.RegionID].Merging != nil && !v.Installing
 	switch {
 	case v.Peer.ID == 0 || destroyed(&v):
 		return nil // the store has no peer of the region, and the model demands no particular error
-	case n.records[rc.RegionID].Merging != nil && !v.Installing:
-		return refuseAs[*region.BusyError]("3bc.2")
 	case len(v.Region.Peers) == 0 || v.Removed:
 		return refuseAs[*region.NotFoundError](wrongPeer)
+	case frozen && v.Leads():
+		return refuseAs[*region.BusyError]("3bc.2")
+	case frozen:
+		return refuseAs[*region.NotLeaderError]("3bc.2")
 	case rc.PeerID != 0 && rc.PeerID != v.Peer.ID:
 		return refuseAs[*region.PeerNotMatchError](wrongPeer)
 	case rc.Epoch != region.Epoch{} && rc.Epoch != v.Region.Epoch:
