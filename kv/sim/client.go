@@ -333,6 +333,7 @@ func (cl *client) updateRoute(a *attempt, r *reply) {
 		cl.cache.MarkUnreachable(a.route)
 	case r.err == nil && !a.anyReplica():
 		cl.cache.SetLeader(a.route.Region, a.route.Peer) // it may be another peer than the cached one
+		cl.cache.Correct(a.route, nil)
 	default:
 		cl.cache.Correct(a.route, r.err)
 	}

@@ -24,7 +24,7 @@ type Location struct {
 // entry is a cached region. Its peer is the leader, as far as the client knows.
 type entry struct {
 	Location
-	failures int // consecutive attempts without a response
+	failures int // calls of MarkUnreachable since a leader last responded
 }
 
 // Cache holds regions that don't overlap, in the order of their keys. It may have gaps. The zero
@@ -113,11 +113,10 @@ func (c *Cache) SetLeader(r region.Region, peer region.Peer) {
 		return
 	}
 	c.entries[i].Peer = peer
-	c.entries[i].failures = 0
 }
 
 // MarkUnreachable records that at.Peer didn't respond, and selects the region's next peer, which
-// may know the leader. Once every peer has failed, the region is marked as outdated.
+// may know the leader. After as many failures as it has peers, the region is marked as outdated.
 func (c *Cache) MarkUnreachable(at Location) {
 	i, ok := c.index(at.Region)
 	if !ok || c.entries[i].Peer != at.Peer {
@@ -134,9 +133,10 @@ func (c *Cache) MarkUnreachable(at Location) {
 }
 
 // Correct updates the cache after at.Peer has responded. err is an error of package region, or nil
-// after a success. Any response resets the count of failures, because the peer is reachable.
+// after a success. Any response but a NotLeaderError resets the count of failures. That error
+// proves nothing: a learner that is cut off names its last leader for ever, even a dead one.
 func (c *Cache) Correct(at Location, err error) {
-	if i, ok := c.index(at.Region); ok && c.entries[i].Peer == at.Peer {
+	if i, ok := c.index(at.Region); ok && c.entries[i].Peer == at.Peer && !is[*region.NotLeaderError](err) {
 		c.entries[i].failures = 0
 	}
 	if e, ok := errors.AsType[*region.NotLeaderError](err); ok {

@@ -129,6 +129,24 @@ func TestAnyRegionReplacesAnOutdatedOne(t *testing.T) {
 	assert.Equal(t, "2:-g@1", c.String())
 }
 
+// The leader on store 1 is dead. The other peers respond, but know nothing of its successor.
+func TestRegionIsOutdatedWhenNoPeerKnowsALiveLeader(t *testing.T) {
+	r := reg("1 .-. 1")
+	for _, named := range []region.Peer{r.Peers[0], {}} {
+		var c Cache
+		c.Insert(r, r.Peers[0])
+		for range 2 * len(r.Peers) {
+			if at, _ := c.Find(nil); at.Peer == r.Peers[0] {
+				c.MarkUnreachable(at)
+			} else {
+				c.Correct(at, &region.NotLeaderError{Leader: named})
+			}
+		}
+		at, _ := c.Find(nil)
+		assert.True(t, at.Outdated, "the other peers name the leader %v", named)
+	}
+}
+
 // The cache begins as "1:-@2", and gets one response from store 2.
 func TestErrorsCorrectTheCache(t *testing.T) {
 	r := reg("1 .-. 1")
