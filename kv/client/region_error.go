@@ -62,7 +62,9 @@ func classify(e *errorpb.Error) errorAction {
 		return errorAction{cause: errRegionMoved, invalidateStore: true, reason: staleRegion}
 	case e.GetServerIsBusy() != nil:
 		millis := min(e.GetServerIsBusy().GetBackoffMs(), uint64(maxBackoffHint.Milliseconds()))
-		return errorAction{reason: busy, backoffHint: time.Duration(millis) * time.Millisecond}
+		// A store whose disk hangs stays busy, and can't tell that another store leads by now. So
+		// ask the scheduler (see tikv/client-go#2028).
+		return errorAction{cause: errRegionMoved, reason: busy, backoffHint: time.Duration(millis) * time.Millisecond}
 	case e.GetRaftEntryTooLarge() != nil:
 		// A store also uses this error to refuse a request for other reasons. It sets EntrySize
 		// only if a smaller request can succeed.

@@ -14,7 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
+	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/region"
 	"tinykv/scheduler/balance"
 )
 
@@ -76,6 +78,30 @@ func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 			assert.Less(c.t, success.Sub(elected), 1500*time.Millisecond,
 				"from the election to a client's first success")
 		}
+	})
+}
+
+// The leader's disk hangs, and puts fill the store's queue. From then on the store answers "busy"
+// at once, and never learns that another store leads.
+func TestClientLeavesABusyStoreThatNoLongerLeads(t *testing.T) {
+	skipIfShort(t)
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.leader.freeze(faultTime)
+		store := s.leader.store()
+		rc := store.Context(&store.Views()[0])
+		for size := 4 << 20; size > 0; { // smaller and smaller puts, until not even one byte fits
+			var batch engine.Batch
+			batch.Put(engine.Raw, []byte("x"), make([]byte, size))
+			answer := make(chan error, 1)
+			go func() { answer <- store.Write(s.ctx, rc, &batch) }()
+			select {
+			case err := <-answer:
+				require.ErrorAs(s.t, err, new(*region.BusyError))
+				size /= 2
+			case <-time.After(time.Millisecond): // the put waits in the queue
+			}
+		}
+		assert.NoError(s.t, s.put("k"))
 	})
 }
 
