@@ -37,6 +37,7 @@ type load struct {
 	client   *rawkv.Client
 	counters []*counter
 	stop     atomic.Bool
+	pause    sync.RWMutex // while a test holds it, no write is in progress
 	wait     sync.WaitGroup
 	unknown  atomic.Int64 // writes with an undetermined outcome
 	reads    atomic.Int64
@@ -107,10 +108,12 @@ func (l *load) report(t *testing.T) {
 func (l *load) write(c *counter, writer int) {
 	p := &c.writers[writer]
 	for n := int64(1); !l.stop.Load(); n++ {
+		l.pause.RLock()
 		p.begun.Store(n)
 		ctx, cancel := context.WithTimeout(context.Background(), requestLimit)
 		err := l.client.Put(ctx, c.key, fmt.Append(nil, writer, " ", n))
 		cancel()
+		l.pause.RUnlock()
 		switch {
 		case err == nil:
 			p.acknowledged.Store(n)

@@ -281,6 +281,7 @@ type bank struct {
 	store     *tikv.KVStore
 	transfers atomic.Int64 // counts the acknowledged transfers
 	closing   atomic.Bool
+	pause     sync.RWMutex // while a test holds it, no transfer is in progress
 	clients   sync.WaitGroup
 }
 
@@ -319,6 +320,8 @@ func (b *bank) balance(txn *transaction.KVTxn, account int) (balance int, err er
 
 // transfer moves one unit of money. After a failure the client continues with the next transfer.
 func (b *bank) transfer(from, to int) {
+	b.pause.RLock()
+	defer b.pause.RUnlock()
 	txn, err := b.store.Begin()
 	if err != nil {
 		return
