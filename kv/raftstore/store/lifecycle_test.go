@@ -419,6 +419,24 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 	}
 }
 
+// A snapshot creates the peer, as after a restart of its store. In the same turn the scheduler
+// describes the region as it was before the peer was added.
+func TestOldDescriptionDoesNotRemoveAPeerThatASnapshotHasCreated(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Extra: 1})
+	s := c.Store(4)
+	header := c.SnapshotHeader(1, 4, raftlog.Position{Index: 20, Term: 6})
+	before := header.Region
+	header.Region.Epoch.ConfVer++
+	header.Region.Peers = append(header.Region.Peers, header.To)
+	header.ConfState.Learners = []uint64{header.To.ID}
+
+	s.ReceiveSnapshot(header, storetest.PutBatch("a", "1"))
+	s.Deliver(store.CurrentRegion{Region: before})
+	c.Run()
+	assert.False(t, s.View().Removed)
+	assert.Equal(t, "1", s.Get("a"))
+}
+
 // A leader that doesn't check its quorum (raft.Config.DisableCheckQuorum) leads forever if it
 // misses its removal.
 func TestRemovedLeaderLearnsOfItsRemoval(t *testing.T) {

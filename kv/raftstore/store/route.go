@@ -268,7 +268,11 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 	}
 	s.wake(p)
 	s.enqueue(p)
-	return p.ReceiveSnapshot(header, file)
+	if err := p.ReceiveSnapshot(header, file); err != nil {
+		return err
+	}
+	p.RecordMembership(header.Region.Epoch) // the peer gets the snapshot's region only in its turn
+	return nil
 }
 
 // checkDurable returns a RefusedError with the reason SplitPending if replay could need the log
