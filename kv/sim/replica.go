@@ -132,6 +132,9 @@ func (r *replicaState) read(s engine.Snapshot) {
 		// range of a zero record would be all keys.
 		rec, known = r.record, r.member
 	}
+	if appliedErr != nil { // likewise for the applied position
+		applied.Index, exists = r.applied, r.exists
+	}
 	if rec.Tombstone {
 		r.tombstone = rec.Peer.ID
 	} else if known {
