@@ -85,6 +85,27 @@ func TestLockThatWasLongAwaitedHasItsFullTimeToLive(t *testing.T) {
 	})
 }
 
+func TestWaitForTheFirstLockSendsNoHeartbeat(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		holder := begin(t, cluster.connect(&link{}))
+		require.NoError(t, holder.LockKeys(t.Context(), []byte("a")))
+		time.AfterFunc(5500*time.Millisecond, holder.Rollback)
+
+		var heartbeats atomic.Int64
+		waiter := begin(t, cluster.connect(&link{arrives: func(req any) bool {
+			if isA[*kvrpcpb.TxnHeartBeatRequest](req) {
+				heartbeats.Add(1)
+			}
+			return true
+		}}))
+		defer waiter.Rollback()
+		require.NoError(t, waiter.LockKeys(t.Context(), []byte("a")))
+		assert.Zero(t, heartbeats.Load(), "while it waits")
+		time.Sleep(time.Second)
+		assert.EqualValues(t, 1, heartbeats.Load(), "in its first second with the lock")
+	})
+}
+
 // meetLock lets f send a request that meets the lock of an older transaction on the key a. The
 // argument held says how long the request is in the store before the older transaction commits.
 // meetLock returns how many requests f has sent.

@@ -64,6 +64,9 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 	if len(req.Keys) == 0 {
 		return nil
 	}
+	// A request with several keys may lock the primary, and then wait for another key.
+	t.awaitsPrimary.Store(t.primary.Load() == nil && len(req.Keys) == 1)
+	defer t.awaitsPrimary.Store(false)
 	req.Primary = t.choosePrimary(req.Keys[0].Key)
 
 	// Large values arrive in parts, so the transaction stops as soon as it is too large.
@@ -147,7 +150,7 @@ func (t *Transaction) choosePrimary(key []byte) []byte {
 // if others have removed them.
 func (t *Transaction) Heartbeat(ctx context.Context) error {
 	primary := t.primary.Load()
-	if primary == nil {
+	if primary == nil || t.awaitsPrimary.Load() {
 		return nil
 	}
 	return t.Cluster.Heartbeat(ctx, *primary, t.TS, t.ttl(heartbeatTTL))

@@ -33,6 +33,8 @@ type Transaction struct {
 	forUpdateTS uint64 // the ForUpdateTS of the last LockKeys, or 0 if there was none
 	newestLock  uint64 // the greatest lockedAt of its changes
 
+	awaitsPrimary atomic.Bool // LockKeys waits for the first lock, so Heartbeat has nothing to prolong
+
 	failed error   // why the transaction can't continue
 	end    *commit // set by Commit or Rollback; stays nil if they have no keys to commit or unlock
 }

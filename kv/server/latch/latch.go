@@ -33,9 +33,10 @@ import (
 
 // Table holds the latches of a store. Its methods may be called from any goroutine.
 type Table struct {
-	mu     sync.Mutex
-	keys   map[string][]*request // requests that hold or want a key, in the order of their arrival
-	ranges []*request            // requests that hold or want a range
+	mu       sync.Mutex
+	keys     map[string][]*request // requests that hold or want a key, in the order of their arrival
+	ranges   []*request            // requests that hold or want a range
+	arrivals uint64                // counts all requests so far
 }
 
 // request is what one caller holds or waits for: keys, or a range.
@@ -44,7 +45,10 @@ type request struct {
 	keys       [][]byte
 	isRange    bool
 	start, end []byte
-	released   chan struct{} // closed when the request releases its latches; nil while no other request waits for that
+
+	arrival  uint64        // a later request has a greater number
+	blockers int           // its conflicts with earlier requests that are still in the table
+	granted  chan struct{} // closed when blockers falls to 0; nil if the request never had to wait
 }
 
 // New returns an empty table.
@@ -69,12 +73,12 @@ func (t *Table) Exclusive(ctx context.Context, keys ...[]byte) (release func(), 
 }
 
 // acquire adds a request to the table, and waits until all earlier requests that conflict with it
-// have released their latches.
+// have released their latches. The request is woken once, however many it waits for.
 func (t *Table) acquire(ctx context.Context, r *request) (release func(), err error) {
-	earlier := t.insert(r)
-	for _, released := range earlier {
+	t.insert(r)
+	if r.granted != nil {
 		select {
-		case <-released:
+		case <-r.granted:
 		case <-ctx.Done():
 			t.remove(r)
 			return nil, ctx.Err()
@@ -83,52 +87,26 @@ func (t *Table) acquire(ctx context.Context, r *request) (release func(), err er
 	return func() { t.remove(r) }, nil
 }
 
-// insert adds a request to the table and returns a channel for each earlier one that it must wait
-// for.
-func (t *Table) insert(r *request) (earlier []chan struct{}) {
+// insert adds a request to the table, and counts its blockers.
+func (t *Table) insert(r *request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-
-	// await adds the channel of an overlapping request to earlier. It doesn't block. other is r
-	// itself if r names a key twice.
-	await := func(other *request) {
-		bothShared := !r.exclusive && !other.exclusive
-		if other == r || bothShared {
-			return
-		}
-		if other.released == nil {
-			other.released = make(chan struct{})
-		}
-		earlier = append(earlier, other.released)
+	t.arrivals++
+	r.arrival = t.arrivals
+	t.forEachConflict(r, func(*request) { r.blockers++ })
+	if r.blockers > 0 {
+		r.granted = make(chan struct{})
 	}
 
-	// Ranges are always shared, so a range never waits for another range.
 	if r.isRange {
-		for key, holders := range t.keys {
-			if r.contains([]byte(key)) {
-				for _, other := range holders {
-					await(other)
-				}
-			}
-		}
 		t.ranges = append(t.ranges, r)
-		return earlier
 	}
 	for _, key := range r.keys {
-		for _, other := range t.keys[string(key)] {
-			await(other)
-		}
-		for _, other := range t.ranges {
-			if other.contains(key) {
-				await(other)
-			}
-		}
 		t.keys[string(key)] = append(t.keys[string(key)], r)
 	}
-	return earlier
 }
 
-// remove takes a request out of the table and wakes the requests that wait for it.
+// remove takes a request out of the table, and wakes the requests that wait only for it.
 func (t *Table) remove(r *request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -142,8 +120,45 @@ func (t *Table) remove(r *request) {
 			delete(t.keys, string(key))
 		}
 	}
-	if r.released != nil {
-		close(r.released)
+
+	t.forEachConflict(r, func(other *request) {
+		if other.arrival < r.arrival {
+			return
+		}
+		other.blockers--
+		if other.blockers == 0 {
+			close(other.granted)
+		}
+	})
+}
+
+// forEachConflict calls f for each request that conflicts with r, which must not be in the table.
+// It does so once for each overlap, so two requests count the same number of conflicts with each
+// other. The caller must hold t.mu.
+func (t *Table) forEachConflict(r *request, f func(other *request)) {
+	overlap := func(others ...*request) {
+		for _, other := range others {
+			if r.exclusive || other.exclusive {
+				f(other)
+			}
+		}
+	}
+
+	// Ranges are always shared, so a range never conflicts with another range.
+	if r.isRange {
+		for key, others := range t.keys {
+			if r.contains([]byte(key)) {
+				overlap(others...)
+			}
+		}
+	}
+	for _, key := range r.keys {
+		overlap(t.keys[string(key)]...)
+		for _, other := range t.ranges {
+			if other.contains(key) {
+				overlap(other)
+			}
+		}
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -187,6 +189,70 @@ func BenchmarkShared(b *testing.B) {
 				return
 			}
 			release()
+		}
+	})
+}
+
+// A request that kept something for each request before it would make a long queue quadratic.
+func TestLongQueueCostsNoMoreAllocations(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		table := New()
+		key := []byte("hot")
+		ended, end := context.WithCancel(t.Context())
+		end()
+		joinAndLeave := func() { _, _ = table.Exclusive(ended, key) }
+
+		start(t.Context(), table, exclusive("hot"))
+		behindOne := testing.AllocsPerRun(100, joinAndLeave)
+		for range 1000 {
+			start(t.Context(), table, exclusive("hot"))
+		}
+		assert.Equal(t, behindOne, testing.AllocsPerRun(100, joinAndLeave))
+	})
+}
+
+// Random requests arrive, give up and release their latches. Keys may repeat within a request.
+func TestRequestWaitsIfAndOnlyIfAnEarlierOneConflicts(t *testing.T) {
+	type caller struct {
+		*waiter
+		keys      string // one letter for each key
+		exclusive bool
+		giveUp    func()
+	}
+	virtualtime.Test(t, func(t *testing.T) {
+		random := rand.New(rand.NewPCG(1, 1))
+		letter := func() string { return string(rune('a' + random.IntN(4))) }
+		table := New()
+		var callers []caller
+		for step := range 2000 {
+			if i := random.IntN(12); i < len(callers) {
+				if !callers[i].waits() {
+					callers[i].release()
+				}
+				callers[i].giveUp()
+				callers = slices.Delete(callers, i, i+1)
+				synctest.Wait()
+			} else {
+				ctx, cancel := context.WithCancel(t.Context())
+				x, y := letter(), letter()
+				c := caller{keys: x + y, giveUp: cancel}
+				acquire := shared(x, y)
+				switch random.IntN(3) {
+				case 0:
+					acquire, c.exclusive = exclusive(x, y), true
+				case 1:
+					acquire, c.keys = sharedRange("b", "d"), "bc"
+				}
+				c.waiter = start(ctx, table, acquire)
+				callers = append(callers, c)
+			}
+
+			for i, c := range callers {
+				conflicts := func(other caller) bool {
+					return (c.exclusive || other.exclusive) && strings.ContainsAny(c.keys, other.keys)
+				}
+				require.Equal(t, slices.ContainsFunc(callers[:i], conflicts), c.waits(), "step %d, request %d", step, i)
+			}
 		}
 	})
 }
