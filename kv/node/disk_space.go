@@ -250,7 +250,9 @@ func (n *Node) keepBallast() {
 	allocateErr := f.Preallocate(0, int64(size))
 	closeErr := f.Close()
 	if err := cmp.Or(allocateErr, closeErr); err != nil {
-		_ = files.Remove(n.dir.Ballast()) // so that a later call tries again
+		if !errors.Is(err, errors.ErrUnsupported) {
+			_ = files.Remove(n.dir.Ballast()) // so that a later call tries again
+		}
 		n.cfg.Logger.Warn("cannot allocate the ballast file: the store won't start on a full disk", "err", err)
 	}
 }

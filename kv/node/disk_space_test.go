@@ -4,10 +4,13 @@ package node
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -247,4 +250,19 @@ func TestUnknownDiskChangesNoVerdict(t *testing.T) {
 		assert.Equal(t, verdict, respond(&space, cluster.UnknownSpace), "after %v", known)
 	}
 	assert.Equal(t, otherDisks{low: []uint64{other}}, respond(&diskSpace{}, cluster.UnknownSpace), "after a start")
+}
+
+func TestUnsupportedBallastIsReportedOnce(t *testing.T) {
+	log := inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.leader.setOnDisk(func(_ *process, op errorfs.Op) error {
+			if op.Kind == errorfs.OpFilePreallocate {
+				return errors.ErrUnsupported
+			}
+			return nil
+		})
+		s.leader.setFree(90 << 10)
+		time.Sleep(time.Minute)
+		assert.NoError(s.t, s.put("k"))
+	})
+	assert.Equal(t, 1, strings.Count(log, "cannot allocate the ballast file"))
 }

@@ -126,6 +126,25 @@ func TestDiskErrorEndsTheProcess(t *testing.T) {
 	}
 }
 
+func TestOnlyAnUnsupportedPreallocationIsSurvived(t *testing.T) {
+	for injected, want := range map[error]error{
+		syscall.EOPNOTSUPP: nil, syscall.ENOSYS: nil, syscall.ENOSPC: syscall.ENOSPC, syscall.EIO: syscall.EIO,
+	} {
+		f := &faults{err: injected, match: func(op errorfs.Op) bool { return op.Kind == errorfs.OpFilePreallocate }}
+		f.on.Store(true)
+		var fatal error
+		disk := pebble.FileSystem("store", pebble.Options{
+			FS:    f.wrap(vfs.NewMem()),
+			Fatal: func(err error) { fatal = err },
+		})
+		file, err := disk.Create("1.log", vfs.WriteCategoryUnspecified)
+		require.NoError(t, err)
+		assert.ErrorIs(t, file.Preallocate(0, 1<<20), injected)
+		assert.ErrorIs(t, fatal, want, "the error that ends the process")
+		require.NoError(t, file.Close())
+	}
+}
+
 // Each Open writes a new manifest. The test takes crash images before each sync of an Open. In an
 // image, any of the new files whose directory is not synced yet may be missing. Each image must
 // open, and must have the pair that was written before.

@@ -148,8 +148,13 @@ func (f *file) WriteAt(p []byte, at int64) (int, error) {
 	return n, f.disk.check(f.name, err)
 }
 
+// Preallocate is optional: pebble goes on without it on a file system such as ext3.
 func (f *file) Preallocate(at, length int64) error {
-	return f.disk.check(f.name, f.File.Preallocate(at, length))
+	err := f.File.Preallocate(at, length)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	return f.disk.check(f.name, err)
 }
 
 func (f *file) Sync() error {
