@@ -15,6 +15,9 @@ import (
 	"time"
 
 	"github.com/ergochat/readline"
+
+	"tinykv/internal/screen"
+	"tinykv/kv/client"
 )
 
 // Terminal is how the prompt looks and where the history is.
@@ -26,6 +29,50 @@ type Terminal struct {
 // RunInteractive runs commands from the terminal until quit, ctrl-D, ctrl-C at an empty prompt, or
 // the end of ctx. What a person types while a command runs is kept for the next prompt.
 func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
+	// Catch the signal of ctrl-C for the whole session, so that it can't kill the process between
+	// two commands. Nothing reads this channel.
+	interrupts := make(chan os.Signal, 1)
+	signal.Notify(interrupts, os.Interrupt)
+	defer signal.Stop(interrupts)
+	defer func() {
+		if s.endSession() != nil {
+			fmt.Fprintln(s.opts.Err, "the open transaction is rolled back: nothing of it is written")
+		}
+	}()
+	if !screen.IsTerminal(os.Stdout) {
+		return s.runWithoutEditor(ctx, terminal.Prompt)
+	}
+	return s.runWithEditor(ctx, terminal)
+}
+
+// runWithoutEditor is for output that goes to a pipe, such as that of tee. The line editor can't
+// draw there, so the terminal stays in line mode, and echoes by itself.
+func (s *Shell) runWithoutEditor(ctx context.Context, prompt string) error {
+	// Ctrl-C ends the session, because it also ends the program that reads the pipe.
+	reading, stop := signal.NotifyContext(ctx, os.Interrupt)
+	defer stop()
+	lines := readLines(reading, os.Stdin)
+	for reading.Err() == nil {
+		fmt.Fprint(os.Stdout, s.prompt(prompt))
+		select {
+		case <-reading.Done():
+		case l := <-lines:
+			if errors.Is(l.err, io.EOF) {
+				return nil
+			}
+			if l.err != nil {
+				return fmt.Errorf("read from the terminal: %w", l.err)
+			}
+			if quit := s.runTyped(ctx, l.text); quit {
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+// runWithEditor reads the commands with readline.
+func (s *Shell) runWithEditor(ctx context.Context, terminal Terminal) error {
 	typed := 0 // characters on the line; readline doesn't return them with an interrupt
 	config := &readline.Config{
 		Prompt:            terminal.Prompt,
@@ -41,6 +88,15 @@ func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 	if mode, err := newTerminalMode(); err == nil {
 		config.FuncMakeRaw = mode.edit
 		config.FuncExitRaw = mode.execute
+		config.FuncFilterInputRune = func(key rune) (_ rune, forReadline bool) {
+			if key != readline.CharCtrlZ {
+				return key, true
+			}
+			if err := mode.suspend(); err != nil {
+				fmt.Fprintln(s.opts.Err, "error: suspend:", err)
+			}
+			return key, false
+		}
 		defer mode.restore()
 	}
 	rl, err := readline.NewFromConfig(config)
@@ -52,17 +108,6 @@ func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 	defer closeOnce()
 	stop := context.AfterFunc(ctx, closeOnce) // interrupts ReadLine
 	defer stop()
-
-	// Catch the signal of ctrl-C for the whole session, so that it can't kill the process between
-	// two commands. Nothing reads this channel.
-	interrupts := make(chan os.Signal, 1)
-	signal.Notify(interrupts, os.Interrupt)
-	defer signal.Stop(interrupts)
-	defer func() {
-		if s.endSession() != nil {
-			fmt.Fprintln(s.opts.Err, "the open transaction is rolled back: nothing of it is written")
-		}
-	}()
 
 	for ctx.Err() == nil {
 		rl.SetPrompt(s.prompt(terminal.Prompt))
@@ -110,8 +155,11 @@ func (s *Shell) runTyped(session context.Context, line string) (quit bool) {
 	switch {
 	case errors.Is(err, errQuit), session.Err() != nil: // the caller reports why the session ended
 		return true
+	case errors.Is(err, client.ErrUndetermined) && ctx.Err() != nil:
+		fmt.Fprintln(s.opts.Err, "stopped, but the write is undetermined: it may still take effect")
 	case err != nil && errors.Is(ctx.Err(), context.Canceled):
-		fmt.Fprintln(s.opts.Err, "stopped")
+		// An order to the scheduler, or an SQL statement, can outlive the command too.
+		fmt.Fprintln(s.opts.Err, "stopped waiting; the cluster may still finish what it has begun")
 	case err != nil:
 		fmt.Fprintln(s.opts.Err, "error:", err)
 	case time.Since(start) > time.Second:

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"tinykv/kv/client"
 )
 
 // maxLineBytes bounds a line: the largest value with each byte escaped, and a key.
@@ -55,6 +57,9 @@ func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 			return errors.Join(summary(failed, lineNumber), s.endSession())
 		}
 		if ctx.Err() != nil {
+			if errors.Is(err, client.ErrUndetermined) {
+				fmt.Fprintf(s.opts.Err, "line %d: %v\n", lineNumber, err)
+			}
 			return ctx.Err() // the command failed because ctx ended
 		}
 		if err == nil {

@@ -11,3 +11,4 @@ func newTerminalMode() (*terminalMode, error) { return nil, errors.ErrUnsupporte
 func (*terminalMode) edit() error             { return nil }
 func (*terminalMode) execute() error          { return nil }
 func (*terminalMode) restore() error          { return nil }
+func (*terminalMode) suspend() error          { return nil }

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/internal/prerequisite"
+	"tinykv/kv/client"
 )
 
 // beShell is the environment variable that makes the test binary run a shell.
@@ -45,6 +46,13 @@ func (slowKV) Get(_ context.Context, key []byte) ([]byte, bool, error) {
 	fmt.Printf("reading %s\n", key)
 	time.Sleep(500 * time.Millisecond)
 	return key, true, nil
+}
+
+// PutTTL gets no response.
+func (slowKV) PutTTL(ctx context.Context, key, _ []byte, _ time.Duration) error {
+	fmt.Printf("writing %s\n", key)
+	<-ctx.Done()
+	return fmt.Errorf("%w: %w", client.ErrUndetermined, ctx.Err())
 }
 
 // display collects the output of a program on its terminal.
@@ -80,34 +88,97 @@ func (s *display) read(tty io.ReadWriter) {
 	}
 }
 
-// While the slow command "get first" runs, the test types a second command and ctrl-D. The shell
-// must run the second command, and then end.
-func TestInputDuringACommandIsKept(t *testing.T) {
-	cmd := exec.CommandContext(t.Context(), os.Args[0])
+// typist uses a program on a terminal.
+type typist struct {
+	t       *testing.T
+	cmd     *exec.Cmd
+	tty     *os.File
+	display display
+}
+
+// startScript runs a script of sh on a terminal, and waits for the prompt. In the script, $0 is our
+// shell.
+func startScript(t *testing.T, script string) *typist {
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", script, os.Args[0])
 	cmd.Env = append(os.Environ(), beShell+"=1", "TERM=xterm")
-	tty, err := pty.StartWithSize(cmd, &pty.Winsize{Rows: 40, Cols: 120})
+	tty, err := pty.StartWithSize(cmd, &pty.Winsize{Rows: 24, Cols: 80})
 	if err != nil {
 		prerequisite.Missing(t, "no terminal: %v", err)
 	}
-	defer tty.Close()
-	s := &display{}
-	go s.read(tty)
-	await := func(text string) {
-		t.Helper()
-		isShown := func() bool { return strings.Contains(s.String(), text) }
-		require.Eventually(t, isShown, time.Minute, time.Millisecond, "%q is not on the screen", text)
+	t.Cleanup(func() { tty.Close() })
+	p := &typist{t: t, cmd: cmd, tty: tty}
+	go p.display.read(tty)
+	p.await("> ")
+	return p
+}
+
+func (p *typist) await(text string) {
+	p.t.Helper()
+	isShown := func() bool { return strings.Contains(p.display.String(), text) }
+	require.Eventually(p.t, isShown, time.Minute, time.Millisecond, "%q is not on the screen: %q", text, &p.display)
+}
+
+func (p *typist) press(keys string) {
+	p.t.Helper()
+	_, err := p.tty.WriteString(keys)
+	require.NoError(p.t, err)
+}
+
+// leaveWith presses keys that must end the shell.
+func (p *typist) leaveWith(keys string) {
+	p.t.Helper()
+	p.press(keys)
+	p.await("left")
+	assert.NoError(p.t, p.cmd.Wait())
+	assert.NotContains(p.t, p.display.String(), "error")
+}
+
+const (
+	ctrlC = "\x03"
+	ctrlD = "\x04"
+	ctrlZ = "\x1a"
+)
+
+// While the slow command "get first" runs, the test types a second command and ctrl-D. The shell
+// must run the second command, and then end.
+func TestInputDuringACommandIsKept(t *testing.T) {
+	p := startScript(t, `exec "$0"`)
+	p.press("get first\r")
+	p.await("reading first")
+	p.leaveWith("get se\x7fecond\r" + ctrlD) // with a backspace
+	p.await("reading second")
+}
+
+// The option -m turns job control on. The inner sh waits for our shell, as make does.
+func TestCtrlZSuspendsTheWholeJob(t *testing.T) {
+	for _, job := range []string{`"$0"`, `sh -c '"$0"; true' "$0"`} {
+		p := startScript(t, "set -m; "+job+"; echo suspended; read line; echo got $line; fg")
+		p.press("get ha" + ctrlZ)
+		p.await("suspended")
+		p.press("this\r") // only a terminal in line mode ends a line at this key
+		p.await("got this")
+		p.leaveWith("lf\rquit\r")
+		p.await("reading half")
 	}
-	press := func(keys string) {
-		t.Helper()
-		_, err := tty.WriteString(keys)
-		require.NoError(t, err)
-	}
-	await("> ")
-	press("get first\r")
-	await("reading first")
-	press("get se\x7fecond\r\x04") // with a backspace, and ctrl-D at the end
-	await("reading second")
-	await("left")
-	assert.NoError(t, cmd.Wait())
-	assert.NotContains(t, s.String(), "error")
+}
+
+func TestCtrlZIsIgnoredWithoutJobControl(t *testing.T) {
+	startScript(t, `exec "$0"`).leaveWith(ctrlZ + "quit\r")
+}
+
+func TestInterruptedPutIsUndetermined(t *testing.T) {
+	p := startScript(t, `exec "$0"`)
+	p.press("put a 1\r")
+	p.await("writing a")
+	p.press(ctrlC)
+	p.await("undetermined")
+	p.leaveWith(ctrlD)
+}
+
+func TestPipedOutputHasPromptAndEcho(t *testing.T) {
+	p := startScript(t, `"$0" 2>&1 | cat`)
+	p.press("get a\r")
+	p.await("> get a")
+	p.await("reading a")
+	p.leaveWith(ctrlD)
 }

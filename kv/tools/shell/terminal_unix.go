@@ -8,7 +8,10 @@
 package shell
 
 import (
+	"errors"
 	"os"
+	"os/signal"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -52,3 +55,19 @@ func (m *terminalMode) set(signals bool) error {
 
 // restore returns to the mode from before the session.
 func (m *terminalMode) restore() error { return unix.IoctlSetTermios(m.fd, setTermios, m.original) }
+
+// suspend does what ctrl-Z does in line mode, and returns after "fg". It stops the whole process
+// group. Readline would stop only this process, so that make would keep the terminal and wait.
+func (m *terminalMode) suspend() error {
+	continued := make(chan os.Signal, 1)
+	signal.Notify(continued, unix.SIGCONT)
+	defer signal.Stop(continued)
+
+	const ownGroup = 0
+	err := errors.Join(m.restore(), unix.Kill(ownGroup, unix.SIGTSTP))
+	select {
+	case <-continued:
+	case <-time.After(time.Second): // without a shell that controls jobs, the kernel drops the signal
+	}
+	return errors.Join(err, m.edit())
+}
