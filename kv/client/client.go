@@ -17,6 +17,7 @@ import (
 
 	"tinykv/kv/client/percolator"
 	"tinykv/kv/client/routing"
+	"tinykv/kv/region"
 	scheduler "tinykv/scheduler/client"
 )
 
@@ -29,8 +30,8 @@ const (
 	// attemptTimeout bounds the first attempts of a short request, so that a hanging store doesn't
 	// use up the whole deadline.
 	attemptTimeout = 5 * time.Second
-	// refreshTimeout bounds a request to the scheduler if the client can go on without the answer.
-	refreshTimeout = 500 * time.Millisecond
+	// addressTimeout bounds the lookup of an unknown store. The client can then try another peer.
+	addressTimeout = 500 * time.Millisecond
 	// closeTimeout bounds how long Close waits for transactions that have committed and still have
 	// locks.
 	closeTimeout = 2 * time.Second
@@ -192,44 +193,58 @@ type regionLocation = routing.Location
 // locate returns the region of a key, from the cache or the scheduler. It returns false if the
 // scheduler has none at present.
 func (c *Client) locate(ctx context.Context, key []byte) (regionLocation, bool, error) {
-	find := func() (regionLocation, bool) { return c.cache.Find(key) }
-	ask := func(ctx context.Context) (scheduler.RegionInfo, bool, error) { return c.scheduler.Region(ctx, key) }
-	return c.locateWith(ctx, find, ask)
+	return c.locateWith(ctx, key, c.cache.Find, c.scheduler.Region)
 }
 
-// locateWith returns the cached region that the function find selects. If the region is missing or
-// outdated, it asks the scheduler first.
+// locateWith returns the cached region that the function find selects for key. If the region is
+// missing or outdated, it calls the function ask. Only a missing region needs the answer.
 func (c *Client) locateWith(
-	ctx context.Context, find func() (regionLocation, bool),
-	ask func(ctx context.Context) (scheduler.RegionInfo, bool, error),
+	ctx context.Context, key []byte, find func(key []byte) (regionLocation, bool), ask regionLookup,
 ) (regionLocation, bool, error) {
-	c.mu.Lock()
-	cached, isCached := find()
-	c.mu.Unlock()
-	if isCached && !cached.Outdated {
-		return cached, true, nil
+	cached := func() (regionLocation, bool) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return find(key)
+	}
+	at, ok := cached()
+	if ok && at.Outdated {
+		c.refreshRegion(ctx, at.Region, key, ask)
+		at, ok = cached() // after a split, another caller's lookup may have left a gap at key
+	}
+	if ok {
+		return at, true, nil
 	}
 
-	if isCached { // wait only briefly for the scheduler, because the outdated region is a fallback
-		limited, cancel := context.WithTimeout(ctx, refreshTimeout)
-		defer cancel()
-		ctx = limited
+	info, known, err := ask(ctx, key)
+	if err != nil || !known {
+		return regionLocation{}, false, err
 	}
-	info, known, err := ask(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch {
-	case err == nil && known:
-		c.cache.Insert(info.Region, info.Leader)
-		at, ok := find()
-		return at, ok, nil
-	case isCached:
+	c.cache.Insert(info.Region, info.Leader)
+	at, ok = find(key)
+	return at, ok, nil
+}
+
+// regionLookup asks the scheduler for the region at a key, or before it.
+type regionLookup func(ctx context.Context, key []byte) (info scheduler.RegionInfo, known bool, err error)
+
+// refreshRegion replaces an outdated region in the cache. If the scheduler is slow, that happens
+// after the call has returned.
+func (c *Client) refreshRegion(ctx context.Context, outdated region.Region, key []byte, ask regionLookup) {
+	key = bytes.Clone(key)
+	c.scheduler.Refresh(ctx, fmt.Sprint("region ", outdated.ID), func(ctx context.Context) {
+		info, known, err := ask(ctx, key)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if err == nil && known {
+			c.cache.Insert(info.Region, info.Leader)
+			return
+		}
 		// The scheduler has nothing better. Use the cached region without asking again, until a
 		// store reports it as outdated once more.
-		c.cache.SetOutdated(cached.Region, false)
-		return cached, true, nil
-	}
-	return regionLocation{}, false, err
+		c.cache.SetOutdated(outdated, false)
+	})
 }
 
 // maxKey is greater than all keys that a store accepts, which have at most 8 KiB.
@@ -238,8 +253,7 @@ var maxKey = bytes.Repeat([]byte{0xff}, 8<<10+1)
 // locateBefore returns the region of the keys just below the key end. An empty end is beyond the
 // last key.
 func (c *Client) locateBefore(ctx context.Context, end []byte) (regionLocation, bool, error) {
-	find := func() (regionLocation, bool) { return c.cache.FindBefore(end) }
-	ask := func(ctx context.Context) (scheduler.RegionInfo, bool, error) {
+	ask := func(ctx context.Context, end []byte) (scheduler.RegionInfo, bool, error) {
 		key := end
 		if len(key) == 0 {
 			key = maxKey
@@ -254,7 +268,7 @@ func (c *Client) locateBefore(ctx context.Context, end []byte) (regionLocation, 
 		}
 		return info, true, nil
 	}
-	return c.locateWith(ctx, find, ask)
+	return c.locateWith(ctx, end, c.cache.FindBefore, ask)
 }
 
 // storeAddress returns the address of a store. It asks the scheduler if the address is unknown, or
@@ -268,15 +282,18 @@ func (c *Client) storeAddress(ctx context.Context, storeID uint64) (string, erro
 	if known && !moved {
 		return addr, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
-	defer cancel()
-	stores, err := c.scheduler.Stores(ctx)
+	var err error
+	if known {
+		c.scheduler.Refresh(ctx, "stores", func(ctx context.Context) {
+			_ = c.loadAddresses(ctx) // after an error, the known address stays
+		})
+	} else {
+		limited, cancel := context.WithTimeout(ctx, addressTimeout)
+		defer cancel()
+		err = c.loadAddresses(limited)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.moved, storeID)
-	for _, s := range stores {
-		c.addresses[s.Store.ID] = s.Store.Address
-	}
 	addr, known = c.addresses[storeID]
 	switch {
 	case known:
@@ -285,6 +302,19 @@ func (c *Client) storeAddress(ctx context.Context, storeID uint64) (string, erro
 		return "", err
 	}
 	return "", fmt.Errorf("store %d: %w", storeID, scheduler.ErrUnknownStore)
+}
+
+// loadAddresses asks the scheduler for the addresses of all stores. Even after an error, the client
+// asks about a known store again only when that store has failed again.
+func (c *Client) loadAddresses(ctx context.Context) error {
+	stores, err := c.scheduler.Stores(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.moved)
+	for _, s := range stores {
+		c.addresses[s.Store.ID] = s.Store.Address
+	}
+	return err
 }
 
 // updateCache corrects the cached region from a region error.

@@ -16,9 +16,9 @@
 // A request carries the epoch of the cached region. If that is out of date, the store refuses the
 // request and returns the change: epoch_not_match has the current regions, not_leader has the
 // leader. So a request usually takes one round trip, and the client needs the scheduler only on a
-// cache miss, or if no store serves the region. While the scheduler doesn't respond, outdated
-// regions and addresses are used. If a leader hangs, the client switches to the next leader within
-// a second after its election (hanging_leader.go).
+// cache miss, or if no store serves the region. While the scheduler is slow or down, calls use
+// outdated regions and addresses, which are refreshed in the background. If a leader hangs, the
+// client switches to the next leader within a second after its election (hanging_leader.go).
 //
 // # Invariants
 //

@@ -307,29 +307,32 @@ func TestUndeterminedWriteIsNotRetried(t *testing.T) {
 }
 
 func TestLostResponseIsUndeterminedForWritesAndRetriedForReads(t *testing.T) {
-	cluster := newTestCluster(t)
-	kv := cluster.client(t, client.Options{}).Raw()
-	for call, write := range map[string]func() error{
-		"RawPut":         func() error { return kv.Put(t.Context(), []byte("a"), nil) },
-		"RawDelete":      func() error { return kv.Delete(t.Context(), []byte("a")) },
-		"RawBatchPut":    func() error { return kv.BatchPut(t.Context(), []client.Pair{{Key: []byte("a")}}) },
-		"RawBatchDelete": func() error { return kv.BatchDelete(t.Context(), [][]byte{[]byte("a")}) },
-		"RawDeleteRange": func() error { return kv.DeleteRange(t.Context(), region.Range{}) },
-		"RawCompareAndSwap": func() error {
-			_, err := kv.CompareAndSwap(t.Context(), client.Swap{Key: []byte("a"), ExpectAbsent: true})
-			return err
-		},
-	} {
-		cluster.set(func() { cluster.fail = failTimes(1, nil, status.Error(codes.Unavailable, "connection reset")) })
-		err := write()
-		assert.ErrorIs(t, err, client.ErrUndetermined)
-		assert.ErrorContains(t, err, "connection reset")
-		assert.Equal(t, 1, cluster.count(call))
-	}
-	cluster.set(func() { cluster.fail = failTimes(3, nil, status.Error(codes.Unavailable, "connection reset")) })
-	_, _, err := kv.Get(t.Context(), []byte("a"))
-	require.NoError(t, err)
-	assert.Equal(t, 4, cluster.count("RawGet")) // three lost responses, and the success
+	virtualtime.Test(t, func(t *testing.T) {
+		cluster := newTestCluster(t)
+		kv := cluster.client(t, client.Options{}).Raw()
+		reset := status.Error(codes.Unavailable, "connection reset")
+		for call, write := range map[string]func() error{
+			"RawPut":         func() error { return kv.Put(t.Context(), []byte("a"), nil) },
+			"RawDelete":      func() error { return kv.Delete(t.Context(), []byte("a")) },
+			"RawBatchPut":    func() error { return kv.BatchPut(t.Context(), []client.Pair{{Key: []byte("a")}}) },
+			"RawBatchDelete": func() error { return kv.BatchDelete(t.Context(), [][]byte{[]byte("a")}) },
+			"RawDeleteRange": func() error { return kv.DeleteRange(t.Context(), region.Range{}) },
+			"RawCompareAndSwap": func() error {
+				_, err := kv.CompareAndSwap(t.Context(), client.Swap{Key: []byte("a"), ExpectAbsent: true})
+				return err
+			},
+		} {
+			cluster.set(func() { cluster.fail = failTimes(1, nil, reset) })
+			err := write()
+			assert.ErrorIs(t, err, client.ErrUndetermined)
+			assert.ErrorContains(t, err, "connection reset")
+			assert.Equal(t, 1, cluster.count(call))
+		}
+		cluster.set(func() { cluster.fail = failTimes(3, nil, reset) })
+		_, _, err := kv.Get(t.Context(), []byte("a"))
+		require.NoError(t, err)
+		assert.Equal(t, 4, cluster.count("RawGet")) // three lost responses, and the success
+	})
 }
 
 func TestPermanentErrorsAreNotRetried(t *testing.T) {

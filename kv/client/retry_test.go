@@ -137,9 +137,9 @@ func TestServerIsBusyBackoffIsKept(t *testing.T) {
 		defer c.Close()
 		require.NoError(t, c.Raw().Put(t.Context(), []byte("a"), nil))
 		require.Len(t, s.sent, 3)
-		pause := 1500*time.Millisecond + refreshTimeout // this client's scheduler doesn't respond
-		require.Equal(t, pause, s.sent[1])
-		assert.Equal(t, 2*pause, s.sent[2])
+		// This client's scheduler doesn't respond. Only the first retry waits for it, for a moment.
+		assert.Equal(t, 1550*time.Millisecond, s.sent[1])
+		assert.Equal(t, 1500*time.Millisecond, s.sent[2]-s.sent[1])
 	})
 }
 

@@ -68,6 +68,9 @@ func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocatio
 		c.markUnreachable(at) // the address of the next peer may be known
 		return outcome{err: err, retry: true, reason: unreachable}
 	}
+	if err := c.ended(ctx); err != nil {
+		return outcome{err: err} // a lookup has used up the time, which is not the store's fault
+	}
 
 	// Build the request and send it.
 	rc := c.requestContext(at)

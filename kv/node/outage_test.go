@@ -1,10 +1,12 @@
-// What stores do while they can't reach the scheduler, or after it has lost its records.
+// What stores and clients do while they can't reach the scheduler, or after it has lost its
+// records.
 
 package node
 
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,6 +16,8 @@ import (
 	"tinykv/kv/client"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/replica"
+	"tinykv/proto/errorpb"
+	"tinykv/proto/kvrpcpb"
 	"tinykv/scheduler/balance"
 )
 
@@ -32,7 +36,8 @@ func (c *virtualCluster) roles() (leader *machine, followers []*machine) {
 }
 
 // The scheduler and the leader fail together. Until then the followers had no reason to talk to
-// each other, so they must have loaded each other's addresses in advance.
+// each other, so they must have loaded each other's addresses in advance. The deadline leaves time
+// for a split vote, but not for two lookups that time out.
 func TestFollowersElectALeaderWithoutTheScheduler(t *testing.T) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		c.start(3, Config{}, balance.Options{})
@@ -42,12 +47,73 @@ func TestFollowersElectALeaderWithoutTheScheduler(t *testing.T) {
 		c.network.isolate(schedulerIP, time.Hour)
 		leader.takeDown(time.Hour, (*process).kill)
 
-		ctx, cancel := context.WithTimeout(c.ctx, 30*time.Second)
+		ctx, cancel := context.WithTimeout(c.ctx, 2*callLimit)
 		defer cancel()
 		value, _, err := kv.Raw().Get(ctx, []byte("k"))
 		require.NoError(c.t, err)
 		assert.Equal(c.t, "v", string(value))
 	})
+}
+
+// The store has a wrong address of another store, and the scheduler is 400 ms away.
+func TestStoreLearnsAnAddressFromADistantScheduler(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.network.setDistant(schedulerIP)
+		m := s.follower.store().registration
+		m.mu.Lock()
+		m.addresses[s.other.id()] = "old:1"
+		m.mu.Unlock()
+
+		for _, want := range []string{"old:1", s.other.cfg.Addr} {
+			begun := time.Now()
+			addr, err := m.Address(s.ctx, s.other.id())
+			require.NoError(s.t, err)
+			assert.Equal(s.t, want, addr)
+			assert.Less(s.t, time.Since(begun), 100*time.Millisecond)
+			time.Sleep(2 * distantDelay)
+		}
+	})
+}
+
+// The scheduler is down or far away, and the leader has one short trouble.
+func TestShortDeadlinesRecoverWithoutTheScheduler(t *testing.T) {
+	const clientIP = "10.0.2.2"
+	for name, outage := range map[string]func(*network){
+		"down":    func(n *network) { n.isolate(schedulerIP, time.Hour) },
+		"distant": func(n *network) { n.setDistant(schedulerIP) },
+	} {
+		inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+			var busy atomic.Bool
+			answerBusy := func(ctx context.Context, rpc client.RPC) (client.Response, error) {
+				if rpc.Method == "RawGet" && busy.Swap(false) {
+					refusal := &errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{}}
+					return &kvrpcpb.RawGetResponse{RegionError: refusal}, nil
+				}
+				return rpc.Send(ctx)
+			}
+			kv, _ := s.connect(clientIP, client.Options{Interceptor: answerBusy})
+			failuresIn100 := func() (failures int) {
+				for range 100 {
+					ctx, cancel := context.WithTimeout(s.ctx, 400*time.Millisecond)
+					if _, _, err := kv.Raw().Get(ctx, []byte("k")); err != nil {
+						failures++
+					}
+					cancel()
+					time.Sleep(50 * time.Millisecond)
+				}
+				return failures
+			}
+			require.Zero(s.t, failuresIn100())
+			outage(s.network)
+
+			busy.Store(true)
+			assert.Zero(s.t, failuresIn100(), "scheduler %s, after one busy", name)
+			s.network.cut(s.leader.ip, clientIP, 450*time.Millisecond)
+			assert.LessOrEqual(s.t, failuresIn100(), 1, "scheduler %s, after one late answer", name)
+			s.leader.takeDown(time.Second, (*process).terminate)
+			assert.Less(s.t, failuresIn100(), 5, "scheduler %s, after a planned restart", name)
+		})
+	}
 }
 
 // outlivedReader returns a transaction that is too old to read: its snapshot has the value "old" of

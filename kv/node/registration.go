@@ -296,20 +296,36 @@ func (m *registration) isRemoved(storeID uint64) bool {
 	return m.removed[storeID]
 }
 
-// Address implements transport.Resolver. While the scheduler does not answer, it returns the last
-// known address.
+// Address implements transport.Resolver. An election may wait for it. So if the scheduler is slow
+// or down, Address returns the last known address, and a late answer serves the next call.
 func (m *registration) Address(ctx context.Context, storeID uint64) (string, error) {
+	if m.knownAddress(storeID) != "" {
+		m.scheduler.Refresh(ctx, fmt.Sprint("store ", storeID), func(ctx context.Context) {
+			_ = m.loadAddress(ctx, storeID) // the heartbeats report a scheduler that is down
+		})
+	} else if err := m.loadAddress(ctx, storeID); err != nil {
+		return "", err
+	}
+	return m.knownAddress(storeID), nil
+}
+
+// knownAddress returns the last known address of a store, or "".
+func (m *registration) knownAddress(storeID uint64) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.addresses[storeID]
+}
+
+// loadAddress asks the scheduler for the address of a store, and remembers it.
+func (m *registration) loadAddress(ctx context.Context, storeID uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
 	info, err := m.scheduler.Store(ctx, storeID)
+	if err != nil {
+		return err
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err == nil {
-		m.addresses[storeID] = info.Store.Address
-		return info.Store.Address, nil
-	}
-	if known, ok := m.addresses[storeID]; ok {
-		return known, nil
-	}
-	return "", err
+	m.addresses[storeID] = info.Store.Address
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/singleflight"
@@ -64,6 +65,9 @@ type Client struct {
 	checks     singleflight.Group // the running checks of who leads, by address (see sharedReplaced)
 	ctx        context.Context    // ends with Close
 	close      context.CancelFunc
+
+	refreshes singleflight.Group // the running lookups of Refresh, by name
+	slow      atomic.Bool        // the last of these lookups has exceeded refreshPatience
 
 	mu        sync.Mutex                  // guards the fields below
 	conns     map[string]*grpc.ClientConn // by address
