@@ -425,7 +425,7 @@ func (n *Node) serverOptions(metrics *server.Metrics) server.Options {
 		deadlocks := deadlock.NewClient(n.registration.deadlockDetector, n.cfg.dialOptions()...)
 		n.onClose(func(context.Context) error { return deadlocks.Close() })
 		options.Deadlock = n.warnWithoutDetector(deadlocks.Detect)
-		others := &otherStores{resolver: n.registration, dial: n.cfg.dialOptions()}
+		others := &otherStores{scheduler: n.registration.scheduler, dial: n.cfg.dialOptions()}
 		n.onClose(others.close)
 		options.Connect = others.connect
 	}

@@ -11,20 +11,20 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"tinykv/internal/sys/dial"
-	"tinykv/kv/raftstore/transport"
 	"tinykv/proto/tikvpb"
+	"tinykv/scheduler/client"
 )
 
 // otherStores caches one connection to each store that this store has called. Its methods may be
 // called from any goroutine.
 type otherStores struct {
-	resolver transport.Resolver
-	dial     []grpc.DialOption
-	conns    sync.Map // store id -> *grpc.ClientConn
+	scheduler *client.Client
+	dial      []grpc.DialOption
+	conns     sync.Map // store id -> *grpc.ClientConn
 }
 
-// connect returns a client of a store. If the cached connection has failed, connect looks the
-// address up again, because the store may have moved.
+// connect returns a client of a store. If the cached connection has failed, connect asks the
+// scheduler for the address again, because the store may have moved.
 func (o *otherStores) connect(ctx context.Context, storeID uint64) (tikvpb.TikvClient, error) {
 	if known, ok := o.conns.Load(storeID); ok {
 		conn := known.(*grpc.ClientConn)
@@ -34,11 +34,11 @@ func (o *otherStores) connect(ctx context.Context, storeID uint64) (tikvpb.TikvC
 		o.conns.CompareAndDelete(storeID, conn)
 		conn.Close()
 	}
-	addr, err := o.resolver.Address(ctx, storeID)
+	info, err := o.scheduler.Store(ctx, storeID)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := dial.GRPC(addr, o.dial...)
+	conn, err := dial.GRPC(info.Store.Address, o.dial...)
 	if err != nil {
 		return nil, err
 	}

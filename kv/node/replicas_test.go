@@ -80,7 +80,7 @@ func TestReplicaRead(t *testing.T) {
 	nodes := startCluster(t, 3)
 	pd := schedulerClient(t, nodes[0].SchedulerAddr())
 	put(t, connect(t, nodes[0].SchedulerAddr()), "k", "v")
-	stores := &otherStores{resolver: nodes[0].registration}
+	stores := &otherStores{scheduler: pd}
 	defer stores.close(t.Context())
 	key := []byte("k")
 	// check runs test with clients of the current leader and of a follower. It repeats the test

@@ -126,9 +126,10 @@ func TestDiskErrorEndsTheProcess(t *testing.T) {
 	}
 }
 
-func TestOnlyAnUnsupportedPreallocationIsSurvived(t *testing.T) {
+func TestFailedPreallocationIsFatalOnlyIfTheDiskIsAtFault(t *testing.T) {
 	for injected, want := range map[error]error{
-		syscall.EOPNOTSUPP: nil, syscall.ENOSYS: nil, syscall.ENOSPC: syscall.ENOSPC, syscall.EIO: syscall.EIO,
+		syscall.EOPNOTSUPP: nil, syscall.ENOSYS: nil, syscall.EINTR: nil,
+		syscall.ENOSPC: syscall.ENOSPC, syscall.EIO: syscall.EIO,
 	} {
 		f := &faults{err: injected, match: func(op errorfs.Op) bool { return op.Kind == errorfs.OpFilePreallocate }}
 		f.on.Store(true)

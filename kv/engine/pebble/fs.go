@@ -148,10 +148,11 @@ func (f *file) WriteAt(p []byte, at int64) (int, error) {
 	return n, f.disk.check(f.name, err)
 }
 
-// Preallocate is optional: pebble goes on without it on a file system such as ext3.
+// Preallocate is optional: pebble goes on without it on a file system such as ext3, or if a signal
+// interrupts the call.
 func (f *file) Preallocate(at, length int64) error {
 	err := f.File.Preallocate(at, length)
-	if errors.Is(err, errors.ErrUnsupported) {
+	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINTR) {
 		return err
 	}
 	return f.disk.check(f.name, err)

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/ergochat/readline"
@@ -30,22 +31,23 @@ type Terminal struct {
 // the end of ctx. What a person types while a command runs is kept for the next prompt.
 func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 	// Catch the signal of ctrl-C for the whole session, so that it can't kill the process between
-	// two commands. Nothing reads this channel.
+	// two commands. The key also ends a reader such as tee, and SIGPIPE would then prevent all
+	// cleanup. Nothing reads this channel.
 	interrupts := make(chan os.Signal, 1)
-	signal.Notify(interrupts, os.Interrupt)
+	signal.Notify(interrupts, os.Interrupt, syscall.SIGPIPE)
 	defer signal.Stop(interrupts)
 	defer func() {
 		if s.endSession() != nil {
 			fmt.Fprintln(s.opts.Err, "the open transaction is rolled back: nothing of it is written")
 		}
 	}()
-	if !screen.IsTerminal(os.Stdout) {
+	if !screen.IsTerminal(os.Stdout) && !screen.IsTerminal(os.Stderr) {
 		return s.runWithoutEditor(ctx, terminal.Prompt)
 	}
 	return s.runWithEditor(ctx, terminal)
 }
 
-// runWithoutEditor is for output that goes to a pipe, such as that of tee. The line editor can't
+// runWithoutEditor is for output that goes to a pipe, such as that of tee. Readline doesn't
 // draw there, so the terminal stays in line mode, and echoes by itself.
 func (s *Shell) runWithoutEditor(ctx context.Context, prompt string) error {
 	// Ctrl-C ends the session, because it also ends the program that reads the pipe.
@@ -53,7 +55,9 @@ func (s *Shell) runWithoutEditor(ctx context.Context, prompt string) error {
 	defer stop()
 	lines := readLines(reading, os.Stdin)
 	for reading.Err() == nil {
-		fmt.Fprint(os.Stdout, s.prompt(prompt))
+		if _, err := fmt.Fprint(os.Stdout, s.prompt(prompt)); err != nil {
+			return err
+		}
 		select {
 		case <-reading.Done():
 		case l := <-lines:
@@ -86,16 +90,17 @@ func (s *Shell) runWithEditor(ctx context.Context, terminal Terminal) error {
 	}
 	// Switch the terminal's mode here instead of in readline: terminal_unix.go says why.
 	if mode, err := newTerminalMode(); err == nil {
-		config.FuncMakeRaw = mode.edit
+		config.FuncMakeRaw = func() error { return mode.edit(ctx) }
 		config.FuncExitRaw = mode.execute
 		config.FuncFilterInputRune = func(key rune) (_ rune, forReadline bool) {
 			if key != readline.CharCtrlZ {
 				return key, true
 			}
-			if err := mode.suspend(); err != nil {
+			if err := mode.suspend(ctx); err != nil {
 				fmt.Fprintln(s.opts.Err, "error: suspend:", err)
 			}
-			return key, false
+			// After "kill %1", readline must return without another read from the terminal.
+			return readline.CharInterrupt, ctx.Err() != nil
 		}
 		defer mode.restore()
 	}

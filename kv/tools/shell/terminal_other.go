@@ -2,13 +2,16 @@
 
 package shell
 
-import "errors"
+import (
+	"context"
+	"errors"
+)
 
 // terminalMode is not available on this system: readline sets the mode of the terminal.
 type terminalMode struct{}
 
-func newTerminalMode() (*terminalMode, error) { return nil, errors.ErrUnsupported }
-func (*terminalMode) edit() error             { return nil }
-func (*terminalMode) execute() error          { return nil }
-func (*terminalMode) restore() error          { return nil }
-func (*terminalMode) suspend() error          { return nil }
+func newTerminalMode() (*terminalMode, error)       { return nil, errors.ErrUnsupported }
+func (*terminalMode) edit(context.Context) error    { return nil }
+func (*terminalMode) execute() error                { return nil }
+func (*terminalMode) restore() error                { return nil }
+func (*terminalMode) suspend(context.Context) error { return nil }

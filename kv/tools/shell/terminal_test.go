@@ -11,8 +11,10 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -32,7 +34,9 @@ func TestMain(m *testing.M) {
 		os.Exit(m.Run())
 	}
 	s := New(Options{KV: func(string) KV { return slowKV{} }, Out: os.Stdout, Err: os.Stderr})
-	if err := s.RunInteractive(context.Background(), Terminal{Prompt: "> "}); err != nil {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	if err := s.RunInteractive(ctx, Terminal{Prompt: "> "}); err != nil {
 		fmt.Println(err)
 		os.Exit(1)
 	}
@@ -160,6 +164,13 @@ func TestCtrlZSuspendsTheWholeJob(t *testing.T) {
 		p.leaveWith("lf\rquit\r")
 		p.await("reading half")
 	}
+}
+
+func TestSuspendedJobCanBeKilled(t *testing.T) {
+	p := startScript(t, `set -m; "$0"; kill %1; bg; read line`)
+	p.press(ctrlZ)
+	p.await("left")
+	p.leaveWith("\r")
 }
 
 func TestCtrlZIsIgnoredWithoutJobControl(t *testing.T) {

@@ -8,13 +8,17 @@
 package shell
 
 import (
+	"context"
 	"errors"
 	"os"
-	"os/signal"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
+
+// foregroundPoll is how often a process in the background checks whether it has the terminal. No
+// signal says so if the process is running.
+const foregroundPoll = 100 * time.Millisecond
 
 // terminalMode switches the terminal on standard input.
 type terminalMode struct {
@@ -31,8 +35,14 @@ func newTerminalMode() (*terminalMode, error) {
 	return &terminalMode{fd: fd, original: original}, nil
 }
 
-// edit sets the mode in which readline reads a line: ctrl-C is a character.
-func (m *terminalMode) edit() error { return m.set(false) }
+// edit sets the mode in which readline reads a line: ctrl-C is a character. In the background,
+// it first waits for "fg", or for the end of ctx.
+func (m *terminalMode) edit(ctx context.Context) error {
+	for m.inBackground() && ctx.Err() == nil {
+		time.Sleep(foregroundPoll)
+	}
+	return m.set(false)
+}
 
 // execute sets the mode in which a command runs: ctrl-C is a signal.
 func (m *terminalMode) execute() error { return m.set(true) }
@@ -50,24 +60,33 @@ func (m *terminalMode) set(signals bool) error {
 	}
 	// A read returns as soon as there is one byte, and has no timeout.
 	mode.Cc[unix.VMIN], mode.Cc[unix.VTIME] = 1, 0
-	return unix.IoctlSetTermios(m.fd, setTermios, &mode)
+	return m.apply(&mode)
 }
 
 // restore returns to the mode from before the session.
-func (m *terminalMode) restore() error { return unix.IoctlSetTermios(m.fd, setTermios, m.original) }
+func (m *terminalMode) restore() error { return m.apply(m.original) }
 
-// suspend does what ctrl-Z does in line mode, and returns after "fg". It stops the whole process
-// group. Readline would stop only this process, so that make would keep the terminal and wait.
-func (m *terminalMode) suspend() error {
-	continued := make(chan os.Signal, 1)
-	signal.Notify(continued, unix.SIGCONT)
-	defer signal.Stop(continued)
+// apply sets a mode, unless the process is in the background, where the kernel would stop it.
+func (m *terminalMode) apply(mode *unix.Termios) error {
+	if m.inBackground() {
+		return nil
+	}
+	return unix.IoctlSetTermios(m.fd, setTermios, mode)
+}
 
+func (m *terminalMode) inBackground() bool {
+	foreground, err := unix.IoctlGetInt(m.fd, unix.TIOCGPGRP)
+	return err == nil && foreground != unix.Getpgrp()
+}
+
+// suspend does what ctrl-Z does in line mode: it stops the whole process group. Readline would stop
+// only this process, so that make would keep the terminal and wait.
+//
+// suspend returns after "fg", or when ctx ends. Without a shell that controls jobs, the kernel
+// drops the signal, and suspend returns after a moment.
+func (m *terminalMode) suspend(ctx context.Context) error {
 	const ownGroup = 0
 	err := errors.Join(m.restore(), unix.Kill(ownGroup, unix.SIGTSTP))
-	select {
-	case <-continued:
-	case <-time.After(time.Second): // without a shell that controls jobs, the kernel drops the signal
-	}
-	return errors.Join(err, m.edit())
+	time.Sleep(foregroundPoll) // the signal may reach another thread first
+	return errors.Join(err, m.edit(ctx))
 }
