@@ -77,6 +77,9 @@ const (
 	// under test may be a learner's. Its timing differs from ours, so a seed gives it another run.
 	// Correct code must not fail only because it reaches a rare point a few seeds later.
 	coverageTries = 5
+	// One in repeatedShare of the usual seeds runs twice. So code that isn't deterministic fails in
+	// its own stage, and not only at some later failure that can't be replayed.
+	repeatedShare = 8
 	// shrinkTime limits the shrinking of a trace. The result is the shortest failing run that was
 	// found in that time.
 	shrinkTime = 20 * time.Second
@@ -130,6 +133,9 @@ func (s *seededTest[O]) runSeeds() {
 		if out.Err != nil {
 			s.fail(out)
 		}
+		if sum.seeds <= uint64(usual/repeatedShare) {
+			s.requireSame(out, s.simulator.Run(first+sum.seeds, s.scenario.Options, false /* withLog */))
+		}
 		sum.add(out)
 		if *seedsFlag != 0 {
 			sum.printProgress(count)
@@ -154,14 +160,29 @@ func (s *seededTest[O]) runSeeds() {
 	sum.log(s.t)
 }
 
+// Nondeterminism lists the usual reasons why equal inputs give different runs.
+const Nondeterminism = "Look for a range over a map (sort its keys first), a function of math/rand " +
+	"(use Config.Rand), time.Now, a goroutine, or a global variable."
+
+// requireSame fails the test if two runs of one seed differ.
+func (s *seededTest[O]) requireSame(first, second Outcome) {
+	s.t.Helper()
+	if first.Hash == second.Hash {
+		return
+	}
+	report := fmt.Sprintf("The code is not deterministic: seed %d gave two different runs.\n%s",
+		first.Seed, Nondeterminism)
+	if err := cmp.Or(first.Err, second.Err); err != nil {
+		report += fmt.Sprintf("\nA run has also failed: %v", err)
+	}
+	s.t.Fatal(report)
+}
+
 // fail repeats a failed run with its event log, and fails the test with the report about it.
 func (s *seededTest[O]) fail(first Outcome) {
 	s.t.Helper()
 	out := s.repeat(first.Seed)
-	if out.Hash != first.Hash {
-		s.t.Fatalf("seed %d gave two different runs: %v, then %v. "+
-			"The code must not depend on map order, clocks or global randomness", first.Seed, first.Err, out.Err)
-	}
+	s.requireSame(first, out)
 	when := fmt.Sprintf("seed %d, after %d events", out.Seed, out.Events)
 	report := s.failureText(out, when)
 	files := s.saveRun(out, s.simulator.Shrink != nil)

@@ -60,8 +60,8 @@ func TestMoreSeedsRunUntilACoveragePointIsReached(t *testing.T) {
 	} {
 		test := &complaints{TB: t}
 		runs := 0
-		run := func(uint64, any, bool) (out Outcome) {
-			runs++
+		run := func(seed uint64, _ any, _ bool) (out Outcome) {
+			runs = int(seed) // the first seeds run twice, and count once
 			if runs == c.reachedBy {
 				out.Coverage = map[string]int{"rare": 1}
 			}
@@ -149,13 +149,15 @@ func TestOtherScenarioSkipsATrace(t *testing.T) {
 }
 
 func TestSeedWithTwoDifferentRunsIsReported(t *testing.T) {
-	var runs uint64
-	run := func(uint64, any, bool) Outcome {
-		runs++
-		return Outcome{Err: Failure{}, Hash: runs}
+	for _, result := range []error{nil, Failure{}} {
+		var runs uint64
+		run := func(uint64, any, bool) Outcome {
+			runs++
+			return Outcome{Err: result, Hash: runs}
+		}
+		report := Catch(func() { Simulator[any]{Run: run}.RunSeeds(&complaints{TB: t}, Scenario[any]{}) })
+		assert.ErrorContains(t, report, "two different runs")
 	}
-	report := Catch(func() { Simulator[any]{Run: run}.RunSeeds(&complaints{TB: t}, Scenario[any]{}) })
-	assert.ErrorContains(t, report, "two different runs")
 }
 
 func TestPanicShowsWhereItHappened(t *testing.T) {

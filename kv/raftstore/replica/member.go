@@ -115,8 +115,8 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 // change.
 //
 // ConfVer grows by one, unless Changes is empty: such an entry has no epoch, and only ends a joint
-// configuration. Region.Peers lists voters and learners in any order, and only Changes[0] affects
-// that list.
+// configuration. Region.Peers lists voters and learners in any order, but in the same order on all
+// replicas. Only Changes[0] affects that list.
 //
 // result is the proposer's answer. If the members have changed since the proposal, result is an
 // EpochNotMatchError with a.region. If raft refuses the change, result is raft's error. Neither

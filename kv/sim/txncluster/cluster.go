@@ -55,7 +55,9 @@ type outcome struct {
 // build returns the command for one part. Its argument repeated is true in every round but the
 // first.
 func (c *Cluster) send(keys [][]byte, build func(part [][]byte, repeated bool) *Command) (out outcome) {
-	keys = distinct(keys)
+	// The caller may have taken its keys from a map, whose order must not change the run.
+	keys = slices.SortedFunc(slices.Values(keys), bytes.Compare)
+	keys = slices.CompactFunc(keys, bytes.Equal)
 	for attempt := 0; len(keys) > 0 && out.err == nil; attempt++ {
 		replies := c.Round(attempt, keys, func(part [][]byte) *Command { return build(part, attempt > 0) })
 		keys = nil // collects the keys for the next round
@@ -108,16 +110,6 @@ func (c *Cluster) sendToFirst(keys [][]byte, build func(part [][]byte) *Command)
 
 func contains(keys [][]byte, key []byte) bool {
 	return slices.ContainsFunc(keys, func(other []byte) bool { return bytes.Equal(other, key) })
-}
-
-// distinct returns the keys without repetitions, in a new slice.
-func distinct(keys [][]byte) (kept [][]byte) {
-	for _, key := range keys {
-		if !contains(kept, key) {
-			kept = append(kept, key)
-		}
-	}
-	return kept
 }
 
 // filter returns the items that match, in a new slice.

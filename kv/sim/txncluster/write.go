@@ -5,8 +5,10 @@
 package txncluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"slices"
 
 	"tinykv/kv/client/percolator"
 	"tinykv/kv/engine"
@@ -20,7 +22,9 @@ func (c *Cluster) Prewrite(_ context.Context, req txn.PrewriteRequest) (percolat
 		keys = append(keys, m.Key)
 	}
 	mutationsOf := func(part [][]byte) []txn.Mutation {
-		return filter(req.Mutations, func(m txn.Mutation) bool { return contains(part, m.Key) })
+		mutations := filter(req.Mutations, func(m txn.Mutation) bool { return contains(part, m.Key) })
+		slices.SortStableFunc(mutations, func(a, b txn.Mutation) int { return bytes.Compare(a.Key, b.Key) })
+		return mutations
 	}
 	out := c.send(keys, func(part [][]byte, repeated bool) *Command {
 		partial := percolator.PrewritePart(req, mutationsOf(part))

@@ -67,7 +67,8 @@ func TestExtraReplicaIsRemoved(t *testing.T) {
 	h.AddRegions(10, 5)
 	h.Settle()
 	h.requireReplicas(3)
-	h.requireMoves(0)
+	// Ties between equally full stores can fall so that the last removals leave the stores uneven.
+	h.require(cheap, h.Moves <= 2, "at most 2 moves, to even out the stores after the removals", "%d", h.Moves)
 }
 
 func TestExtraReplicaIsRemovedFromADrainedStore(t *testing.T) {
@@ -382,4 +383,41 @@ func TestLearnerOnALostStoreIsRemoved(t *testing.T) {
 	h.Report(r)
 	h.Settle()
 	h.requireReplicas(3)
+}
+
+// Any way to break a tie is correct, if it is the same each time. The simulator of the later stages
+// runs this balancer, and must be able to replay a seed.
+func TestEqualClustersGetEqualOperators(t *testing.T) {
+	// Many cases are needed, because a small map often keeps its order.
+	for seed := range uint64(60) {
+		first := statesWithTies(t, seed)
+		for i, state := range statesWithTies(t, seed) {
+			if state != first[i] {
+				t.Fatalf("The code is not deterministic: equal clusters got different operators.\n"+
+					"Look for a range over a map, or for math/rand. Break ties by the stores' ids instead.\n"+
+					"first:  %s\nsecond: %s", first[i], state)
+			}
+		}
+	}
+}
+
+// statesWithTies takes a cluster through each kind of change, and returns the regions after each.
+// The cluster has few regions, so that many stores are equally full.
+func statesWithTies(t *testing.T, seed uint64) (states []string) {
+	regions, replicas := 1+int(seed%7), 1+int(seed%5)
+	h := newHarness(t, seed, balance.Options{}, withoutZones(5)...)
+	for _, change := range []func(){
+		func() { h.AddRegions(regions, replicas) },
+		func() { h.Join(noZone, tebibyte) },
+		func() { h.Drain(2) },
+		func() { h.Join("another zone", tebibyte) },
+	} {
+		change()
+		h.Settle()
+		for _, r := range h.Regions() {
+			states = append(states, fmt.Sprintf("region %d: %v, led by %v", r.Region.ID, r.Region.Peers, r.Leader))
+		}
+	}
+	h.requireReplicas(3)
+	return states
 }

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -103,8 +104,17 @@ func (r *recorder) steps() string {
 	return strings.Join(lines, "\n")
 }
 
-// record records a call and returns its error.
+// maxCalls is far more than any test with a recorder needs.
+const maxCalls = 10_000
+
+// record records a call and returns its error. Its panics let the report name the caller's line.
 func (r *recorder) record(format string, args ...any) error {
+	if !bytes.Contains(debug.Stack(), []byte("testing.tRunner(")) {
+		panic("goroutines are not allowed in this stage: call the cluster directly, which sends concurrently")
+	}
+	if len(r.calls) == maxCalls {
+		panic("the client calls the cluster in an endless loop: " + strings.Join(r.calls[maxCalls-3:], "; "))
+	}
 	r.calls = append(r.calls, fmt.Sprintf(format, args...))
 	if len(r.calls) == r.failAt {
 		r.answer(explain.Error(errCluster))
@@ -121,6 +131,8 @@ func (r *recorder) Timestamp(context.Context) (uint64, error) {
 func (r *recorder) Now() time.Time { return time.Time{} }
 
 func (r *recorder) Prewrite(_ context.Context, req txn.PrewriteRequest) (result percolator.Prewritten, err error) {
+	byKey := func(a, b txn.Mutation) int { return bytes.Compare(a.Key, b.Key) }
+	req.Mutations = slices.SortedFunc(slices.Values(req.Mutations), byKey) // the client may use any order
 	var keys [][]byte
 	for _, m := range req.Mutations {
 		keys = append(keys, m.Key)
@@ -206,6 +218,7 @@ func (r *recorder) Rollback(_ context.Context, keys [][]byte, _ uint64) error {
 }
 
 func (r *recorder) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (pairs []txn.Pair, err error) {
+	keys = slices.SortedFunc(slices.Values(keys), bytes.Compare) // the client may use any order
 	if err := r.record("get %s at %d, past the locks of %d", join(keys), read.TS, read.Resolved); err != nil {
 		return nil, err
 	}
@@ -236,15 +249,15 @@ func (r *recorder) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.St
 }
 
 func (r *recorder) CheckSecondaryLocks(_ context.Context, keys [][]byte, startTS uint64) (txn.SecondaryStatus, error) {
-	return r.secondaries, r.record("check the locks of transaction %d on %s", startTS, join(keys))
+	return r.secondaries, r.record("check the locks of transaction %d on %s", startTS, joinSet(keys))
 }
 
 func (r *recorder) UnlockKeys(_ context.Context, keys [][]byte, startTS, _ uint64) error {
-	return r.record("unlock %s for transaction %d", join(keys), startTS)
+	return r.record("unlock %s for transaction %d", joinSet(keys), startTS)
 }
 
 func (r *recorder) Resolve(_ context.Context, keys [][]byte, startTS, commitTS uint64) error {
-	return r.record("end transaction %d on %s at %d", startTS, join(keys), commitTS)
+	return r.record("end transaction %d on %s at %d", startTS, joinSet(keys), commitTS)
 }
 
 func join(keys [][]byte) string { return string(bytes.Join(keys, []byte(" "))) }

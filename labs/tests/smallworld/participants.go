@@ -4,12 +4,15 @@
 package smallworld
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"testing"
 
+	"tinykv/internal/simkit"
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/mem"
 )
@@ -88,6 +91,7 @@ type input struct {
 	ts    uint64
 	reply Reply
 	err   error
+	to    *Request // the request that the input answers; nil for a timestamp
 }
 
 // knowledge is what a client's program has learned from the results of Begin, Read and Commit.
@@ -103,9 +107,13 @@ type knowledge struct {
 // with the client's recorded inputs, and stops the program at the first call that has no input yet.
 type replay struct {
 	*client
+	t     testing.TB
 	at    int // the number of inputs that the client has got again
 	waits int // how often it may still wait
 }
+
+// forTimestamp stands for a call of Timestamp where requests are compared.
+var forTimestamp = &Request{Text: "a timestamp"}
 
 // newCall is the panic that ends a replay.
 type newCall struct{}
@@ -115,6 +123,11 @@ func (r *replay) input(request *Request) input {
 	if r.at == len(r.inputs) {
 		r.request = request
 		panic(newCall{})
+	}
+	// A reply to another request would lead to a counterexample that can't happen.
+	if was, is := cmp.Or(r.inputs[r.at].to, forTimestamp), cmp.Or(request, forTimestamp); was.ID != is.ID {
+		r.t.Fatalf("The code is not deterministic: the same replies gave two different requests.\n%s\n"+
+			"first:  %s\nsecond: %s", simkit.Nondeterminism, was.Text, is.Text)
 	}
 	r.at++
 	return r.inputs[r.at-1]
@@ -138,6 +151,7 @@ func (r *replay) Wait() error {
 // advance returns the state of a client after an input. Equal inputs must have the same id.
 func (s *search) advance(c *client, id string, in input) *client {
 	if c.next[id] == nil {
+		in.to = c.request
 		c.next[id] = s.newClient(c.program, append(slices.Clip(c.inputs), in))
 	}
 	return c.next[id]
@@ -171,7 +185,7 @@ func (s *search) runAgain(c *client, k *knowledge) (ended bool) {
 		}
 	}()
 	p := s.Clients[c.program]
-	s.runProgram(&replay{client: c, waits: p.Waits}, p, names[c.program], k)
+	s.runProgram(&replay{client: c, t: s.T, waits: p.Waits}, p, names[c.program], k)
 	return true
 }
 
