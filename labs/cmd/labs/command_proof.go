@@ -17,6 +17,7 @@ func init() { register(proofCommand()) }
 func proofCommand() *cobra.Command {
 	var only []string
 	var guided bool
+	var pause time.Duration
 	command := &cobra.Command{
 		Use:   "proof [STAGE...]",
 		Short: "Check the starter, the reference and the handouts",
@@ -39,7 +40,7 @@ the commands in the handouts work. go doc ./labs/internal/proof lists the checks
 			out := cmd.OutOrStdout()
 			start := time.Now()
 			problems, err := proof.Run(cmd.Context(), proof.Options{
-				Reference: reference, Table: course.Stages(), Stages: stages, Only: only, Guided: guided,
+				Reference: reference, Table: course.Stages(), Stages: stages, Only: only, Guided: guided, Pause: pause,
 				Logf: func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) },
 			})
 			if err != nil {
@@ -65,5 +66,6 @@ the commands in the handouts work. go doc ./labs/internal/proof lists the checks
 	}
 	command.Flags().StringSliceVar(&only, "only", nil, "run only these checks")
 	command.Flags().BoolVar(&guided, "guided", false, "check guided workspaces, as make start GUIDED=1 creates them")
+	command.Flags().DurationVar(&pause, "pause", 0, "type each session of make play also with such pauses, as in 3s")
 	return command
 }

@@ -48,6 +48,9 @@
 //	```console with=NAME       with the optimization NAME turned on
 //	```console mistake=NAME    with the stage's mutant NAME
 //
+// A session must also hold for a slow typist, which --pause checks. Fail points help, because they
+// wait. If nothing else works, put the commands between the lines "$ make play <<END" and "END".
+//
 // Package mutant checks the graded tests: mutants must fail, and variants (correct programs of
 // another design) must pass. Package xref checks that the mutants and variants compile, and that
 // the names in all pages exist.

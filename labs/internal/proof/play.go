@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/mutant"
@@ -22,12 +23,17 @@ import (
 // prompt is the shell's prompt.
 const prompt = "tinykv> "
 
+// A session that needs more speed than a typist has pipes its commands, between these two lines.
+const pipeBegins, pipeEnds = "$ make play <<END\n", "\nEND\n"
+
 // session is a block of a handout that shows make play.
 type session struct {
 	block
 	badger  bool   // the session runs on the engine badger
 	with    string // optimizations to turn on
 	mistake string // the name of a mutant, or ""
+
+	pause time.Duration // before each command
 }
 
 // sessions returns the sessions of a handout.
@@ -126,6 +132,13 @@ func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []strin
 		}
 	}
 
+	if p.Pause > 0 {
+		for _, slow := range p.sessions(s) {
+			slow.pause = p.Pause
+			sessions = append(sessions, slow)
+		}
+	}
+
 	found := make([]string, len(sessions)) // the problem of each session, or ""
 	var playing sync.WaitGroup
 	for i, shown := range sessions {
@@ -144,9 +157,18 @@ func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []strin
 // output differs.
 func (g *playground) play(ctx context.Context, shown session) string {
 	var typed, expected []string
-	for line := range strings.Lines(shown.text) {
+	text, isPiped := strings.CutPrefix(shown.text, pipeBegins)
+	if isPiped {
+		commands, output, _ := strings.Cut(text, pipeEnds)
+		typed, text = []string{commands}, output
+	}
+	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\n")
 		if command, ok := strings.CutPrefix(line, prompt); ok {
+			if shown.pause > 0 {
+				typed = append(typed, fmt.Sprint("sleep ", shown.pause))
+				expected = append(expected, "OK")
+			}
 			typed = append(typed, command)
 		} else {
 			expected = append(expected, line)
@@ -171,7 +193,7 @@ func (g *playground) play(ctx context.Context, shown session) string {
 		return fmt.Sprintf("%v:\n%s", err, tail(output))
 	}
 	if missing := unmatched(strings.Split(string(output), "\n"), expected); missing != "" {
-		return fmt.Sprintf("%s does not print %q:\n%s", script, missing, tail(output))
+		return fmt.Sprintf("with pauses of %v, %s does not print %q:\n%s", shown.pause, script, missing, tail(output))
 	}
 	return ""
 }
@@ -203,7 +225,7 @@ func matches(line, want string) bool {
 	// The handout shows a terminal, where an error begins with "error:". The shell reads from a
 	// pipe here, so an error begins with the number of the input line, as in "line 3:".
 	isError := len(got) > 2 && got[0] == "line" && strings.HasSuffix(got[1], ":")
-	if isError {
+	if isError && !strings.HasPrefix(want, "line ") {
 		got = append([]string{"error:"}, got[2:]...)
 	}
 	for i, word := range words {

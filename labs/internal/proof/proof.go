@@ -34,6 +34,7 @@ type Options struct {
 	Stages    []course.Stage                   // to check; nil: all
 	Only      []string                         // names of checks; nil: all
 	Guided    bool                             // the workspaces of the checks are guided
+	Pause     time.Duration                    // if positive, each session also runs with such pauses
 	Logf      func(format string, args ...any) // is called with the result of each check; may be nil
 }
 
