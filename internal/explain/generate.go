@@ -107,13 +107,13 @@ func Cases(n int) int {
 
 // Cite fails a check that several stages share. rules are the rules of the stage under test. ids
 // lists the rules of all stages that demand the check, such as "2aa.2 2ac.5". The failure names the
-// first of these ids that is among rules. If there is none, the failure calls no rule broken,
-// because the code may keep all rules of its stage.
+// first of these ids that is among rules. It calls no rule broken, because a model sees only that
+// the code differs from the contracts.
 func Cite(t testing.TB, rules []Rule, ids, did, want, got string) {
 	t.Helper()
 	for id := range strings.FieldsSeq(ids) {
 		if i := slices.IndexFunc(rules, func(r Rule) bool { return r.ID == "INV-"+id }); i >= 0 {
-			rules[i].Broken(t, did, want, got)
+			rules[i].Failed(t, did, want, got)
 		}
 	}
 	note := ""

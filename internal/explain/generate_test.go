@@ -132,7 +132,7 @@ func TestUnchangedNoticesWrites(t *testing.T) {
 	}
 }
 
-func TestFailureNamesOnlyARuleThatIsBroken(t *testing.T) {
+func TestFailureNamesOnlyARuleThatItIsAbout(t *testing.T) {
 	rules := []Rule{{ID: "INV-2ab.1"}, {ID: "INV-2ab.2"}}
 	failure := func(test func(*Case)) string {
 		c := &Case{TB: t}
@@ -144,7 +144,7 @@ func TestFailureNamesOnlyARuleThatIsBroken(t *testing.T) {
 	isInterrupted := func(c *Case) { rules[0].Interrupted(c, "It hangs", "", "", "") }
 	callFails := func(c *Case) { (&History{T: c, Rule: rules[0]}).Must("Open", io.EOF) }
 
-	require.Contains(t, failure(citesOwnRule), "INV-2ab.1 is broken")
+	require.Contains(t, failure(citesOwnRule), "A step fails in a test of INV-2ab.1")
 	require.NotContains(t, failure(citesOtherStage), "INV-2ab")
 	require.NotContains(t, failure(isInterrupted), "INV-2ab")
 	require.NotContains(t, failure(callFails), "INV-2ab")

@@ -305,6 +305,39 @@ func TestNewPeersKeepTheirRoles(t *testing.T) {
 	leader.MustPut("i", "1")
 	c.Tick(2)
 	c.Check(c.Store(4).Get("i") == "1", "the learner of region 2 on store 4 gets i=1", "i=%s", c.Store(4).Get("i"))
+
+	splitJointRegion(t)
+}
+
+// splitJointRegion splits region 1 while the vote of store 3 moves to store 4. The new region must
+// begin in the same joint configuration.
+func splitJointRegion(t *testing.T) {
+	c := newCluster(t, sameStores, storetest.Options{Extra: 1})
+	leader := c.Elect(1)
+	c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 4)))
+	c.Tick(5)
+
+	var first replica.Record // the first record of region 2 on store 1
+	proposed := false
+	c.After = func(s *storetest.Store, _ store.Effect) {
+		switch {
+		case s != leader:
+		case !proposed && s.View().Joint != nil:
+			proposed = true
+			s.Split(1, "g")
+			s.HandleInbox() // before raft appends the entry that leaves the joint configuration
+		case first.Region.ID == 0:
+			first = record(s, 2)
+		}
+	}
+	c.MustSucceed(leader.ReplaceVoter(3, 4))
+	c.Tick(5)
+
+	want := fmt.Sprintf("%+v", raft.ConfState{
+		Voters: []uint64{21, 22, 24}, VotersOutgoing: []uint64{21, 22, 23}, LearnersNext: []uint64{23}, AutoLeave: true,
+	})
+	got := fmt.Sprintf("%+v", first.ConfState)
+	c.Check(got == want, "region 2 begins in the joint configuration "+want, "%s", got)
 }
 
 // Store 3 applies the removal of its peer and then a split. That can happen if the leader sends

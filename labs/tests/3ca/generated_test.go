@@ -295,7 +295,7 @@ func contradicts(a, b region.Region) bool {
 func (m *model) deliver(info cluster.RegionInfo) {
 	want, refusals := m.predict(info)
 
-	m.Logf("heartbeat %s", format(info))
+	m.Logf("heartbeat of %s", format(info))
 	unchanged := m.Unchanged("the heartbeat", info)
 	result, got := m.send(info)
 	unchanged()
@@ -407,7 +407,7 @@ func (m *model) same(want, got []cluster.RegionInfo, call string, args ...any) {
 		for _, info := range infos {
 			lines = append(lines, format(info))
 		}
-		return fmt.Sprintf(call, args...) + ": " + cmp.Or(strings.Join(lines, "; "), "no region")
+		return fmt.Sprintf(call, args...) + ": " + cmp.Or(strings.Join(lines, "\n"), "no region")
 	}
 	m.Check(list(want) == list(got), list(want), "%s", list(got))
 }
@@ -419,12 +419,12 @@ func peerIDs(r region.Region) (ids []string) {
 	return ids
 }
 
-// format is the inverse of parse. It adds the other fields if they are set.
+// format describes a heartbeat for a report.
 func format(info cluster.RegionInfo) string {
 	r := info.Region
 	peers := strings.Join(peerIDs(r), ",")
-	text := fmt.Sprintf("%d %s-%s %v %s %d %d",
-		r.ID, dot(r.Range.Start), dot(r.Range.End), r.Epoch, peers, info.Leader.ID, info.Term)
+	text := fmt.Sprintf("region %d %v, epoch %v, peers %s, leader %d, term %d",
+		r.ID, r.Range, r.Epoch, peers, info.Leader.ID, info.Term)
 	if info.ApproximateSize+info.ApproximateKeys > 0 {
 		text += fmt.Sprintf(", %d bytes in %d keys", info.ApproximateSize, info.ApproximateKeys)
 	}

@@ -7,6 +7,7 @@
 package stage3ca_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -62,7 +63,7 @@ func newHarness(t testing.TB, rule explain.Rule) *harness {
 		c.Commit(change)
 	}
 	h.Cluster = c
-	h.Logf("region 1 has all keys: 1 .-. 1/1 11 11 0")
+	h.Logf("region 1 has all keys, the peer 11, and the epoch 1/1 (ConfVer/Version)")
 	return h
 }
 
@@ -80,8 +81,7 @@ func parse(t testing.TB, text string) cluster.RegionInfo {
 		t.Fatalf("bad heartbeat %q: %v", text, err)
 	}
 
-	start, end, _ := strings.Cut(strings.ReplaceAll(bounds, ".", ""), "-")
-	r.Range = region.Range{Start: []byte(start), End: []byte(end)}
+	r.Range = parseRange(bounds)
 	for p := range strings.SplitSeq(peers, ",") {
 		var id uint64
 		fmt.Sscan(p, &id)
@@ -96,8 +96,9 @@ func parse(t testing.TB, text string) cluster.RegionInfo {
 // heartbeat delivers a heartbeat and returns ok, stale or invalid.
 func (h *harness) heartbeat(text string) (cluster.HeartbeatResult, string) {
 	h.T.Helper()
-	h.Logf("heartbeat %s", text)
-	return h.send(parse(h.T, text))
+	info := parse(h.T, text)
+	h.Logf("heartbeat of %s", format(info))
+	return h.send(info)
 }
 
 // send delivers a heartbeat without logging it. It returns the result, and ok, stale or invalid.
@@ -123,6 +124,22 @@ func (h *harness) layout() string {
 	return strings.Join(words, " ")
 }
 
+// inWords turns the layout "1:.-g" into `the view has region 1 ["", "g")`.
+func inWords(layout string) string {
+	var regions []string
+	for word := range strings.FieldsSeq(layout) {
+		id, bounds, _ := strings.Cut(word, ":")
+		regions = append(regions, fmt.Sprintf("region %s %v", id, parseRange(bounds)))
+	}
+	return "the view has " + cmp.Or(strings.Join(regions, ", "), "no region")
+}
+
+// parseRange returns the range that a text such as ".-g" describes.
+func parseRange(bounds string) region.Range {
+	start, end, _ := strings.Cut(strings.ReplaceAll(bounds, ".", ""), "-")
+	return region.Range{Start: []byte(start), End: []byte(end)}
+}
+
 // dot formats a bound of a range. The empty key, an open end, becomes a dot.
 func dot(key []byte) string {
 	if len(key) == 0 {
@@ -141,8 +158,9 @@ func play(t *testing.T, rule explain.Rule, scripts map[string][]string) {
 		for _, step := range steps {
 			text, want, _ := strings.Cut(step, " -> ")
 			_, result := h.heartbeat(strings.Join(strings.Fields(text), " "))
-			got := result + "  " + h.layout()
-			h.Check(got == want, want, "%s", got)
+			wantResult, wantLayout, _ := strings.Cut(want, "  ")
+			h.Check(result == wantResult && h.layout() == wantLayout,
+				wantResult+"; "+inWords(wantLayout), "%s; %s", result, inWords(h.layout()))
 		}
 	}
 }

@@ -123,7 +123,7 @@ func TestRefusedHeartbeatChangesNothing(t *testing.T) {
 		h.heartbeat(refused)
 		after, _ := h.RegionByID(1)
 		h.Check(fmt.Sprint(after) == fmt.Sprint(before) && h.layout() == "1:.-.", fmt.Sprintf("%+v", before),
-			"%+v, regions %s", after, h.layout())
+			"%+v; %s", after, inWords(h.layout()))
 	}
 }
 
@@ -189,7 +189,7 @@ func TestLoadOfAStore(t *testing.T) {
 	} {
 		info := parse(t, step.text)
 		info.ApproximateSize = step.size
-		h.Logf("heartbeat %s, %d bytes", step.text, step.size)
+		h.Logf("heartbeat of %s, %d bytes", format(parse(t, step.text)), step.size)
 		_, err := h.RegionHeartbeat(info)
 		h.Must("the heartbeat", err)
 		got := h.Stores()[0].Load

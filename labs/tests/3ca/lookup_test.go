@@ -23,7 +23,8 @@ func threeRegions(t *testing.T, rule explain.Rule) *harness {
 	for _, text := range []string{"1 .-g 1/2 11 11 5", "2 g-p 1/3 21 21 5", "4 t-. 1/4 41 41 5"} {
 		h.heartbeat(text)
 	}
-	h.Check(h.layout() == "1:.-g 2:g-p 4:t-.", "the regions 1:.-g 2:g-p 4:t-.", "%s", h.layout())
+	const want = "1:.-g 2:g-p 4:t-."
+	h.Check(h.layout() == want, inWords(want), "%s", inWords(h.layout()))
 	return h
 }
 
