@@ -186,6 +186,11 @@ func referenceLadder(ctx context.Context, stderr io.Writer, here *workspace.Tree
 		return "", err
 	}
 	ladder := request.Request{Names: []string{"ladder"}, Setting: r.Setting, Runs: r.Runs, JSON: true}
+	// The reference runs without the switches that the learner has added.
+	known := slices.Concat(reference["kv/node/tuning/tuning.go"], reference["labs/study/switches.go"])
+	isOwn := func(name string) bool { return !strings.Contains(string(known), `"`+name+`"`) }
+	ladder.With = slices.DeleteFunc(slices.Clone(r.With), isOwn)
+	ladder.Without = slices.DeleteFunc(slices.Clone(r.Without), isOwn)
 	sum := sha256.New()
 	fmt.Fprintln(sum, ladder.Encode())
 	for _, name := range reference.Paths() {

@@ -49,6 +49,7 @@ func TestOwnOptimizationOfTheGuideSavesMessages(t *testing.T) {
 
 	simulated := studyFigures(t, "thrifty")
 	assert.InDelta(t, 0.5, simulated[figure{"thrifty", "messages/op", "factor"}], 0.05)
+	assert.NotEmpty(t, studyFigures(t, "ladder", "--network", "200us", "--with", "thrifty"))
 
 	// Real counts include heartbeats, whose share depends on the speed of the machine. So the test
 	// demands only that real stores accept the switch and the delays, and serve.

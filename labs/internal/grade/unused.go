@@ -12,6 +12,10 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
+// studyDirs are where doc/optimizations/your-own.md lets a learner add a switch and an experiment.
+// No points depend on those.
+var studyDirs = []string{"kv/node/tuning", "labs/study"}
+
 // Unused returns notices for a learner about the changes in the workspace at root that Pristine
 // would leave out. The argument reference has all files of the course, table has all stages, and
 // tested has the stages of this run.
@@ -26,7 +30,7 @@ func Unused(root string, reference overlay.Files, table, tested []course.Stage) 
 	for _, p := range a.unused() {
 		if p == "go.mod" || p == "go.sum" {
 			modules = append(modules, p)
-		} else {
+		} else if !withinAny(p, studyDirs) {
 			given = append(given, p)
 		}
 	}

@@ -54,6 +54,7 @@ func TestChangesThatAGraderUsesGetNoNotice(t *testing.T) {
 	write(t, root, map[string]string{
 		"box/box.go": "package box\n", "box/helper.go": "package box\n", "mine/mine.go": "package mine\n",
 		"a/mine_test.go": "package a\n", "notes.txt": "to do",
+		"kv/node/tuning/tuning.go": "package tuning\n", "labs/study/experiments.go": "package study\n",
 	})
 	assert.Empty(t, unusedIn(t, root))
 }

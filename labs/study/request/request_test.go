@@ -28,7 +28,7 @@ func TestWrongSweepGetsTheValidChoices(t *testing.T) {
 		"regions=1,2": "network, disk, clients, value, writes or stores",
 		"clients":     "from 1 to 1024",
 		"clients=4,4": "2 to 12 different values",
-		"disk=1ms,5":  "disk=5: use a time",
+		"disk=1ms,5":  "disk=5: use a time with a unit",
 	} {
 		assert.ErrorContains(t, new(Sweep).Set(text), want)
 	}

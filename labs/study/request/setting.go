@@ -99,7 +99,10 @@ func (p Parameter) Set(s *Setting, text string) error {
 
 func parseDelay(text string, most time.Duration) (int, error) {
 	d, err := time.ParseDuration(text)
-	if err != nil || d < time.Microsecond || d > most {
+	if err != nil {
+		return 0, errors.New("use a time with a unit, such as 2ms or 200us")
+	}
+	if d < time.Microsecond || d > most {
 		return 0, fmt.Errorf("use a time from 1us to %v; longer delays would need a longer election timeout", most)
 	}
 	return int(d), nil
