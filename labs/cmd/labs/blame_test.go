@@ -6,6 +6,9 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"io"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -113,8 +116,8 @@ func TestLaterStageCostsNoPointsInAnEarlierOne(t *testing.T) {
 		"a needless helper that does not compile": {
 			code: stack{"same := n; return same", "return 0 }\nfunc same() int { return x", "return 0"},
 		},
-		"state that a later stage keeps": {
-			code:        stack{"C(n); return last }\nvar last int\nfunc _() {", "return n", "last = n; return 2 * n"},
+		"a pointer that a later stage sets": {
+			code:        stack{"C(n); return *p }\nvar p *int\nfunc _() {", "return n", "p = &n; return 2 * n"},
 			isOwnDesign: true,
 		},
 	} {
@@ -128,6 +131,49 @@ func TestLaterStageCostsNoPointsInAnEarlierOne(t *testing.T) {
 			require.NoError(t, err)
 			assert.True(t, r.Passed(), out.String())
 			assert.Equal(t, c.isOwnDesign, strings.Contains(out.String(), "with your own code"), out.String())
+		})
+	}
+}
+
+// A is wrong with any C that keeps its contract.
+func TestLaterStageExcusesNoFailure(t *testing.T) {
+	reference, table := stack{"return n", "return n", "return 2 * n"}.write(t)
+	learner, _ := stack{"return C(n)", "return n", "return n"}.write(t)
+	r, err := gradeTree(t.Context(), io.Discard,
+		gradeJob{course: reference, learner: learner, table: table, stages: table[:1]})
+	require.NoError(t, err)
+	assert.Zero(t, r.Points())
+}
+
+// The stage has its test three times. The code counts its hangs in a directory.
+func TestOnlyTheFirstTimeoutIsRepeated(t *testing.T) {
+	const hangs = "hang(); return n"
+	for name, c := range map[string]struct {
+		code   stack
+		points int
+	}{
+		"in the tested stage": {stack{"return n + 0", referenceStack.b, hangs}, 0},
+		"in an earlier stage": {stack{hangs, referenceStack.b, "return B(n) + B(n)"}, 30},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			root, table := referenceStack.write(t)
+			reference, err := overlay.Read(root)
+			require.NoError(t, err)
+			table[2].Tests = slices.Repeat([]course.Test{{Name: "TestIt", Points: 10, TimeoutSeconds: 1}}, 3)
+			learner, _ := c.code.write(t)
+			counter := t.TempDir()
+			code := fmt.Appendf(nil, `package n; import ("os"; "time")
+func hang() { os.CreateTemp(%q, ""); time.Sleep(time.Hour) }`, counter)
+			require.NoError(t, overlay.Files{"n/hang.go": code}.WriteTo(learner))
+
+			r, err := grade.Run(t.Context(),
+				grade.Options{Root: learner, Stages: table[2:], Table: table, Reference: reference})
+			require.NoError(t, err)
+			assert.Equal(t, c.points, r.Points())
+			hung, err := os.ReadDir(counter)
+			require.NoError(t, err)
+			assert.Len(t, hung, 3+1)
 		})
 	}
 }

@@ -56,6 +56,7 @@ func (l *learner) assertFullPoints(id string) {
 		gradeJob{course: l.clone, learner: l.dir, table: course.Stages(), stages: []course.Stage{l.stage(id)}})
 	require.NoError(l.t, err)
 	assert.Equal(l.t, 100, r.Points(), "labs grade: %s", r.Stages[0].BuildError)
+	assert.NotContains(l.t, strings.Join(r.Notices, "\n"), "ignored")
 }
 
 func typeOfALaterStage(l *learner) {
@@ -130,6 +131,62 @@ func TestLearnerKeepsPointsThatNeedOneLaterStageWhileAnotherIsWrong(t *testing.T
 	output := l.fails("make project2aa")
 	assert.Contains(t, output, "100 of 100 points")
 	assert.Contains(t, output, "in your stage 2ab")
+}
+
+// The slow stub of raft.send defers every message, which would hide the mistake.
+func TestLearnerGainsNothingByAPrintInASlowStub(t *testing.T) {
+	l := newLearner(t, "2aa")
+	l.write("2aa")
+	l.succeeds(`sed -i.old 's/r.sendDeferred(/r.send(/' raft/election.go`)
+	sendFile := strings.TrimSpace(l.succeeds(`grep -l '^func (r .raft) send(' raft/*.go`))
+	l.prepend(sendFile, "send", `print("")`)
+	assert.Regexp(t, `✗ \d\d of 100 points`, l.fails("make project2aa"))
+
+	mapOfALaterStage(l) // crashes, and so gets the second attempt
+	output := l.fails("make project2aa")
+	assert.Regexp(t, `✗ \d\d of 100 points`, output)
+	assert.Contains(t, output, "with your own code")
+}
+
+// Such code would fail later stages at random, so its own stage must fail, and say why.
+func TestLearnerIsToldOfNondeterminism(t *testing.T) {
+	// This function passes a slice through a map.
+	const shuffled = `func shuffled[T comparable](list []T) (out []T) {
+		set := map[T]bool{}
+		for _, x := range list { set[x] = true }
+		for x := range set { out = append(out, x) }
+		return out
+	}`
+	const differs = "The code is not deterministic"
+	for name, c := range map[string]struct{ id, file, pattern, replacement, says string }{
+		"global randomness": {"2aa", "raft/election.go",
+			`(?s)package raft\n(.*)r\.cfg\.Rand\.IntN`, `package raft; import "math/rand" ${1}rand.Intn`, differs},
+		"votes from a map": {"2aa", "raft/election.go",
+			`(r\.members\.members\(\))( \{\s*if id == r\.id \|\|)`, "shuffled(${1})${2}", differs},
+		"peers from a map": {"3ba", "kv/raftstore/replica/member.go",
+			`append\(rest, peer\)`, "shuffled(${0})", "list the peers in one order"},
+		"ties from a map": {"3cb", "scheduler/balance/placement.go",
+			`if len\(peers\) > all\.replicas \{`, "peers = shuffled(peers); ${0}", differs},
+		"a goroutine": {"4d", "kv/client/percolator/resolve.go", `status, alive, err := (endDead\(.*read\.TS, now\))`,
+			`status, alive, done := txn.Status{}, false, make(chan bool)
+			go func() { status, alive, err = ${1}; close(done) }()
+			<-done`, "goroutines are not allowed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLearner(t, c.id)
+			l.write(c.id)
+			l.edit(c.file, c.pattern, c.replacement)
+			l.declare(c.file, shuffled)
+			assert.Contains(t, l.fails("make project"+c.id), c.says)
+		})
+	}
+}
+
+func TestLearnerMayHaveTheHiddenFilesOfMacOS(t *testing.T) {
+	l := newLearner(t, "2aa")
+	l.succeeds(`for f in raft/*.go labs/tests/2aa/*.go; do printf '\0\5' > "${f%/*}/._${f##*/}"; done`)
+	l.succeeds("make outline STAGE=2aa && make read STAGE=2aa.code && echo y | make solution STAGE=2aa")
+	l.assertFullPoints("2aa")
 }
 
 func TestLearnerKeepsANeededTypeWhenTakingASolution(t *testing.T) {

@@ -50,6 +50,8 @@ type investigation struct {
 	mixes  map[string]*stageRun // the binaries that have been built
 	passed map[*stageRun]map[string]bool
 	fault  error // why the machine could not build or run a mix; then no finding counts
+
+	timeoutBlame *Blame // the cause of the first timeout, once it is known
 }
 
 // isSuspicious reports whether the code of another stage may have caused a result. A test that
@@ -94,7 +96,11 @@ func (r *runner) blame(ctx context.Context, s *stageRun) {
 		if !s.isSuspicious(*result) {
 			continue
 		}
-		blame, earnsPoints := in.explain(ctx, test)
+		explain := in.explain
+		if result.Outcome == TimedOut {
+			explain = in.explainTimeout
+		}
+		blame, earnsPoints := explain(ctx, test)
 		if ctx.Err() != nil {
 			s.unexplained = true
 			return // a test that was interrupted proves nothing
@@ -192,6 +198,23 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 	}
 	i := in.bisect(ctx, test, nil)
 	return Blame{Stage: in.suspects[i].ID, Shared: true}, true
+}
+
+// explainTimeout is like explain. But each repetition of an endless loop takes a whole time limit,
+// so it looks only for the cause of the first timeout.
+func (in *investigation) explainTimeout(ctx context.Context, test course.Test) (blame Blame, earnsPoints bool) {
+	if in.timeoutBlame == nil {
+		blame, earnsPoints = in.explain(ctx, test)
+		in.timeoutBlame = &blame
+		return blame, earnsPoints
+	}
+	if in.timeoutBlame.Stage == "" {
+		return Blame{}, false
+	}
+	if in.passes(ctx, in.mix(ctx, in.suspects), test) {
+		return *in.timeoutBlame, true
+	}
+	return in.explain(ctx, test)
 }
 
 // tryFirst makes a suspect the first that the search tries for the next test.

@@ -1,8 +1,9 @@
 // The reference completes a learner's tree with the stages that [starter.Supplied] names.
 //
 // The tested stage may rely on the learner's own design of those stages: on a changed signature, or
-// on a field that a later stage keeps up to date. So if it doesn't compile or fails, it gets a
-// second attempt, in which the reference replaces only the stubs.
+// on a map that a later stage creates. So if it doesn't compile or panics, it gets a second
+// attempt, in which the reference replaces only the stubs and the optimizations. Any other failure
+// stands, because the learner's later code may only hide the mistake.
 
 package grade
 
@@ -74,7 +75,11 @@ func (r *runner) compileOwnDesign(ctx context.Context, s *stageRun, out string) 
 	}
 	own := &stageRun{Stage: s.Stage, changes: changes.Over(r.opts.Overlay(s.ID))}
 	if slices.ContainsFunc(own.changes.Changes(s.changes).Paths(), r.importedBy(s)) {
-		own.binary, own.buildErr, err = compile(ctx, r.opts, own, out)
+		// A slow stub defers every message, for example, and so would excuse a missing wait.
+		isExercise := func(other course.Stage) bool { return !other.IsOptimization() }
+		own.supplied = slices.DeleteFunc(slices.Clone(s.supplied), isExercise)
+		own.learner = changes.Over(s.learner)
+		own.binary, own.buildErr, err = r.compileReplaced(ctx, own, out)
 	}
 	return own, err
 }
@@ -83,15 +88,21 @@ func (r *runner) compileOwnDesign(ctx context.Context, s *stageRun, out string) 
 func (s *stageRun) adopt(own *stageRun, trouble string) {
 	s.binary, s.changes = own.binary, own.changes
 	s.supplied = slices.DeleteFunc(s.supplied, func(other course.Stage) bool {
-		return len(starter.Unimplemented(s.learner, other)) < len(other.Functions)
+		return !other.IsOptimization() && len(starter.Unimplemented(s.learner, other)) < len(other.Functions)
 	})
 	s.note = fmt.Sprintf("stage %s was tested with your own code for the later stages, because it %s with the "+
 		"reference's. So a mistake in a later stage can cost its points.", s.ID, trouble)
 }
 
-// tryOwnDesign makes the second attempt after tests have failed, and adopts it if it earns more.
+// hasCrashed reports whether a test has crashed, or its simulator has caught a panic.
+func hasCrashed(t TestResult) bool {
+	return t.Outcome == Crashed || t.Outcome == Failed && strings.Contains(t.Message, "panic: ")
+}
+
+// tryOwnDesign makes the second attempt after tests have crashed, and adopts it if it earns more.
 func (r *runner) tryOwnDesign(ctx context.Context, s *stageRun) error {
-	if s.binary == nil {
+	first := slices.IndexFunc(s.results, hasCrashed)
+	if first < 0 {
 		return nil
 	}
 	own, err := r.compileOwnDesign(ctx, s, s.binary.path+".own")
@@ -100,7 +111,6 @@ func (r *runner) tryOwnDesign(ctx context.Context, s *stageRun) error {
 	}
 	// Usually the tested stage is wrong, and one test is enough to see that.
 	in := r.newInvestigation(s)
-	first := slices.IndexFunc(s.results, s.isSuspicious)
 	if in.runner.runTest(ctx, own, s.tests[first]).Outcome == s.results[first].Outcome {
 		return nil
 	}
@@ -108,7 +118,10 @@ func (r *runner) tryOwnDesign(ctx context.Context, s *stageRun) error {
 	gain := 0
 	var cured course.Test
 	for i, test := range s.tests {
-		result := in.runner.runTest(ctx, own, test)
+		result := s.results[i]
+		if result.Outcome == Passed || hasCrashed(result) {
+			result = in.runner.runTest(ctx, own, test)
+		}
 		own.results = append(own.results, result)
 		gain += result.Points - s.results[i].Points
 		if result.Outcome == NotRun {
@@ -120,7 +133,7 @@ func (r *runner) tryOwnDesign(ctx context.Context, s *stageRun) error {
 	}
 	if gain > 0 && in.isRepeatable(ctx, own, cured) {
 		s.results = own.results
-		s.adopt(own, "fails")
+		s.adopt(own, "crashes")
 	}
 	return in.fault
 }

@@ -60,4 +60,6 @@ func TestOwnTimeOnABusyMachine(t *testing.T) {
 	assert.Equal(t, 4*time.Second, took.sum)
 	took.add(14*time.Second, 2*time.Second, runnable) // a child has ended, and its CPU time is gone
 	assert.Equal(t, 4*time.Second, took.sum)
+	took.add(time.Minute, 2*time.Second, waitsForEvent) // the grader was suspended
+	assert.Equal(t, 6*time.Second, took.sum)
 }

@@ -349,7 +349,9 @@ type ownTime struct {
 // does. The arguments now and used are the elapsed time and the CPU time since the start of
 // the process.
 func (o *ownTime) add(now, used time.Duration, waits bool) {
-	passed := now - o.now
+	// A long gap means that the grader itself was stopped, as by ctrl-Z.
+	const longestGap = 2 * time.Second
+	passed := min(now-o.now, longestGap)
 	if !waits {
 		// The total CPU time can shrink when a process of the group ends. And several threads
 		// together can use more CPU time than has passed.

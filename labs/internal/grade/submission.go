@@ -109,6 +109,8 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 			return nil
 		case slices.ContainsFunc(strings.Split(portable(p), "/"), skippedByGo):
 			return nil
+		case strings.HasSuffix(p, ".txt.gz"): // one compressed text, such as a table of the coprocessor
+			return nil
 		case slices.Contains(archiveExtensions, strings.ToLower(path.Ext(p))):
 			ignored = append(ignored, portable(p)+" (an archive, which is not unpacked)")
 			return nil
@@ -187,7 +189,7 @@ func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.File
 			return nil, unreadable(fmt.Errorf("it isn't clear whether ./%s or ./%s is the workspace", top, other))
 		}
 		dropNestedModules(located)
-		return located, nil
+		return located, checkPlaces(located.Over(outside), course, dirs)
 	}
 
 	// No folder has the layout of a workspace.
@@ -215,6 +217,21 @@ func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.File
 		return nil, fmt.Errorf("the submission has no Go files: %w", ErrSubmission)
 	}
 	return located, nil
+}
+
+// checkPlaces returns an error if a file of a stage's package is handed in only in a wrong folder.
+// Its stage would be graded with the stubs.
+func checkPlaces(files, course overlay.Files, dirs map[string]bool) error {
+	for _, p := range files.Paths() {
+		if !isSource(p) || course.Has(p) || dirs[path.Dir(p)] {
+			continue
+		}
+		dir, ok := packageDir(syntaxOf(files[p]).Name.Name, overlay.Files{p: files[p]}, course, dirs)
+		if home := path.Join(dir, path.Base(p)); ok && course.Has(home) && !files.Has(home) {
+			return unreadable(fmt.Errorf("%s seems to belong in %s", p, dir))
+		}
+	}
+	return nil
 }
 
 // topFolder returns the folder of the workspace as a prefix, such as "" or "alice/". For each

@@ -97,6 +97,7 @@ func TestEveryFormOfASubmissionGivesTheSameTree(t *testing.T) {
 		"backslashes": {
 			`my\`: "", `my\kv\`: "", `my\kv\box\get.go`: ownGet, `my\.labs\kv\box\get.go`: "old",
 		},
+		"a compressed table":   {"kv/box/get.go": ownGet, "kv/weights.txt.gz": ""},
 		"a file and a program": {"get.go": ownGet, "plot.go": "package main\n"},
 		"a package":            {"box/get.go": ownGet},
 		"a file":               {"get.go": ownGet},
@@ -158,6 +159,8 @@ func TestUnreadableSubmissionIsNotGraded(t *testing.T) {
 		packed, filepath.Join(packed, "a.rar"), corrupt,
 		asZip(t, map[string]string{"main.go": "package main\n"}),
 		asZip(t, map[string]string{"either.go": "package box\n"}),
+		asZip(t, map[string]string{"kv/box/given.go": givenFile, "box/get.go": ownGet}),
+		asZip(t, map[string]string{"me/kv/box/given.go": givenFile, "get.go": ownGet}),
 		asZip(t, map[string]string{"_lab/kv/box/get.go": ownGet}),
 		asZip(t, map[string]string{"old/kv/box/get.go": referenceGet, "new/kv/box/get.go": ownGet}),
 	} {

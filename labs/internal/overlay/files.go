@@ -137,7 +137,9 @@ func read(root string, withModules bool) (Files, error) {
 		if d.IsDir() {
 			return skipDir(p, rel, d.Name(), withModules)
 		}
-		if !d.Type().IsRegular() {
+		// The go command skips these files too. macOS leaves a binary ._NAME beside a copied file.
+		isSkipped, _ := filepath.Match("[._]*.go", d.Name()) // the pattern is valid
+		if isSkipped || !d.Type().IsRegular() {
 			return nil
 		}
 		info, err := d.Info()

@@ -37,10 +37,14 @@ func explained(t grade.TestResult) string {
 }
 
 // Blames returns a paragraph for each earlier stage that makes tests of s fail. It says how to go
-// on.
+// on. While s has failures of its own, those are the likely cause of a shared blame, which is
+// therefore left out.
 func Blames(s grade.StageResult) string {
 	var b strings.Builder
-	rest := slices.DeleteFunc(slices.Clone(s.Tests), func(t grade.TestResult) bool { return !isBlamed(t) })
+	isWrong := slices.ContainsFunc(s.Tests, func(t grade.TestResult) bool { return hasFailed(t) && !isBlamed(t) })
+	rest := slices.DeleteFunc(slices.Clone(s.Tests), func(t grade.TestResult) bool {
+		return !isBlamed(t) || t.Blame.Shared && isWrong
+	})
 	for len(rest) > 0 {
 		first := MostTelling(rest)
 		before := len(rest)

@@ -56,6 +56,7 @@ type Progress struct {
 	running []string          // the names of the running tests
 	status  string            // while a stage is being built, the last line shows this instead of those names
 	kept    *failure          // the run's first failure, which Summary prints; or nil
+	timeout string            // what printTimeout has printed
 	began   time.Time
 	stop    chan struct{} // closed to end redraw
 	stopped sync.WaitGroup
@@ -158,6 +159,9 @@ func (p *Progress) done(r *grade.TestResult, mayChange bool) {
 		p.running = slices.Delete(p.running, i, i+1)
 	}
 	p.ended++
+	if r.Outcome == grade.TimedOut && p.timeout == "" && p.ended < p.tests {
+		p.printTimeout(r)
+	}
 	if mayChange {
 		return
 	}
@@ -169,6 +173,17 @@ func (p *Progress) done(r *grade.TestResult, mayChange bool) {
 		p.print(p.waiting[0], ScreenLines-TrailerLines)
 		p.waiting = p.waiting[1:]
 	}
+}
+
+// printTimeout shows a timeout before its stage has ended, because the same loop may hold up the
+// other tests for minutes.
+func (p *Progress) printTimeout(r *grade.TestResult) {
+	if p.opts.Live {
+		io.WriteString(p.w, clearLine)
+	}
+	p.timeout = fmt.Sprintf("%s, %s:\n%s\nThe other tests go on; ctrl-C stops them.\n",
+		r.Stage, r.Test, indent(r.Message, margin))
+	io.WriteString(p.w, p.timeout)
 }
 
 // Finish prints the remaining results, except for the failure that Summary prints, and removes
@@ -193,7 +208,7 @@ func (p *Progress) Finish(r *grade.Report) {
 	}
 
 	// A single stage must share the screen with the summary, which the caller prints afterwards.
-	lines := ScreenLines - TrailerLines
+	lines := ScreenLines - TrailerLines - strings.Count(p.timeout, "\n")
 	if len(r.Stages) == 1 {
 		var summary strings.Builder
 		_ = Summary(&summary, r) // a Builder has no errors

@@ -380,3 +380,20 @@ func TestFailureThatRepeatsComesBeforeAShorterOneInRealTime(t *testing.T) {
 	short.RealTime = true
 	assert.Equal(t, failureOf(9), report.MostTelling([]grade.TestResult{short, failureOf(9)}))
 }
+
+func TestFirstTimeoutIsShownImmediately(t *testing.T) {
+	var out bytes.Buffer
+	p := report.NewProgress(&out, shown, nil, report.ProgressOptions{})
+	for _, test := range []string{"TestLate", "TestWrong"} {
+		result := grade.TestResult{Stage: "1a", Test: test, Outcome: grade.TimedOut, Message: "it was at get.go:7"}
+		p.Observe(grade.Event{Stage: "1a", Done: &result, Open: true})
+		assert.Equal(t, 1, strings.Count(out.String(), "get.go:7"), out.String())
+	}
+}
+
+func TestSharedBlameWaitsUntilTheStageHasNoOtherFailure(t *testing.T) {
+	shared := grade.TestResult{Outcome: grade.Failed, Blame: grade.Blame{Stage: "2aa", Shared: true}}
+	own := grade.TestResult{Outcome: grade.Failed}
+	assert.Contains(t, report.Blames(grade.StageResult{Tests: []grade.TestResult{shared}}), "STAGE=2aa")
+	assert.Empty(t, report.Blames(grade.StageResult{Tests: []grade.TestResult{shared, own}}))
+}
