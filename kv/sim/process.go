@@ -168,6 +168,7 @@ func (p *process) configure(cfg *store.Config) {
 	cfg.Limits = p.c.limits
 	cfg.HibernateTicks = p.c.hibernateTicks()
 	cfg.CheckFollowerStores = true
+	cfg.StoreHeartbeatTicks = 2 * max(1, cfg.Raft.HeartbeatTicks) // as in raftstore.Open
 	cfg.AsyncApply, cfg.AsyncLogWrites = p.c.switches()
 }
 

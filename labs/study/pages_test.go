@@ -133,9 +133,6 @@ func TestPagesShowTheLargeStudies(t *testing.T) {
 			if s.name != "geo" { // its bars would only repeat its tables
 				checkFile(t, "charts/"+s.name+".svg", chart.SVG(all.pictures...))
 			}
-			if s.name == "ladder" {
-				checkFile(t, "charts/ladder-puts.svg", chart.SVG(all.pictures[0])) // for the README
-			}
 			var parts []string
 			for _, one := range all.tables {
 				assert.Regexp(t, "^"+kindWords, one.Setting)

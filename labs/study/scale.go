@@ -215,9 +215,9 @@ func growthPlots(results map[growth]*grown, sizes []int, caption string) *chart.
 		}
 		return plot
 	}
-	ends := chart.Plot{X: chart.Axis{Name: "stores"}, Y: chart.Axis{Name: "gain over 3 stores"}}
+	ends := chart.Plot{X: chart.Axis{Name: "stores"}, Y: chart.Axis{Name: "gain over 3 stores (random: puts)"}}
 	ends.Curves = []chart.Curve{{}} // the plot lacks the series of one group
-	for _, g := range []growth{randomGets, skewedGets, ascendingPuts} {
+	for _, g := range []growth{randomPuts, skewedGets, ascendingPuts} {
 		ends.Curves = append(ends.Curves, chart.Curve{X: results[g].stores, Y: results[g].factors()})
 	}
 	return chart.Plots("scale-out", caption,
