@@ -371,8 +371,10 @@ func (l *loss) recover(failed []*machine) {
 	kv, network := l.connectAdministrator()
 	faults := newNemesis(l.simulation, nil)
 	faultsLeft := oneOf(l.random, 0, 2, 4)
-	// A fourth store fails at the Nth POST request. Most runs end before that request.
-	untilFourthFails := 1 + l.random.IntN(20)
+	// A fourth store fails at the Nth POST request, unless the run ends before that. The fourth
+	// request is the worst moment: only one of the two survivors has executed the plan.
+	anyRequest := 1 + l.random.IntN(20)
+	untilFourthFails := oneOf(l.random, 4, anyRequest, anyRequest)
 	limit, cancel := context.WithTimeout(l.ctx, settleLimit)
 	defer cancel()
 	var err error // the result of the latest attempt

@@ -88,6 +88,7 @@ func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
 	var ended atomic.Bool
 	defer ended.Store(true)
 	var clients sync.WaitGroup
+	var pause sync.RWMutex       // while the test holds it, no put is in progress
 	var longest [8]time.Duration // by client
 	for id := range longest {
 		kv := connect(t, c.SchedulerAddr())
@@ -95,8 +96,11 @@ func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
 			for n := 0; !ended.Load(); n++ {
 				key := fmt.Appendf(nil, "key%d-%d", id, n%10)
 				value := fmt.Append(nil, n)
+				pause.RLock()
 				begun := time.Now()
-				if !assert.NoError(t, kv.Put(ctx, key, value)) {
+				err := kv.Put(ctx, key, value)
+				pause.RUnlock()
+				if !assert.NoError(t, err) {
 					return
 				}
 				got, _, err := kv.Get(ctx, key)
@@ -124,7 +128,18 @@ func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, infos, 5)
 	for _, info := range infos[1:] {
-		require.NoError(t, regions.Merge(step(t), info.Region.ID, infos[0].Region.ID))
+		merged := make(chan error, 1)
+		limit := step(t)
+		go func() { merged <- regions.Merge(limit, info.Region.ID, infos[0].Region.ID) }()
+		select {
+		case err = <-merged:
+		case <-time.After(3 * time.Second):
+			// Steady writes can delay a merge for any time (doc/architecture/balancing.md).
+			pause.Lock()
+			err = <-merged
+			pause.Unlock()
+		}
+		require.NoError(t, err)
 	}
 	ended.Store(true)
 	clients.Wait()
