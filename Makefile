@@ -55,7 +55,7 @@ study: labs ## see what each optimization gains and costs | NAME=ladder FLAGS='-
 test: modules ## run the short tests of the database, and the graded tests
 	@echo "This takes about two minutes on two cores, and up to eight the first time,"
 	@echo "when the dependencies are compiled."
-	@go test -short -vet=off -timeout 40m -p 4 \
+	@sh .ci/go-test -short -vet=off -timeout 40m -p 4 \
 		./kv/cmd/tinykv ./scheduler/... ./raft/... $$(go list ./... | grep -vxF "$$(go list $(TOOLS))")
 
 ## Applications
@@ -167,9 +167,9 @@ bench: ## a measurement, such as NAME=layers; without NAME, list them
 
 # These checks run make in workspaces, which must not inherit the STAGE of this run.
 unstaged := env -u STAGE -u MAKEFLAGS -u MFLAGS
-proof: labs ## test the course's tools, and each stage's starter and handout | STAGE=1a STAGE=tools GUIDED=1
+proof: labs ## test the course's tools, and each stage's starter and handout | STAGE=1a STAGE=tools GUIDED=1 PAUSE=3s
 	$(if $(filter tools,$(or $(STAGE),tools)),$(unstaged) go test -count=1 -vet=off -timeout 40m $(TOOLS) ./labs/scene/...)
-	@$(if $(filter-out tools,$(or $(STAGE),all)),$(unstaged) $(LABS) proof $(filter-out tools,$(STAGE)) $(guided))
+	@$(if $(filter-out tools,$(or $(STAGE),all)),$(unstaged) $(LABS) proof $(filter-out tools,$(STAGE)) $(guided) $(call given,PAUSE,--pause))
 
 mutants: labs ## mutation testing: each mutant must fail the graded tests | STAGE=1a
 	@$(LABS) mutants $(STAGE)

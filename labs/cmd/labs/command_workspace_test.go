@@ -185,7 +185,11 @@ func TestCompleteProjectLeadsToAHuntAndASoak(t *testing.T) {
 		require.NoError(t, printEnding(&out, here, s.Project))
 		return out.String()
 	}
-	assert.Empty(t, ending("3cb"), "3ca is open")
+	for _, s := range course.After(course.Stages(), "3ca") {
+		if s.Project == 3 {
+			assert.Empty(t, ending(s.ID), "3ca is open")
+		}
+	}
 	assert.Regexp(t, `(?s)make hunt STAGE=3 .*make soak STAGE=all`, ending("3ca"))
 }
 

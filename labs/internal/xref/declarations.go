@@ -147,9 +147,6 @@ func receiverName(d *ast.FuncDecl) string {
 	}
 }
 
-// Has reports whether the tree declares a name: at the top of a package, as a method or as a field.
-func (t *Declarations) Has(name string) bool { return t.all[name] }
-
 // Unknown returns a problem if text seems to name something of the tree, but the tree doesn't have
 // it. It recognizes paths, qualified names and calls. For any other text, such as a value, a key or
 // a name of the standard library, it returns "".
