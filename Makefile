@@ -107,8 +107,8 @@ check: labs ## format, style, vet, staticcheck, and references to the code
 race: ## the tests with goroutines, under the race detector | SHORT=1 PKG=./kv/server/...
 	go test -race $(short) -timeout 40m $$(go list $(or $(PKG),./internal/sys/... ./kv/... ./scheduler/... ./labs/tests/1a ./labs/tests/1b) | grep -vE '$(PURE)')
 
-interop: ## an unmodified TiKV client and go-ycsb against our server | SHORT=1
-	cd kv/tests/interop && go test $(short) -count=1 -timeout 40m ./...
+interop: ## an unmodified TiKV client and go-ycsb against our server | SHORT=1 RUN=TestName
+	cd kv/tests/interop && go test $(short) -count=1 -timeout 40m -run '$(RUN)' ./...
 
 tidb: $(if $(TIDB),,bin/tidb-server) ## unmodified TiDB, Lightning and BR on our cluster | SHORT=1 RUN=TestName SEED=1 TIDB=path
 	go vet -C kv/tests/tidb .
