@@ -162,7 +162,7 @@ func (s *seededTest[O]) runSeeds() {
 
 // Nondeterminism lists the usual reasons why equal inputs give different runs.
 const Nondeterminism = "Look for a range over a map (sort its keys first), a function of math/rand " +
-	"(use Config.Rand), time.Now, a goroutine, or a global variable."
+	"(in Raft, use Config.Rand), time.Now, a goroutine, or a global variable."
 
 // requireSame fails the test if two runs of one seed differ.
 func (s *seededTest[O]) requireSame(first, second Outcome) {

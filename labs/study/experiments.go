@@ -90,10 +90,12 @@ var (
 	restartLeader = sim.Decision{At: 5 * time.Second, Verb: sim.VerbStart, Store: 1}
 )
 
-// heartbeats shows one heartbeat interval after a put.
-var heartbeats = Sketch{
-	Starts: at(0), Lanes: []uint64{1, 2}, Change: lasting(200 * time.Millisecond),
-	Only: []raft.MessageType{raft.MsgHeartbeat, raft.MsgHeartbeatResp},
+// heartbeats shows the heartbeats in some time after a put.
+func heartbeats(d time.Duration) Sketch {
+	return Sketch{
+		Starts: at(0), Lanes: []uint64{1, 2}, Change: lasting(d),
+		Only: []raft.MessageType{raft.MsgHeartbeat, raft.MsgHeartbeatResp},
+	}
 }
 
 // getAfterPut shows a get that arrives while the leader syncs a put.
@@ -254,13 +256,13 @@ var Experiments = []Experiment{
 		AlsoCalled: []string{"hibernate region", "quiescence"},
 		Workload:   workload(sim.OpPut, 1, zones, quiet),
 		Better:     []Metric{Messages, Bytes},
-		Sketch:     heartbeats,
+		Sketch:     heartbeats(400 * time.Millisecond), // the interval of the stores' heartbeats
 	},
 	{
 		Name: "coalesced-heartbeats", What: "ten puts a second, and 50 regions that stay awake",
 		Workload: workload(sim.OpPut, 1, zones, quiet),
 		Better:   []Metric{Frames},
-		Sketch:   heartbeats,
+		Sketch:   heartbeats(200 * time.Millisecond), // the interval of Raft's heartbeats
 	},
 	{
 		Name: "async-commit", What: "transactions that write two keys in two regions",

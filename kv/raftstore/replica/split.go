@@ -142,8 +142,8 @@ func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []regi
 //
 // Afterwards a.region is what remains of the old region, and a.w.Created has this store's peer of
 // each new region. Each new peer has the role of the old peer on its store, in a valid
-// [raft.ConfState], and has applied [InitialPosition]. A restart finds the whole split or nothing
-// of it, however large its records are.
+// [raft.ConfState], and has applied [InitialPosition]. A joint configuration stays joint, with its
+// AutoLeave. A restart finds the whole split or nothing of it, however large its records are.
 //
 // A new region gets no peer here if a.peer was removed, or if Config.Superseded says so. Then this
 // store gives up that region's keys ([Replica.deleteRange]), and leaves any record of it alone.

@@ -211,7 +211,7 @@ func (in *investigation) explainTimeout(ctx context.Context, test course.Test) (
 	if in.timeoutBlame.Stage == "" {
 		return Blame{}, false
 	}
-	if in.passes(ctx, in.mix(ctx, in.suspects), test) {
+	if !in.timeoutBlame.Shared && in.passes(ctx, in.mix(ctx, in.suspects), test) {
 		return *in.timeoutBlame, true
 	}
 	return in.explain(ctx, test)

@@ -96,7 +96,7 @@ func (s *stageRun) adopt(own *stageRun, trouble string) {
 
 // hasCrashed reports whether a test has crashed, or its simulator has caught a panic.
 func hasCrashed(t TestResult) bool {
-	return t.Outcome == Crashed || t.Outcome == Failed && strings.Contains(t.Message, "panic: ")
+	return t.Outcome == Crashed || t.Seeded && strings.Contains(t.Message, "panic: ")
 }
 
 // tryOwnDesign makes the second attempt after tests have crashed, and adopts it if it earns more.

@@ -115,7 +115,8 @@ func modeOf(content []byte) fs.FileMode {
 const ZstdModule = "internal/zstd"
 
 // Read returns the source files of the tree at root. It skips hidden directories except .ci, the
-// directory bin, nested modules except ZstdModule, and files larger than maxSourceBytes.
+// directory bin, nested modules except ZstdModule, hidden Go files, and files larger than
+// maxSourceBytes.
 func Read(root string) (Files, error) { return read(root, false) }
 
 // ReadWithModules is like Read, but includes nested modules.

@@ -60,7 +60,7 @@ func TestReadSkipsOtherThanSourceFiles(t *testing.T) {
 	require.NoError(t, os.Symlink(dir, filepath.Join(dir, "loop")))
 	got, err := Read(dir)
 	require.NoError(t, err)
-	want := []string{".ci/run", "a/.hidden.go", "a/a.go", "a/bin/b.go", "go.mod"}
+	want := []string{".ci/run", "a/a.go", "a/bin/b.go", "go.mod"}
 	assert.Equal(t, want, got.Paths())
 	info, err := os.Stat(filepath.Join(dir, ".ci/run"))
 	require.NoError(t, err)

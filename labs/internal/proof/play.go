@@ -193,7 +193,7 @@ func (g *playground) play(ctx context.Context, shown session) string {
 		return fmt.Sprintf("%v:\n%s", err, tail(output))
 	}
 	if missing := unmatched(strings.Split(string(output), "\n"), expected); missing != "" {
-		return fmt.Sprintf("with pauses of %v, %s does not print %q:\n%s", shown.pause, script, missing, tail(output))
+		return fmt.Sprintf("%s does not print %q with pauses of %v:\n%s", script, missing, shown.pause, tail(output))
 	}
 	return ""
 }

@@ -26,8 +26,8 @@ var (
 			"one store for each peer, and the leader stays a voter",
 	}
 	sameEverywhere = explain.Rule{ID: "INV-3ba.2",
-		Says: "an applied change gives the region the same members on every replica, and raises ConfVer by one, " +
-			"unless it only ends a joint configuration"}
+		Says: "an applied change gives the region the same members in the same order on every replica, " +
+			"and raises ConfVer by one, unless it only ends a joint configuration"}
 	recorded = explain.Rule{ID: "INV-3ba.3",
 		Says: "region and configuration are recorded in the batch with the applied position, " +
 			"so a crash never separates them"}
