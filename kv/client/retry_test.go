@@ -7,12 +7,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
 
 	"tinykv/internal/sys/virtualtime"
 	"tinykv/kv/region"
@@ -118,7 +120,9 @@ func (s *scriptedTransport) close() error { return nil }
 
 // newScriptedClient returns a client with a filled cache and a scripted transport.
 func newScriptedClient(t *testing.T, answers ...*errorpb.Error) (*Client, *scriptedTransport) {
-	c, err := New(Options{Scheduler: []string{"unused:1"}, Seed: 3})
+	// The scheduler is down. Virtual time must not touch the real network or its resolver.
+	refuse := grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed })
+	c, err := New(Options{Scheduler: []string{"127.0.0.1:1"}, DialOptions: []grpc.DialOption{refuse}, Seed: 3})
 	require.NoError(t, err)
 	s := &scriptedTransport{answers: answers, began: time.Now()}
 	c.stores = s
