@@ -164,12 +164,18 @@ func TestLeaderWaitsForLaggingLearner(t *testing.T) {
 	c.Network = dropTo(3, raft.MsgApp)
 	leader.MustPut("k", "v")
 	checkAwake(leader, 3*hibernateTicks, "store 3 lacks an entry")
+
+	// A voter that lags counts too, even before the leader reports it as pending.
+	c, leader = elected(t, members, 1, func(cfg *store.Config) { cfg.HibernateTicks = 3 })
+	c.Network = dropTo(3, raft.MsgApp)
+	leader.MustPut("k", "v")
+	checkAwake(leader, electionTicks, "store 3 lacks an entry")
 }
 
 // Store 3 misses more than 20 entries, so it catches up by a snapshot. The leader must not
 // hibernate while its view still lists that peer as pending (lacking entries).
 func TestMemberIsNoLongerPendingAfterSnapshot(t *testing.T) {
-	c, leader := catchUp(t, 20)
+	c, leader := catchUp(t, 20, hibernateTicks)
 	c.Check(len(leader.View().Pending) == 0, "no pending peer in the leader's view: store 3 has caught up", "%v",
 		leader.View().Pending)
 }
@@ -177,17 +183,18 @@ func TestMemberIsNoLongerPendingAfterSnapshot(t *testing.T) {
 // The leader keeps its log for store 3, which then catches up by entries. The leader must compact
 // the log before it hibernates.
 func TestLongLogIsCompactedFirst(t *testing.T) {
-	c, leader := catchUp(t, 1000)
+	c, leader := catchUp(t, 1000, 3) // so soon that store 3 is never reported as pending
 	log := leader.LogState()
 	c.Check(log.Last.Index-log.Truncated.Index <= 10, "at most 10 entries in the log (CompactEntries)", "%d",
 		log.Last.Index-log.Truncated.Index)
 }
 
 // catchUp lets store 3 miss 30 entries, and receive them when the region has long been idle. maxLag
-// is Limits.MaxLagEntries: below 30, store 3 needs a snapshot.
-func catchUp(t *testing.T, maxLag uint64) (*storetest.Cluster, *storetest.Store) {
+// is Limits.MaxLagEntries: below 30, store 3 needs a snapshot. idleTicks is HibernateTicks.
+func catchUp(t *testing.T, maxLag uint64, idleTicks int) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	c, leader := elected(t, unfinished, 1, func(cfg *store.Config) {
+		cfg.HibernateTicks = idleTicks
 		cfg.Limits.CompactEntries = 10
 		cfg.Limits.MaxLagEntries = maxLag
 	})
@@ -195,7 +202,7 @@ func catchUp(t *testing.T, maxLag uint64) (*storetest.Cluster, *storetest.Store)
 	for range 30 {
 		leader.MustPut("k", "v")
 	}
-	c.Tick(2 * hibernateTicks)
+	c.Tick(2 * idleTicks)
 	c.Heal()
 	c.Tick(electionTicks - 1)
 	return c, leader
