@@ -31,26 +31,27 @@ type Terminal struct {
 // the end of ctx. What a person types while a command runs is kept for the next prompt.
 func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 	// Catch the signal of ctrl-C for the whole session, so that it can't kill the process between
-	// two commands. The key also ends a reader such as tee, and SIGPIPE would then prevent all
-	// cleanup. Nothing reads this channel.
+	// two commands. Nothing reads this channel.
 	interrupts := make(chan os.Signal, 1)
-	signal.Notify(interrupts, os.Interrupt, syscall.SIGPIPE)
+	signal.Notify(interrupts, os.Interrupt)
 	defer signal.Stop(interrupts)
 	defer func() {
 		if s.endSession() != nil {
 			fmt.Fprintln(s.opts.Err, "the open transaction is rolled back: nothing of it is written")
 		}
 	}()
-	if !screen.IsTerminal(os.Stdout) && !screen.IsTerminal(os.Stderr) {
+	if !screen.IsTerminal(os.Stdout) {
 		return s.runWithoutEditor(ctx, terminal.Prompt)
 	}
 	return s.runWithEditor(ctx, terminal)
 }
 
-// runWithoutEditor is for output that goes to a pipe, such as that of tee. Readline doesn't
+// runWithoutEditor is for output that goes to a pipe, such as that of tee. Readline can't
 // draw there, so the terminal stays in line mode, and echoes by itself.
 func (s *Shell) runWithoutEditor(ctx context.Context, prompt string) error {
-	// Ctrl-C ends the session, because it also ends the program that reads the pipe.
+	// Ctrl-C ends the session, because it also ends the program that reads the pipe. SIGPIPE
+	// must not prevent the caller's cleanup then, so it stays caught until the process ends.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	reading, stop := signal.NotifyContext(ctx, os.Interrupt)
 	defer stop()
 	lines := readLines(reading, os.Stdin)

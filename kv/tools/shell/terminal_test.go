@@ -187,9 +187,11 @@ func TestInterruptedPutIsUndetermined(t *testing.T) {
 }
 
 func TestPipedOutputHasPromptAndEcho(t *testing.T) {
-	p := startScript(t, `"$0" 2>&1 | cat`)
-	p.press("get a\r")
-	p.await("> get a")
-	p.await("reading a")
-	p.leaveWith(ctrlD)
+	for _, script := range []string{`"$0" 2>&1 | cat`, `"$0" | cat`} {
+		p := startScript(t, script)
+		p.press("get a\r")
+		p.await("> get a")
+		p.await("reading a")
+		p.leaveWith(ctrlD)
+	}
 }

@@ -119,7 +119,8 @@ func (r *runner) tryOwnDesign(ctx context.Context, s *stageRun) error {
 	var cured course.Test
 	for i, test := range s.tests {
 		result := s.results[i]
-		if result.Outcome == Passed || hasCrashed(result) {
+		// A few hand-written tests catch a panic too.
+		if result.Outcome == Passed || hasCrashed(result) || strings.Contains(result.Message, "panic: ") {
 			result = in.runner.runTest(ctx, own, test)
 		}
 		own.results = append(own.results, result)
