@@ -324,8 +324,7 @@ func TestBoardBeginsWithTheStateOfItsStep(t *testing.T) {
 	r := newReader(t)
 	r.url = "file://" + r.dir
 	for _, f := range r.figures("scenes") {
-		stage, _, _ := strings.Cut(f.Name, "-")
-		r.open("/labs/handouts/"+stage+".html", f.Name)
+		r.open("/"+pageOfScene(t, f.Name), f.Name)
 		lastWrong := slices.IndexFunc(f.Steps, func(s scene.Step) bool { return s.Program != "" && !s.Wrong }) - 1
 		for _, i := range []int{max(0, lastWrong), len(f.Steps) - 1} {
 			r.click(fmt.Sprintf(".steps :nth-child(%d)", i+1))
