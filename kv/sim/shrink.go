@@ -31,24 +31,25 @@ type shrinker struct {
 	cluster   func(seed uint64) *Cluster
 	stop      func() bool
 	invariant string
-	seed      uint64 // the seed with which the shortest list fails
+	shortest  int    // the length of the shortest list that fails
+	seed      uint64 // the seed with which that list fails
 
 	// A race often disappears when an unrelated decision is removed, because later messages get
 	// other delays. Another seed may bring it back.
-	otherSeeds int    // how many other seeds to try for each list
+	otherSeeds int    // how many other seeds to try; a list that lacks half the decisions gets half
 	lastSeed   uint64 // the other seeds are 1, 2, 3, ...; this is the last one that was used
 }
 
-// shrink tries other seeds only while a trace has more than fewCauses faults and requests. It tries
-// at most maxOtherSeeds seeds for each list of decisions.
+// shrink starts over with more seeds while a trace has more than fewCauses faults and requests.
 const (
 	fewCauses     = 10
-	maxOtherSeeds = 256
+	minOtherSeeds = 16
+	maxOtherSeeds = 4096
 )
 
 // shrink shrinks the decisions of a failed run. The result may have another seed.
 func shrink(seed uint64, decisions []Decision, cluster func(seed uint64) *Cluster, stop func() bool) simkit.Shrunk {
-	s := &shrinker{cluster: cluster, stop: stop, seed: seed}
+	s := &shrinker{cluster: cluster, stop: stop, shortest: len(decisions), seed: seed}
 	s.invariant = simkit.Invariant(s.replay(seed, decisions).Err)
 	search := simkit.Shrinker[Decision]{
 		Fails:  s.fails,
@@ -56,13 +57,12 @@ func shrink(seed uint64, decisions []Decision, cluster func(seed uint64) *Cluste
 		Stop:   stop,
 	}
 
-	// Shrink with the original seed first, and then with more and more other seeds.
-	list := search.Shrink(decisions)
-	for s.otherSeeds = 4; s.otherSeeds <= maxOtherSeeds; s.otherSeeds *= 4 {
+	list := decisions
+	for s.otherSeeds = minOtherSeeds; s.otherSeeds <= maxOtherSeeds; s.otherSeeds *= 4 {
+		list = search.Shrink(list)
 		if simkit.Count(list, isCause) <= fewCauses {
 			break
 		}
-		list = search.Shrink(list)
 	}
 
 	// Replay the result once more, with the full event log.
@@ -70,8 +70,13 @@ func shrink(seed uint64, decisions []Decision, cluster func(seed uint64) *Cluste
 	c.opts.LogEvents = true
 	c.recording = true
 	c.states = map[*replicaState]string{}
-	out := c.replay(list).Outcome
-	out.Steps = steps(list) // without the calls that check liveness after the end of the list
+	res := c.replay(list)
+
+	// The calls that check liveness after the end of the list are neither steps nor causes.
+	isListedCause := func(d Decision) bool { return isCause(d) && d.At <= c.replayEnd }
+	out := res.Outcome
+	out.Steps = steps(list)
+	out.Causes = out.Causes[:simkit.Count(res.Decisions, isListedCause)]
 	return simkit.Shrunk{Outcome: out, CausesBefore: simkit.Count(decisions, isCause)}
 }
 
@@ -84,9 +89,14 @@ func (s *shrinker) replay(seed uint64, list []Decision) Result {
 // fails implements simkit.Shrinker.Fails. The list that it returns is never longer, so the search
 // always continues with it.
 func (s *shrinker) fails(list []Decision) ([]Decision, bool) {
+	// A replay takes about as long whatever was removed, so large removals get most of the seeds.
+	removed := s.shortest - len(list)
+	otherSeeds := s.otherSeeds * removed / s.shortest
+
 	seed := s.seed
-	for tried := 0; tried <= s.otherSeeds && !s.stop(); tried++ {
+	for tried := 0; tried <= otherSeeds && !s.stop(); tried++ {
 		if used, ok := s.failsWith(seed, list); ok {
+			s.shortest = len(used)
 			s.seed = seed
 			return used, true
 		}

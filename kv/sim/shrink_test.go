@@ -8,13 +8,18 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+func injectedBugNamed(name string) *injectedBug {
+	i := slices.IndexFunc(injectedBugs, func(b injectedBug) bool { return b.name == name })
+	return &injectedBugs[i]
+}
+
+func neverStop() bool { return false }
+
 // The test shrinks a run that fails because of an injected bug. The shorter trace must break the
 // same invariant on stores with the bug, and no invariant on correct stores.
 func TestShrunkTraceFailsOnlyWithTheBug(t *testing.T) {
-	i := slices.IndexFunc(injectedBugs, func(b injectedBug) bool { return b.name == "answers precede the data" })
-	bug := &injectedBugs[i]
+	bug := injectedBugNamed("answers precede the data")
 	res := bug.detect(t)
-	neverStop := func() bool { return false }
 	shrunk := shrink(res.Seed, res.Decisions, bug.cluster, neverStop)
 	assert.Less(t, len(shrunk.Causes), shrunk.CausesBefore)
 
@@ -22,4 +27,13 @@ func TestShrunkTraceFailsOnlyWithTheBug(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, brokenInvariant(res), brokenInvariant(bug.cluster(shrunk.Seed).replay(decisions)))
 	assert.NoError(t, Replay(shrunk.Seed, decisions, bug.opts).Err)
+}
+
+// Stores that don't vote fail without any fault or call. Clients still make calls after the end of
+// the trace, to check liveness.
+func TestCallsThatCheckLivenessAreNoCauses(t *testing.T) {
+	bug := injectedBugNamed("no store votes")
+	res := bug.detect(t)
+	shrunk := shrink(res.Seed, res.Decisions, bug.cluster, neverStop)
+	assert.Empty(t, shrunk.Causes)
 }
