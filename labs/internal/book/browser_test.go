@@ -105,8 +105,8 @@ const stepThrough = `[...document.querySelectorAll(".scene")].flatMap((figure) =
 	return problems;
 })`
 
-// A scene is a figure in a handout that the reader steps through, frame by frame. The test opens
-// the handout of each scene, and tries the buttons and an arrow key.
+// A scene is a figure that the reader steps through, frame by frame. The test opens the page of
+// each scene, and tries the buttons and an arrow key.
 func TestEachSceneStepsToItsEndAndBack(t *testing.T) {
 	b := browser.Start(t)
 	site, err := builtPages()

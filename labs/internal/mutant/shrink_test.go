@@ -27,6 +27,10 @@ var (
 		"also shrink the failure of every n-th mutant, even if a test without seeds kills it")
 )
 
+// failuresPerMutant is the number of failing seeds that are shrunk. Few mutants need a seeded test,
+// so one failure of each would be too few to tell whether nine of ten shrink.
+const failuresPerMutant = 4
+
 // TestFailuresShrink takes the mutants that only seeded tests kill. Nine of ten failures must
 // shrink to at most 20 faults and client calls. Each shrunk trace must pass with the reference. The
 // shrunk traces stay in .labs/shrunk.
@@ -82,9 +86,7 @@ func shrinkStage(t *testing.T, root string, stage course.Stage) (sizes []int) {
 			continue
 		}
 		name := fmt.Sprintf("%s (only seeded: %t)", e.Name, onlySeeded)
-		if size, ok := shrinkFailure(t, r, mutant, name); ok {
-			sizes = append(sizes, size)
-		}
+		sizes = append(sizes, shrinkFailures(t, r, mutant, name)...)
 	}
 	return sizes
 }
@@ -107,13 +109,12 @@ func passesWithoutSeeds(t *testing.T, program *grade.Tests, stage course.Stage) 
 // after shrinking.
 var shrunkLine = regexp.MustCompile(`from \d+ to (\d+) faults.*`)
 
-// shrinkFailure shrinks the mutant's first failure that leaves a trace. It reports whether there is
-// such a failure.
-func shrinkFailure(t *testing.T, r *run, mutant *grade.Tests, name string) (size int, ok bool) {
-	replayFlag := func(traces []string) string {
-		i := slices.IndexFunc(traces, func(name string) bool { return strings.HasSuffix(name, ".trace") })
-		return "-replay=" + filepath.Join(r.Root, traces[i])
-	}
+// traceSeed matches the name of a trace. Its group is the seed.
+var traceSeed = regexp.MustCompile(`-seed(\d+)\.trace$`)
+
+// shrinkFailures finds the first test in which the mutant fails and leaves a trace. It shrinks the
+// first failing seeds of that test, and returns their sizes, or nil if there is no such test.
+func shrinkFailures(t *testing.T, r *run, mutant *grade.Tests, name string) (sizes []int) {
 	for _, test := range r.Stage.Tests {
 		if !test.Seeded {
 			continue
@@ -123,17 +124,38 @@ func shrinkFailure(t *testing.T, r *run, mutant *grade.Tests, name string) (size
 		if len(failed.Traces) == 0 || !strings.Contains(failed.Message, "draw it:") {
 			continue
 		}
-		test.TimeoutSeconds = 60
-		shrunk := mutant.Run(t.Context(), test, replayFlag(failed.Traces))
-		m := shrunkLine.FindStringSubmatch(shrunk.Message + shrunk.Output)
-		if !assert.NotNil(t, m, "%s: the replay is not shrunk: %s %.300s", name, shrunk.Outcome, shrunk.Message) {
-			return 0, false
+		test.TimeoutSeconds = 300
+		for {
+			trace := firstTrace(t, r, failed, name)
+			sizes = append(sizes, shrinkTrace(t, r, mutant, test, trace, name))
+			if len(sizes) == failuresPerMutant {
+				return sizes
+			}
+			seed, err := strconv.Atoi(traceSeed.FindStringSubmatch(trace)[1])
+			require.NoError(t, err)
+			failed = mutant.Run(t.Context(), test, fmt.Sprint("-seed=", seed+1), "-seeds=2000")
 		}
-		t.Logf("%s: %s, %.1f s: %s", name, m[0], shrunk.Duration.Seconds(), shrunk.Traces[0])
-		assert.Equal(t, grade.Passed, r.common.Run(t.Context(), test, replayFlag(shrunk.Traces)).Outcome,
-			"the reference with the trace of %s", name)
-		size, _ = strconv.Atoi(m[1])
-		return size, true
 	}
-	return 0, false
+	return nil
+}
+
+// shrinkTrace returns the number of faults and client calls that remain of a trace.
+func shrinkTrace(t *testing.T, r *run, mutant *grade.Tests, test course.Test, trace, name string) int {
+	shrunk := mutant.Run(t.Context(), test, "-replay="+trace)
+	m := shrunkLine.FindStringSubmatch(shrunk.Message + shrunk.Output)
+	require.NotNil(t, m, "%s: the replay is not shrunk: %s %.300s", name, shrunk.Outcome, shrunk.Message)
+	t.Logf("%s: %s, %.1f s: %s", name, m[0], shrunk.Duration.Seconds(), shrunk.Traces[0])
+
+	reference := r.common.Run(t.Context(), test, "-replay="+firstTrace(t, r, shrunk, name))
+	assert.Equal(t, grade.Passed, reference.Outcome, "the reference with the trace of %s", name)
+	size, err := strconv.Atoi(m[1])
+	require.NoError(t, err)
+	return size
+}
+
+// firstTrace returns the path of the first trace that a run has left.
+func firstTrace(t *testing.T, r *run, result grade.TestResult, name string) string {
+	i := slices.IndexFunc(result.Traces, func(file string) bool { return strings.HasSuffix(file, ".trace") })
+	require.GreaterOrEqual(t, i, 0, "%s: the run has left no trace: %s %.300s", name, result.Outcome, result.Message)
+	return filepath.Join(r.Root, result.Traces[i])
 }
