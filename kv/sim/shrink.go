@@ -26,6 +26,11 @@ func isRemovable(d Decision) bool {
 	return !firstStart && d.Verb != VerbLiveness
 }
 
+// isCheckedAfterTheEnd reports whether an invariant is checked only after the end of a trace.
+func isCheckedAfterTheEnd(invariant string) bool {
+	return slices.Contains([]string{"liveness", "converge", "locks"}, invariant)
+}
+
 // shrinker is the state of shrink.
 type shrinker struct {
 	cluster   func(seed uint64) *Cluster
@@ -36,7 +41,7 @@ type shrinker struct {
 
 	// A race often disappears when an unrelated decision is removed, because later messages get
 	// other delays. Another seed may bring it back.
-	otherSeeds int    // how many other seeds to try; a list that lacks half the decisions gets half
+	otherSeeds int    // a list gets this many, times the share of the decisions that it removes
 	lastSeed   uint64 // the other seeds are 1, 2, 3, ...; this is the last one that was used
 }
 
@@ -71,12 +76,13 @@ func shrink(seed uint64, decisions []Decision, cluster func(seed uint64) *Cluste
 	c.recording = true
 	c.states = map[*replicaState]string{}
 	res := c.replay(list)
-
-	// The calls that check liveness after the end of the list are neither steps nor causes.
-	isListedCause := func(d Decision) bool { return isCause(d) && d.At <= c.replayEnd }
 	out := res.Outcome
-	out.Steps = steps(list)
-	out.Causes = out.Causes[:simkit.Count(res.Decisions, isListedCause)]
+	out.Steps = steps(list) // without the calls that check liveness after the end of the list
+	if isCheckedAfterTheEnd(s.invariant) {
+		// Those calls only show this failure. Any other failure may be caused by one of them.
+		isListedCause := func(d Decision) bool { return isCause(d) && d.At <= c.replayEnd }
+		out.Causes = out.Causes[:simkit.Count(res.Decisions, isListedCause)]
+	}
 	return simkit.Shrunk{Outcome: out, CausesBefore: simkit.Count(decisions, isCause)}
 }
 
@@ -114,8 +120,8 @@ func (s *shrinker) failsWith(seed uint64, list []Decision) ([]Decision, bool) {
 	switch {
 	case simkit.Invariant(res.Err) != s.invariant:
 		return nil, false
-	case slices.Contains([]string{"liveness", "converge", "locks"}, s.invariant):
-		return list, true // these invariants are checked after the end of the list
+	case isCheckedAfterTheEnd(s.invariant):
+		return list, true
 	}
 	if len(res.Decisions) < len(list) { // res.Decisions has only the decisions that were performed
 		shorter := s.replay(seed, res.Decisions)

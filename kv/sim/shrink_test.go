@@ -37,3 +37,15 @@ func TestCallsThatCheckLivenessAreNoCauses(t *testing.T) {
 	shrunk := shrink(res.Seed, res.Decisions, bug.cluster, neverStop)
 	assert.Empty(t, shrunk.Causes)
 }
+
+// A learner has repaired a failure of liveness, and replays its trace. A call after the end of the
+// trace then meets another bug.
+func TestCallThatBreaksSafetyAfterTheEndIsACause(t *testing.T) {
+	repaired := injectedBugNamed("no store votes")
+	res := repaired.detect(t)
+	withoutCalls := slices.DeleteFunc(res.Decisions, isClientCall)
+
+	shrunk := shrink(res.Seed, withoutCalls, injectedBugNamed("answers precede the data").cluster, neverStop)
+	require.Error(t, shrunk.Err)
+	assert.NotEmpty(t, shrunk.Causes)
+}
