@@ -79,7 +79,7 @@ func shrink(seed uint64, decisions []Decision, cluster func(seed uint64) *Cluste
 	out := res.Outcome
 	out.Steps = steps(list) // without the calls that check liveness after the end of the list
 	if isCheckedAfterTheEnd(s.invariant) {
-		// Those calls only show this failure. Any other failure may be caused by one of them.
+		// Any calls would show such a failure. Another failure may be caused by one of them.
 		isListedCause := func(d Decision) bool { return isCause(d) && d.At <= c.replayEnd }
 		out.Causes = out.Causes[:simkit.Count(res.Decisions, isListedCause)]
 	}
