@@ -79,7 +79,7 @@ func shrink(seed uint64, decisions []Decision, cluster func(seed uint64) *Cluste
 	out := res.Outcome
 	out.Steps = steps(list) // without the calls that check liveness after the end of the list
 	if isCheckedAfterTheEnd(s.invariant) {
-		// Any calls would show such a failure. Another failure may be caused by one of them.
+		// Any other calls would show such a failure too. But these calls may cause other failures.
 		isListedCause := func(d Decision) bool { return isCause(d) && d.At <= c.replayEnd }
 		out.Causes = out.Causes[:simkit.Count(res.Decisions, isListedCause)]
 	}

@@ -37,7 +37,7 @@ var (
 	queryCount  = flag.Int("queries", 0, "how many queries to generate; by default 5,000, or 600 with -short")
 	onlyQuery   = flag.Int("query", -1, "run only the generated query with this number")
 	runningPair = flag.String("servers", "",
-		"OURS,REFERENCE: compare two running TiDB servers instead of starting them")
+		"OURS,REFERENCE: compare two running TiDB servers; only the arbiter is still started")
 )
 
 // A pair has one value for each side of a comparison: TiDB on our stores, and the reference.
@@ -299,10 +299,13 @@ type tally struct {
 // compare runs query n on both servers, and counts it.
 //
 // TiDB may rewrite or reorder the conditions that it pushes down, which can add or hide a warning
-// or an error. So a difference goes to the arbiter, a TiDB on unistore that pushes down what ours
-// does. If the arbiter answers as our server does, our stores are not the cause.
+// or an error. So such a difference goes to the arbiter, a TiDB on unistore that pushes down what
+// ours does. It is excused if the arbiter answers as our server does. Different rows are never
+// excused, because unistore has faults too.
 func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], arbiter *sql.DB, n int) error {
 	q := generate(*querySeed, n)
+	// TiDB's workers share one list of warnings, and may keep or delete each other's by chance.
+	q.settings += ", tidb_executor_concurrency = 1"
 	var answers, plans pair[answer]
 	for side, variant := range []query{q, q.forReference()} {
 		conn, err := dbs[side].Conn(t.Context())
@@ -326,12 +329,11 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], arbiter *sql.DB, n int)
 
 	d := differences(answers)
 	if d != "" {
-		report := fmt.Sprintf("%s;\n%s;\n%s\nreplay: go test -C kv/tests/tidb -run GeneratedQueries -seed %d -query %d",
-			q.settings, q.text, d, *querySeed, n)
+		report := fmt.Sprintf("%s;\n%s;\n%s\n%s", q.settings, q.text, d, replayLine("GeneratedQueries", n))
 		switch agrees, err := q.answersWith(t.Context(), arbiter, answers[ourSide]); {
 		case err != nil:
 			return fmt.Errorf("query %d: %w", n, err)
-		case agrees:
+		case agrees && !rowsDiffer(answers):
 			t.Logf("TiDB with pushdown to unistore has this difference too:\n%s", report)
 		default:
 			t.Error(report)
@@ -349,6 +351,20 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], arbiter *sql.DB, n int)
 	}
 	return nil
 }
+
+// replayLine returns the line that says how to repeat query n in a test.
+func replayLine(test string, n int) string {
+	return fmt.Sprintf("replay: go test -C kv/tests/tidb -v -run %s -seed %d -query %d", test, *querySeed, n)
+}
+
+// rowsDiffer reports whether both servers have answered without an error, but with different rows.
+func rowsDiffer(answers pair[answer]) bool {
+	ours, reference := answers[ourSide], answers[referenceSide]
+	return ours.Code == 0 && reference.Code == 0 && !slices.Equal(ours.Rows, reference.Rows)
+}
+
+// oneInThousand returns a thousandth of a number of queries, rounded up.
+func oneInThousand(queries int) int { return (queries + 999) / 1000 }
 
 // answersWith reports whether a server gives this answer to the query.
 func (q query) answersWith(ctx context.Context, db *sql.DB, want answer) (bool, error) {
@@ -411,6 +427,7 @@ func TestGeneratedQueriesAnswerAsWithoutPushdown(t *testing.T) {
 	t.Logf("%d queries, %d differences; %d with rows, %d with warnings, %d with errors. "+
 		"The stores ran more than a scan for %d%%: %v",
 		c.ran, c.different, c.withRows, c.warned, c.failed, 100*c.pushed/c.ran, c.steps)
+	assert.LessOrEqual(t, c.different, oneInThousand(c.ran), "differences, including the excused ones")
 
 	// With enough queries, most must return rows and be pushed down, or the test shows little. All
 	// six kinds of executors in pushedStep must occur.
@@ -452,8 +469,8 @@ func (q query) accessPaths(ctx context.Context, db *sql.DB) (paths []string, _ e
 
 // TiDB plans each query without our blacklist and with it. The same server makes both plans, so
 // both come from the same statistics. A condition that stays in TiDB changes the estimated costs,
-// and may tip a close choice. So one query in a thousand may get other access paths. A blacklist
-// with comparisons would cost ten times as many their merge of indexes.
+// and may tip a close choice. So one query in a thousand may get other access paths. With
+// comparisons in the blacklist, over one query in a hundred would lose its merge of indexes.
 func TestBlacklistHardlyChangesAccessPaths(t *testing.T) {
 	addr, _, given := strings.Cut(*runningPair, ",")
 	if !given {
@@ -479,9 +496,9 @@ func TestBlacklistHardlyChangesAccessPaths(t *testing.T) {
 		want, _ := without.Load(n)
 		if !assert.ObjectsAreEqual(want, got) {
 			changed.Add(1)
-			t.Logf("%s;\n%s;\nwithout the blacklist: %q\nwith it: %q\n"+
-				"replay: go test -C kv/tests/tidb -run AccessPath -seed %d -query %d",
-				q.settings, q.text, want, got, *querySeed, n)
+			t.Logf("%s;\n%s;\nwithout the blacklist: %q\nwith it: %q\n%s",
+				q.settings, q.text, want, got, replayLine("AccessPath", n))
+			assert.NotRegexp(t, `^\[error`, got, "query %d has no plan with the blacklist", n)
 		}
 		ran.Add(1)
 		if text := strings.Join(got, " "); strings.Contains(text, "Range") {
@@ -494,7 +511,7 @@ func TestBlacklistHardlyChangesAccessPaths(t *testing.T) {
 		return err
 	})
 	t.Logf("%d queries; %d read ranges, and %d of those merge two indexes", ran.Load(), ranges.Load(), merges.Load())
-	assert.LessOrEqual(t, changed.Load(), ran.Load()/1000, "queries with other access paths")
+	assert.LessOrEqual(t, int(changed.Load()), oneInThousand(int(ran.Load())), "queries with other access paths")
 	if ran.Load() >= 500 {
 		assert.Greater(t, merges.Load(), ran.Load()/100, "queries that merge indexes")
 	}
@@ -521,12 +538,13 @@ func TestAnalyzeCountsAsOnUnistore(t *testing.T) {
 			})
 			for i, options := range []string{"", " ALL COLUMNS"} {
 				version := i + 1
-				execute(t, conn, fmt.Sprint("SET tidb_analyze_version = ", version), "ANALYZE TABLE analyzed"+options)
+				execute(t, conn, "DELETE FROM mysql.analyze_jobs",
+					fmt.Sprint("SET tidb_analyze_version = ", version), "ANALYZE TABLE analyzed"+options)
 				// The number of rows comes from the jobs. To the one in stats_meta, TiDB adds the
 				// rows of the INSERT again, at a time of its own.
 				rows, err := rowsOf(t.Context(), conn,
 					`SELECT stats_ver, is_index, hist_id, distinct_count, null_count,
-					(SELECT GROUP_CONCAT(DISTINCT processed_rows) FROM mysql.analyze_jobs WHERE table_name = 'analyzed')
+					(SELECT GROUP_CONCAT(DISTINCT processed_rows) FROM mysql.analyze_jobs)
 					FROM mysql.stats_histograms JOIN information_schema.tables ON tidb_table_id = table_id
 					WHERE table_schema = 'test' AND table_name = 'analyzed' ORDER BY 2, 3`)
 				require.NoError(t, err)

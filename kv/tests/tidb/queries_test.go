@@ -274,8 +274,6 @@ func generate(seed uint64, n int) query {
 		"SET time_zone = '%s', sql_mode = '%s', tidb_enable_paging = %d, tidb_min_paging_size = %d, "+
 			"tidb_partition_prune_mode = '%s', tidb_opt_projection_push_down = %d, tidb_opt_derive_topn = 1",
 		zone, mode, paging, pageSize, pruning, pushProjections)
-	// TiDB's workers share one list of warnings, and may keep or delete each other's by chance.
-	q.settings += ", tidb_executor_concurrency = 1"
 	return q
 }
 
@@ -379,7 +377,7 @@ func (g *generator) anyColumn() string { return g.column().name }
 
 // sortable returns a column for ORDER BY. It avoids two columns whose order would depend on the
 // plan. TiDB reads an index on ts in the order of UTC, but sorts by the session's time zone. And it
-// may ask a store to sort by the virtual column twice, which no store has (TiDB's issue 67981).
+// may ask a store to sort by the column "twice", which is not in the rows (TiDB's issue 67981).
 func (g *generator) sortable() string {
 	for {
 		if c := g.column(); c.name != "ts" && c.name != "twice" {
