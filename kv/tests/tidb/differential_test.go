@@ -232,7 +232,7 @@ func (q query) warningCodes(ctx context.Context, conn *sql.Conn) (codes []string
 // differences describes how two answers differ, in a few lines; it is empty if they don't.
 func differences(answers pair[answer]) string {
 	ours, reference := answers[ourSide], answers[referenceSide]
-	if ours.Code != reference.Code || !slices.Equal(ours.Warnings, reference.Warnings) {
+	if !rowsDiffer(answers) && (ours.Code != reference.Code || !slices.Equal(ours.Warnings, reference.Warnings)) {
 		return fmt.Sprintf("ours: error %d %q, warnings %v\nreference: error %d %q, warnings %v",
 			ours.Code, ours.message, ours.Warnings, reference.Code, reference.message, reference.Warnings)
 	}
@@ -544,7 +544,7 @@ func TestAnalyzeCountsAsOnUnistore(t *testing.T) {
 				// rows of the INSERT again, at a time of its own.
 				rows, err := rowsOf(t.Context(), conn,
 					`SELECT stats_ver, is_index, hist_id, distinct_count, null_count,
-					(SELECT GROUP_CONCAT(DISTINCT processed_rows) FROM mysql.analyze_jobs)
+					(SELECT GROUP_CONCAT(DISTINCT processed_rows) FROM mysql.analyze_jobs WHERE table_name = 'analyzed')
 					FROM mysql.stats_histograms JOIN information_schema.tables ON tidb_table_id = table_id
 					WHERE table_schema = 'test' AND table_name = 'analyzed' ORDER BY 2, 3`)
 				require.NoError(t, err)
