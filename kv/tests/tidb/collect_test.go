@@ -34,11 +34,13 @@ func (c *cluster) tableBytes() (bytes int64) {
 	return bytes
 }
 
-// By themselves, the stores would collect versions after three seconds. With a TiDB they must
-// follow TiDB's collector instead: an old transaction keeps its snapshot, and the space of a
-// dropped table is freed. Meanwhile, TiDB must not log any warning again and again.
+// By themselves, the stores would collect versions after a minute. With a TiDB they must follow
+// TiDB's collector instead: an old transaction keeps its snapshot, and the space of a dropped table
+// is freed. Meanwhile, TiDB must not log any warning again and again.
 func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
-	const storeLifeTime = 3 * time.Second
+	// TiDB must start within this time. Otherwise the stores advance the safe point first, and TiDB
+	// warns for ten minutes that its own is behind.
+	const storeLifeTime = time.Minute
 	c := startCluster(t, "-- --gc-life-time "+storeLifeTime.String())
 	db := open(t, c.servers[0], "test")
 	execute(t, db, "CREATE TABLE kept (n INT)", "INSERT INTO kept VALUES (1)",
@@ -51,6 +53,8 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 	defer old.Rollback()
 	require.Equal(t, 1, queryOne[int](t, old, "SELECT n FROM kept"))
 	execute(t, db, "UPDATE kept SET n = 2")
+	// The stores try to advance the safe point once in each life time, and then need a few seconds.
+	storesWouldHaveCollected := time.Now().Add(2*storeLifeTime + 15*time.Second)
 
 	// Rows are at first only in the engines' memory and in the raft log. Write until the files have
 	// them.
@@ -78,6 +82,7 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 	})
 	await(t, "the stores have freed its space", func() bool { return c.tableBytes() < full/4 })
 	t.Logf("the engines' files had %d MiB, and now have %d MiB", full>>20, c.tableBytes()>>20)
+	time.Sleep(time.Until(storesWouldHaveCollected)) // TiDB's collector usually takes longer
 	assert.Equal(t, 1, queryOne[int](t, old, "SELECT n FROM kept"),
 		"a transaction that is older than the stores' life time")
 
