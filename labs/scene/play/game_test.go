@@ -236,6 +236,25 @@ func TestRuntimeErrorNamesItsLine(t *testing.T) {
 	assert.Regexp(t, `nil pointer dereference, at \S*raft/\S+\.go:\d+`, response.HTML)
 }
 
+// After the restart, the merged region has no leader that could tell the scheduler of the merge.
+func TestRegionThatWasMergedAwayGetsNoOrder(t *testing.T) {
+	const script = `title: t
+player: regions
+> cluster 3 --extra=1 --regions=3
+> elect 1
+# One.
+> report 1
+> merge 1 2 1
+> settle
+> tick 1 3
+> crash 1
+> restart 1
+> balance 1`
+	response := answer(scene.Request{Script: script, Start: "1"})
+	require.Empty(t, response.Error)
+	assert.False(t, strings.Contains(response.HTML, "can't continue"), "the player has panicked")
+}
+
 func TestRequestOutsideTheOfferedMovesIsRefused(t *testing.T) {
 	const script = "title: t\n# One.\n> cluster 3"
 	tooMany := slices.Repeat([]string{"campaign_1"}, scene.MaxMoves+1)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
 	"tinykv/scheduler/balance"
 	"tinykv/scheduler/cluster"
 )
@@ -95,6 +96,11 @@ func (p *storePlayer) balance() {
 	}
 	p.balancer.Patrol(p.view, p.now)
 	for _, o := range p.balancer.Operators() {
+		// The scheduler may not have heard of a merge yet. A real order is the answer to a region's
+		// heartbeat, so a region that is gone gets none.
+		if !slices.ContainsFunc(p.Regions(), func(r region.Region) bool { return r.ID == o.RegionID }) {
+			continue
+		}
 		order, ok := p.balancer.Order(p.view, o.RegionID, p.now)
 		if !ok {
 			continue
