@@ -105,7 +105,7 @@ check: labs ## format, style, vet, staticcheck, and references to the code
 	$(LABS) check
 
 race: ## the tests with goroutines, under the race detector | SHORT=1 PKG=./kv/server/...
-	go test -race $(short) -timeout 3h $$(go list $(or $(PKG),./internal/sys/... ./kv/... ./scheduler/... ./labs/tests/1a ./labs/tests/1b) | grep -vE '$(PURE)')
+	go test -race $(short) -timeout $(if $(SHORT),40m,3h) $$(go list $(or $(PKG),./internal/sys/... ./kv/... ./scheduler/... ./labs/tests/1a ./labs/tests/1b) | grep -vE '$(PURE)')
 
 interop: ## an unmodified TiKV client and go-ycsb against our server | SHORT=1 RUN=TestName
 	cd kv/tests/interop && go test $(short) -count=1 -timeout 40m -run '$(RUN)' ./...
