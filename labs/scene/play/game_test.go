@@ -255,6 +255,22 @@ player: regions
 	assert.False(t, strings.Contains(response.HTML, "can't continue"), "the player has panicked")
 }
 
+func TestSplitAfterAMergeTakesANewID(t *testing.T) {
+	const script = `title: t
+player: regions
+> cluster 3 --regions=2
+> elect 1
+# One.
+> merge 1 2 1
+> settle
+> tick 1 3
+> split 1 1 g
+> settle`
+	response := answer(scene.Request{Script: script, Start: "1"})
+	require.Empty(t, response.Error)
+	assert.True(t, strings.Contains(strings.ToLower(response.HTML), "region 3"), "the board has no region 3")
+}
+
 func TestRequestOutsideTheOfferedMovesIsRefused(t *testing.T) {
 	const script = "title: t\n# One.\n> cluster 3"
 	tooMany := slices.Repeat([]string{"campaign_1"}, scene.MaxMoves+1)

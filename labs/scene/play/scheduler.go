@@ -96,8 +96,7 @@ func (p *storePlayer) balance() {
 	}
 	p.balancer.Patrol(p.view, p.now)
 	for _, o := range p.balancer.Operators() {
-		// The scheduler may not have heard of a merge yet. A real order is the answer to a region's
-		// heartbeat, so a region that is gone gets none.
+		// The scheduler may not have heard of a merge yet. No store could carry out such an order.
 		if !slices.ContainsFunc(p.Regions(), func(r region.Region) bool { return r.ID == o.RegionID }) {
 			continue
 		}

@@ -186,8 +186,14 @@ func (s *Store) Merge(regionID, target uint64) *Request {
 // NewRegions returns the new regions that Split would request for these keys.
 func (c *Cluster) NewRegions(regionID uint64, keys ...string) []command.NewRegion {
 	c.T.Helper()
-	all := c.Regions()
-	next := all[len(all)-1].ID // the new regions get the ids after the highest one
+	// The new regions get the ids after the highest one. A merged region's id is not used again.
+	var next uint64
+	for _, r := range c.Regions() {
+		next = max(next, r.ID)
+		for _, id := range r.Merged {
+			next = max(next, id)
+		}
+	}
 	var regions []command.NewRegion
 	for _, key := range keys {
 		next++
