@@ -558,6 +558,16 @@ func TestAnalyzeSamplesEvenlyAndEstimatesDistinctValues(t *testing.T) {
 	}
 }
 
+// With version 1 of its statistics, TiDB takes the table's number of rows from this histogram.
+func TestHistogramOfTheIntegerHandleCountsEachRowOnce(t *testing.T) {
+	const rows = 100
+	var resp tipb.AnalyzeColumnsResp
+	run(t, snapshotOf(t, sequence(rows, 0)), analyzing(t, tipb.AnalyzeType_TypeColumn, 10, 0), &resp)
+	buckets := resp.GetPkHist().GetBuckets()
+	require.NotEmpty(t, buckets)
+	assert.EqualValues(t, rows, buckets[len(buckets)-1].Count, "the rows up to the last bound")
+}
+
 // The values are sorted random bytes. So the position of a value in the slice is the number of
 // values before it, which the test compares with the counts of the buckets.
 func TestHistogramCountsTheValuesUpToEachBound(t *testing.T) {
