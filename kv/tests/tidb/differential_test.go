@@ -232,7 +232,7 @@ func (q query) warningCodes(ctx context.Context, conn *sql.Conn) (codes []string
 // differences describes how two answers differ, in a few lines; it is empty if they don't.
 func differences(answers pair[answer]) string {
 	ours, reference := answers[ourSide], answers[referenceSide]
-	if !rowsDiffer(answers) && (ours.Code != reference.Code || !slices.Equal(ours.Warnings, reference.Warnings)) {
+	if ours.Code != reference.Code || onlyWarningsDiffer(answers) {
 		return fmt.Sprintf("ours: error %d %q, warnings %v\nreference: error %d %q, warnings %v",
 			ours.Code, ours.message, ours.Warnings, reference.Code, reference.message, reference.Warnings)
 	}
@@ -298,10 +298,10 @@ type tally struct {
 
 // compare runs query n on both servers, and counts it.
 //
-// TiDB may rewrite or reorder the conditions that it pushes down, which can add or hide a warning
-// or an error. So such a difference goes to the arbiter, a TiDB on unistore that pushes down what
-// ours does. It is excused if the arbiter answers as our server does. Different rows are never
-// excused, because unistore has faults too.
+// TiDB may rewrite or reorder the conditions that it pushes down, which can add or hide a warning.
+// So such a difference goes to the arbiter, a TiDB on unistore that pushes down what ours does. It
+// is excused if the arbiter answers as our server does. Different rows or errors are never excused,
+// because unistore has faults too.
 func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], arbiter *sql.DB, n int) error {
 	q := generate(*querySeed, n)
 	// TiDB's workers share one list of warnings, and may keep or delete each other's by chance.
@@ -333,7 +333,7 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], arbiter *sql.DB, n int)
 		switch agrees, err := q.answersWith(t.Context(), arbiter, answers[ourSide]); {
 		case err != nil:
 			return fmt.Errorf("query %d: %w", n, err)
-		case agrees && !rowsDiffer(answers):
+		case agrees && onlyWarningsDiffer(answers):
 			t.Logf("TiDB with pushdown to unistore has this difference too:\n%s", report)
 		default:
 			t.Error(report)
@@ -357,10 +357,11 @@ func replayLine(test string, n int) string {
 	return fmt.Sprintf("replay: go test -C kv/tests/tidb -v -run %s -seed %d -query %d", test, *querySeed, n)
 }
 
-// rowsDiffer reports whether both servers have answered without an error, but with different rows.
-func rowsDiffer(answers pair[answer]) bool {
+// onlyWarningsDiffer reports whether two answers differ in their warnings, and in nothing else.
+func onlyWarningsDiffer(answers pair[answer]) bool {
 	ours, reference := answers[ourSide], answers[referenceSide]
-	return ours.Code == 0 && reference.Code == 0 && !slices.Equal(ours.Rows, reference.Rows)
+	sameResult := ours.Code == reference.Code && slices.Equal(ours.Rows, reference.Rows)
+	return sameResult && !slices.Equal(ours.Warnings, reference.Warnings)
 }
 
 // oneInThousand returns a thousandth of a number of queries, rounded up.
@@ -542,9 +543,11 @@ func TestAnalyzeCountsAsOnUnistore(t *testing.T) {
 					fmt.Sprint("SET tidb_analyze_version = ", version), "ANALYZE TABLE analyzed"+options)
 				// The number of rows comes from the jobs. To the one in stats_meta, TiDB adds the
 				// rows of the INSERT again, at a time of its own.
+				assert.Equal(t, "5", queryOne[string](t, conn,
+					`SELECT GROUP_CONCAT(DISTINCT processed_rows)
+					FROM mysql.analyze_jobs WHERE table_name = 'analyzed'`), "the rows that ANALYZE has counted")
 				rows, err := rowsOf(t.Context(), conn,
-					`SELECT stats_ver, is_index, hist_id, distinct_count, null_count,
-					(SELECT GROUP_CONCAT(DISTINCT processed_rows) FROM mysql.analyze_jobs WHERE table_name = 'analyzed')
+					`SELECT stats_ver, is_index, hist_id, distinct_count, null_count
 					FROM mysql.stats_histograms JOIN information_schema.tables ON tidb_table_id = table_id
 					WHERE table_schema = 'test' AND table_name = 'analyzed' ORDER BY 2, 3`)
 				require.NoError(t, err)
