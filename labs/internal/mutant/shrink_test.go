@@ -124,7 +124,7 @@ func shrinkFailures(t *testing.T, r *run, mutant *grade.Tests, name string) (siz
 		if len(failed.Traces) == 0 || !strings.Contains(failed.Message, "draw it:") {
 			continue
 		}
-		test.TimeoutSeconds = 300
+		test.TimeoutSeconds = 300 // the next failure may be hundreds of seeds away
 		for {
 			trace := firstTrace(t, r, failed, name)
 			sizes = append(sizes, shrinkTrace(t, r, mutant, test, trace, name))
@@ -141,6 +141,7 @@ func shrinkFailures(t *testing.T, r *run, mutant *grade.Tests, name string) (siz
 
 // shrinkTrace returns the number of faults and client calls that remain of a trace.
 func shrinkTrace(t *testing.T, r *run, mutant *grade.Tests, test course.Test, trace, name string) int {
+	test.TimeoutSeconds = 60 // the shrinker must stop after 20 seconds
 	shrunk := mutant.Run(t.Context(), test, "-replay="+trace)
 	m := shrunkLine.FindStringSubmatch(shrunk.Message + shrunk.Output)
 	require.NotNil(t, m, "%s: the replay is not shrunk: %s %.300s", name, shrunk.Outcome, shrunk.Message)
