@@ -545,7 +545,8 @@ func TestAnalyzeCountsAsOnUnistore(t *testing.T) {
 				// rows of the INSERT again, at a time of its own.
 				assert.Equal(t, "5", queryOne[string](t, conn,
 					`SELECT GROUP_CONCAT(DISTINCT processed_rows)
-					FROM mysql.analyze_jobs WHERE table_name = 'analyzed'`), "the rows that ANALYZE has counted")
+					FROM mysql.analyze_jobs WHERE table_name = 'analyzed'`),
+					"the rows that version %d has counted with the key (%s), on side %d", version, key, side)
 				rows, err := rowsOf(t.Context(), conn,
 					`SELECT stats_ver, is_index, hist_id, distinct_count, null_count
 					FROM mysql.stats_histograms JOIN information_schema.tables ON tidb_table_id = table_id
