@@ -315,11 +315,11 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], arbiter *sql.DB, n int)
 		defer conn.Close()
 		answers[side], err = variant.run(t.Context(), conn)
 		if err != nil {
-			return fmt.Errorf("query %d: %w", n, err)
+			return err
 		}
 		plans[side], err = ask(t.Context(), conn, "EXPLAIN "+variant.text)
 		if err != nil {
-			return fmt.Errorf("query %d: %w", n, err)
+			return err
 		}
 	}
 	referencePlan := plans[referenceSide].Rows
@@ -329,10 +329,10 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], arbiter *sql.DB, n int)
 
 	d := differences(answers)
 	if d != "" {
-		report := fmt.Sprintf("%s;\n%s;\n%s\n%s", q.settings, q.text, d, replayLine("GeneratedQueries", n))
+		report := fmt.Sprintf("%s;\n%s;\n%s\n%s", q.settings, q.text, d, replayLine(t, n))
 		switch agrees, err := q.answersWith(t.Context(), arbiter, answers[ourSide]); {
 		case err != nil:
-			return fmt.Errorf("query %d: %w", n, err)
+			return err
 		case agrees && onlyWarningsDiffer(answers):
 			t.Logf("TiDB with pushdown to unistore has this difference too:\n%s", report)
 		default:
@@ -353,8 +353,8 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], arbiter *sql.DB, n int)
 }
 
 // replayLine returns the line that says how to repeat query n in a test.
-func replayLine(test string, n int) string {
-	return fmt.Sprintf("replay: go test -C kv/tests/tidb -v -run %s -seed %d -query %d", test, *querySeed, n)
+func replayLine(t *testing.T, n int) string {
+	return fmt.Sprintf("replay: go test -C kv/tests/tidb -v -run %s -seed %d -query %d", t.Name(), *querySeed, n)
 }
 
 // onlyWarningsDiffer reports whether two answers differ in their warnings, and in nothing else.
@@ -411,7 +411,12 @@ func forEachQuery(t *testing.T, f func(n int) error) {
 		first, end = *onlyQuery, *onlyQuery+1
 	}
 	for n := first; n < end; n++ {
-		g.Go(func() error { return f(n) })
+		g.Go(func() error {
+			if err := f(n); err != nil {
+				return fmt.Errorf("%s;\n%w\n%s", generate(*querySeed, n).text, err, replayLine(t, n))
+			}
+			return nil
+		})
 	}
 	require.NoError(t, g.Wait())
 }
@@ -498,7 +503,7 @@ func TestBlacklistHardlyChangesAccessPaths(t *testing.T) {
 		if !assert.ObjectsAreEqual(want, got) {
 			changed.Add(1)
 			t.Logf("%s;\n%s;\nwithout the blacklist: %q\nwith it: %q\n%s",
-				q.settings, q.text, want, got, replayLine("AccessPath", n))
+				q.settings, q.text, want, got, replayLine(t, n))
 			assert.NotRegexp(t, `^\[error`, got, "query %d has no plan with the blacklist", n)
 		}
 		ran.Add(1)

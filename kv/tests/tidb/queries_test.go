@@ -467,11 +467,20 @@ func (g *generator) condition(depth int) string {
 		}
 		return "(" + name + not + " LIKE " + pattern + ")"
 	case n == 10 && c.family != other:
-		return "(" + c.name + operator + g.column(c.family).name + ")"
+		return comparison(c.name, operator, g.column(c.family).name)
 	case n == 11 || n == 12:
-		return "(" + g.arithmetic(depth) + operator + g.arithmetic(0) + ")"
+		return comparison(g.arithmetic(depth), operator, g.arithmetic(0))
 	case n == 13 && !g.tame:
-		return pick(g.Rand, c.name, c.name, "("+c.name+operator+g.column(number).name+")")
+		return pick(g.Rand, c.name, c.name, comparison(c.name, operator, g.column(number).name))
 	}
-	return "(" + c.name + operator + constant() + ")"
+	return comparison(c.name, operator, constant())
+}
+
+// comparison returns the condition that compares two expressions. It turns "1 <=> id" around,
+// because TiDB's planner panics on that if id selects a partition by range (TiDB's issue 70845).
+func comparison(left, operator, right string) string {
+	if operator == " <=> " && right == "id" {
+		left, right = right, left
+	}
+	return "(" + left + operator + right + ")"
 }
