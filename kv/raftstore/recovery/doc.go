@@ -12,7 +12,7 @@
 //
 // The plan is about keys, not regions, because survivors may disagree about the regions:
 //
-//	store 4   [ region 7, version 3                  )                      it has missed a split
+//	store 4   [ region 7, version 3                  )                      it has not applied a split
 //	store 5                      [ region 9, version 4 )[ region 8, version 2 )
 //	plan      [ from store 4     )[ from store 5       )[ from store 5        )[ empty )
 //

@@ -99,3 +99,49 @@ func TestRemovedPeerHearsOfTheCommitOnlyWhenThatIsDurable(t *testing.T) {
 	c.Tick(100)
 	assert.True(t, s1.Leads() || c.Store(2).Leads(), "both stores run:\n%s", c)
 }
+
+// The exception of the fault model: snapshots of region 1 take both followers past a split before
+// the new region has sent them its own. Store 1 then has the only copy of that region's keys.
+func TestVotersThatMissedASplitNeedTheThirdVoter(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: tinyLogs})
+	s1, s2, s3 := c.Elect(1), c.Store(2), c.Store(3)
+	s1.MustPut("z", "acknowledged")
+	c.Isolate(s3)
+	fill(c, s1, "a")
+
+	// Store 2 acknowledges the split, but doesn't learn that it is committed.
+	at := s1.Applied().Index + 1
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.To.StoreID == 2 && m.Raft.Commit >= at {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	c.MustSucceed(s1.Split(1, "g"))
+
+	// Only region 1 gets through. First store 3 catches up by a snapshot, and then store 2.
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.RegionID == 2 {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	c.Isolate(s2)
+	fill(c, s1, "a")
+	c.Isolate()
+	c.Tick(30)
+
+	s1.Crash(storetest.KeepAll)
+	c.Heal()
+	c.Tick(600)
+	for _, s := range []*storetest.Store{s2, s3} {
+		assert.False(t, s.Leads(2), "store %d leads the new region without its data", s.ID)
+		assert.Equal(t, storetest.NoValue, s.Get("z"), "store %d", s.ID)
+	}
+
+	s1.Start()
+	c.Tick(100)
+	for _, s := range c.Stores {
+		assert.Equal(t, "acknowledged", s.Get("z"), "store %d, after store 1 has returned", s.ID)
+	}
+}
