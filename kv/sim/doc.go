@@ -95,8 +95,8 @@
 //	restart               a store with intact disks starts
 //	flood                 no request repeats without end (rafttest.Flood)
 //	liveness              after the faults each region serves within a time limit, even if some stores stay down, as
-//	                      long as a majority of its voters runs, and one of them has its keys
-//	                      (doc/architecture/fault-model.md)
+//	                      long as a majority of its voters runs; doc/architecture/fault-model.md has two rare
+//	                      exceptions: the one after a split is excused, and the one after a merge is reported
 //	converge              then all replicas reach the same state, all requests are answered, and destroyed peers leave
 //	                      no log
 //

@@ -98,7 +98,7 @@ func (c *Cluster) onlyCopiesAreDown(h *regionmodel.History) bool {
 		if !hasKeys || slices.Contains(state.Conf.Learners, peer.ID) {
 			continue
 		}
-		if !p.keptDown {
+		if !p.keptDown || p.Running() { // a restart that was already scheduled still happens
 			return false
 		}
 		copyIsDown = true
@@ -189,8 +189,10 @@ func (c *Cluster) checkLiveness() {
 		}
 		if c.now > end {
 			if slices.ContainsFunc(c.model.Live, c.onlyCopiesAreDown) {
+				// Clients and other regions may wait for that region, so no progress is demanded
+				// until converge has started all stores.
 				c.cover("the only copies of a new region are down")
-				return // converge starts these stores, and then demands a leader and all data
+				return
 			}
 			c.fail("liveness", "%s in %d ticks after the faults", c.unavailable(), c.opts.LivenessTicks)
 		}
