@@ -104,7 +104,9 @@ func TestRemovedPeerHearsOfTheCommitOnlyWhenThatIsDurable(t *testing.T) {
 // the new region has sent them its own. Store 1 then has the only copy of that region's keys.
 func TestVotersThatMissedASplitNeedTheThirdVoter(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: tinyLogs})
-	s1, s2, s3 := c.Elect(1), c.Store(2), c.Store(3)
+	s1 := c.Elect(1)
+	s2 := c.Store(2)
+	s3 := c.Store(3)
 	s1.MustPut("z", "acknowledged")
 	c.Isolate(s3)
 	fill(c, s1, "a")
