@@ -96,8 +96,7 @@
 //	flood                 no request repeats without end (rafttest.Flood)
 //	liveness              after the faults each region serves within a time limit, even if some stores stay down, as
 //	                      long as a majority of its voters runs; doc/architecture/fault-model.md has two rare
-//	                      exceptions: the one after a merge is reported, and the one after a split is excused unless the
-//	                      only copy is lost
+//	                      exceptions, which are reported too
 //	converge              then all replicas reach the same state, all requests are answered, and destroyed peers leave
 //	                      no log
 //

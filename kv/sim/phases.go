@@ -82,30 +82,6 @@ func (c *Cluster) hasMajority(state *regionmodel.State) bool {
 	return state.Quorum(runs) && state.BeforeChange.Quorum(runs)
 }
 
-// onlyCopiesAreDown reports whether a new region can't have its first leader, because all voters
-// that have its keys stay down. The other voters have missed the split, and can't campaign
-// (doc/architecture/fault-model.md). Once the region has applied an entry, a majority must have its
-// keys.
-func (c *Cluster) onlyCopiesAreDown(h *regionmodel.History) bool {
-	if len(h.States) > 1 {
-		return false
-	}
-	state := h.Last()
-	copyIsDown := false
-	for _, peer := range state.Peers {
-		p := c.process(peer.StoreID)
-		hasKeys := p.overlapping(nil, state.Range) != nil // in this region, or still in the old one
-		if !hasKeys || slices.Contains(state.Conf.Learners, peer.ID) {
-			continue
-		}
-		if !p.keptDown || p.Running() { // a restart that was already scheduled still happens
-			return false
-		}
-		copyIsDown = true
-	}
-	return copyIsDown
-}
-
 // beginLiveness ends all faults, except that some stores stay down.
 func (c *Cluster) beginLiveness(d *Decision) {
 	c.faults = false
@@ -188,12 +164,6 @@ func (c *Cluster) checkLiveness() {
 			end = c.now + limit
 		}
 		if c.now > end {
-			if slices.ContainsFunc(c.model.Live, c.onlyCopiesAreDown) {
-				// Clients and other regions may wait for that region, so no progress is demanded
-				// until converge has started all stores.
-				c.cover("the only copies of a new region are down")
-				return
-			}
 			c.fail("liveness", "%s in %d ticks after the faults", c.unavailable(), c.opts.LivenessTicks)
 		}
 		c.step()
