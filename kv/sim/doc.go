@@ -73,6 +73,8 @@
 //	history-undecided     the checker has reached its time limit: make the run shorter
 //	persist-before-send   votes, acknowledgements and terms are durable before they are sent
 //	durable-quorum        an applied entry was durable on a majority of its region's voters
+//	copies                each majority of a region's voters has one that can compute the region's newest state from
+//	                      its own disks, also after splits and merges
 //	durable               a restart finds what was durable: term, vote, log, data; no write empties a log
 //	log-kept              the log contains every entry that the data store may lose
 //	monotone              terms and applied positions never decrease
@@ -111,6 +113,9 @@
 // messages of single regions. It also crashes the store, and moves peers off it and back. Each seed
 // chooses which of these faults occur, and how small the limits are (swarm.go). The command
 // "make bugs" puts the project's past bugs back in, and shows that this bias finds them.
+//
+// BiasAftermath aims at the time after a split or a merge, while few stores have applied the change
+// (aftermath.go).
 //
 // # Which code is real
 //

@@ -39,6 +39,7 @@ func (p *process) WroteLog(w store.WriteLog, err error) {
 		return
 	}
 	p.checkLogs(w.Durability)
+	p.c.checkCopies()
 	p.c.hashEvent(p, "log", uint64(w.Batch.Len()), uint64(w.Durability))
 }
 
@@ -53,6 +54,7 @@ func (p *process) WroteData(b *engine.Batch, job *simstore.Job) {
 	}
 	p.c.logDetail(p, "writes a batch of data")
 	p.checkWrite(b)
+	p.c.checkCopies()
 }
 
 // Checksum checks that all replicas get the same result in a consistency check.

@@ -5,11 +5,14 @@ package sim
 import (
 	"slices"
 	"time"
+
+	"tinykv/kv/raftstore/replica"
 )
 
 // What a hold delays on its store.
 const (
 	holdMessages = "messages" // holds one region's messages to the store
+	holdCommits  = "commits"  // holds one region's messages that tell the store to apply a split or a merge
 	holdStream   = "streams"  // holds one region's snapshot streams to the store
 	holdInstall  = "installs" // holds the installations of snapshots
 	holdSync     = "syncs"    // holds the syncs of the data
@@ -31,12 +34,26 @@ func (c *Cluster) startHold(d *Decision) {
 }
 
 // heldFor returns how much longer a kind of work is held on this store, or 0 if it isn't held.
-// regionID is noRegion, except for holdMessages and holdStream.
+// regionID is noRegion, except for holdMessages, holdCommits and holdStream.
 func (p *process) heldFor(what string, regionID uint64) (d time.Duration) {
 	for _, h := range p.c.holds {
 		if h.store == p.id && h.region == regionID && h.what == what {
 			d = max(d, h.until-p.c.now)
 		}
+	}
+	return d
+}
+
+// commitHeldFor returns how much longer m must wait for a hold of the kind holdCommits, or 0.
+func (p *process) commitHeldFor(m *replica.Message) time.Duration {
+	d := p.heldFor(holdCommits, m.RegionID)
+	if d == 0 {
+		return 0
+	}
+	r := p.replica(m.RegionID)
+	committed := r.history().At(min(m.Raft.Commit, r.history().Last().Entry.Index))
+	if committed == nil || committed.Epoch.Version <= r.record.Region.Epoch.Version {
+		return 0
 	}
 	return d
 }

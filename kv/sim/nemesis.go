@@ -1,5 +1,6 @@
 // The nemesis is the part of the simulator that chooses faults at random. The changes of regions
-// that it requests are in operator.go. swarm.go has a second nemesis, for BiasOneStore.
+// that it requests are in operator.go. BiasOneStore and BiasAftermath each have a nemesis of their
+// own, in swarm.go and aftermath.go.
 //
 // choose picks one of its arguments at random, so an argument that is listed twice is twice as
 // likely. Names such as "WriteLog" are the effects and background steps at which a store can crash.
@@ -17,6 +18,7 @@ import (
 type nemesisState struct {
 	delayed *process // the store of delayMessagesTo, which the next action isolates; may be nil
 	swarm   swarm
+	episode episode
 }
 
 // drawLimits chooses the limits of all stores. They are usually small, so compactions and snapshots
@@ -28,7 +30,7 @@ func (c *Cluster) drawLimits() replica.Limits {
 	}
 	l.CompactEntries = choose[uint64](c, 10, 50, 200)
 	switch c.opts.Bias {
-	case BiasSnapshots, BiasRegions, BiasAll: // very short logs
+	case BiasSnapshots, BiasRegions, BiasAll, BiasAftermath: // very short logs
 		l.CompactEntries = 3 + c.rnd.Uint64N(10)
 	}
 	l.MaxLagEntries = l.CompactEntries * (1 + c.rnd.Uint64N(3))
@@ -76,6 +78,10 @@ func (c *Cluster) nemesis() {
 	if bias == BiasOneStore {
 		c.aimedFault()
 		c.at(c.now+c.randomTime(c.swarm.pause), event{kind: evNemesis})
+		return
+	}
+	if bias == BiasAftermath {
+		c.at(c.now+c.aftermathFault(), event{kind: evNemesis})
 		return
 	}
 	if bias == BiasAll {

@@ -129,6 +129,10 @@ func (c *Cluster) deliver(p *process, m *replica.Message) {
 	if !p.Running() {
 		return
 	}
+	if d := p.commitHeldFor(m); d > 0 {
+		c.at(c.now+d, event{kind: evDeliver, process: p, message: m})
+		return
+	}
 	c.hashMessage(p, m)
 	p.lastMessage = m
 	if len(p.Inbox) < maxInbox {

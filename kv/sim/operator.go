@@ -82,9 +82,11 @@ func (c *Cluster) splitRegion(regionID uint64) {
 	c.splitAt(leader, keys)
 }
 
-func (c *Cluster) splitAt(leader *replicaState, keys []int) {
-	firstID := c.scheduler.newIDs(len(keys) * idsPerRegion)
+// splitAt asks the leader to split its region, and returns the id of the first new region.
+func (c *Cluster) splitAt(leader *replicaState, keys []int) (firstID uint64) {
+	firstID = c.scheduler.newIDs(len(keys) * idsPerRegion)
 	c.do(Decision{Verb: VerbSplit, Region: leader.id, Store: leader.p.id, Keys: keys, Value: firstID})
+	return firstID
 }
 
 // mergeRegions merges a region into a neighbour with peers on the same stores. Often the target

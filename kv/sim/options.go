@@ -107,6 +107,9 @@ const (
 	// its faults, and the fields of Raft and Limits that are zero (swarm.go). It needs MaxRegions
 	// and ExtraStores.
 	BiasOneStore
+	// BiasAftermath lets stores miss a split or a merge, while the region goes on to change
+	// (aftermath.go). It needs MaxRegions and ExtraStores.
+	BiasAftermath
 )
 
 // Result describes a run.

@@ -46,6 +46,7 @@ type process struct {
 
 // volatile is the state of a process that belongs to one incarnation.
 type volatile struct {
+	loaded   bool              // the start has succeeded, so the replicas describe the disks
 	pairs    regionmodel.Pairs // the pairs in Data, except for what is being installed
 	released []released        // the ranges given up since the start of the last finished sync
 
@@ -152,6 +153,7 @@ func (p *process) start() {
 		r.checkStart()
 	}
 	p.logFailed = false
+	p.loaded = true
 	if c.now > 0 {
 		c.logf(p, "starts again")
 	}

@@ -145,6 +145,9 @@ var scenarios = []sim.Scenario{
 		MustCover: []string{"messages held", "streams held", "installs held", "syncs held",
 			"peer destroyed", "merge committed", "split", "snapshot installed", "other log"},
 	},
+	{Name: "aftermath", Options: aftermath(3, raft.ReadQuorum), Seeds: 12, MustCover: aftermathPoints},
+	{Name: "aftermath and leases", Options: aftermath(3, raft.ReadLease), Seeds: 12, MustCover: aftermathPoints},
+	{Name: "aftermath of five", Options: aftermath(5, raft.ReadLease), Seeds: 12, MustCover: aftermathPoints},
 	{
 		Name:    "disk failures",
 		Options: sim.Options{Bias: sim.BiasDiskFailures, MaxRegions: 5},
@@ -152,6 +155,22 @@ var scenarios = []sim.Scenario{
 			"bit flipped", "corrupt disk refused"},
 	},
 }
+
+// aftermath returns a cluster whose faults aim at the time after splits and merges.
+func aftermath(voters int, reads raft.ReadMode) sim.Options {
+	return sim.Options{
+		Bias:          sim.BiasAftermath,
+		Stores:        voters,
+		ExtraStores:   2,
+		MaxRegions:    5,
+		Keys:          12,
+		Clients:       2,
+		LivenessTicks: 600,
+		Raft:          raft.Config{ReadMode: reads},
+	}
+}
+
+var aftermathPoints = []string{"commits held", "split", "merge committed", "snapshot installed", "peer destroyed"}
 
 // TestSeeds runs clusters with faults and checks every invariant after every step. A few seeds show
 // that the simulation works. To look for bugs, run thousands: make sim SEEDS=1000

@@ -124,9 +124,7 @@ func (c *Cluster) splitOnce() {
 	}
 }
 
-// mergeNeighbours merges two neighbours. The more regions there are, the more likely it does so. A
-// merge needs both regions on the same stores. If a store has only one of them, mergeNeighbours
-// adds or removes the source's peer on that store instead.
+// mergeNeighbours merges two neighbours. The more regions there are, the more likely it does so.
 func (c *Cluster) mergeNeighbours() {
 	n := len(c.model.Live)
 	if n < 2 || c.rnd.IntN(c.opts.MaxRegions) >= n {
@@ -137,8 +135,14 @@ func (c *Cluster) mergeNeighbours() {
 	if !c.oneIn(2) {
 		from, into = into, from
 	}
-	source := c.leader(from.ID)
-	target := into.Last()
+	c.mergeInto(from.ID, into.ID)
+}
+
+// mergeInto merges a region into a neighbour. A merge needs both regions on the same stores. If a
+// store has only one of them, mergeInto adds or removes the source's peer on that store instead.
+func (c *Cluster) mergeInto(from, into uint64) {
+	source := c.leader(from)
+	target := c.model.Region(into).Last()
 	if source == nil {
 		return
 	}

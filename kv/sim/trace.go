@@ -196,8 +196,8 @@ func (d *Decision) parseAfterStore(words *simkit.Words) {
 		}
 		d.For = parseDuration(words)
 	case VerbHold:
-		d.What = words.OneOf(holdMessages, holdStream, holdInstall, holdSync, holdApply, holdLookup)
-		if d.What == holdMessages || d.What == holdStream {
+		d.What = words.OneOf(holdMessages, holdCommits, holdStream, holdInstall, holdSync, holdApply, holdLookup)
+		if d.What == holdMessages || d.What == holdCommits || d.What == holdStream {
 			d.Region = words.NumberAfter("of")
 		}
 		d.For = parseDuration(words)

@@ -201,6 +201,7 @@ func (m *Model) split(h *History, s *State, regions []command.NewRegion) error {
 		}
 		child := m.create(firstState(parent, &r, keys, s.Epoch))
 		child.Parent = parent.Region
+		child.SplitBy = s
 		m.Live = slices.Insert(m.Live, place+i, child)
 	}
 	return nil

@@ -115,6 +115,7 @@ type History struct {
 	ID       uint64
 	States   []*State      // one for each index from replica.InitialPosition on
 	Parent   region.Region // the region that was split to create this region, before the split; or zero
+	SplitBy  *State        // the state of that region after the split; or nil
 	MergedBy *State        // the state of the region that this region was merged into, after the merge; or nil
 
 	leaders map[uint64]region.Peer // by term

@@ -1,0 +1,183 @@
+// Faults that aim at the time after a split or a merge (BiasAftermath).
+//
+// Just after such a change, few stores have applied it, and the others need an old log or an old
+// peer to follow. Random faults rarely hit that time. So this nemesis works in episodes:
+//
+//  1. Some followers of a region begin to lag, or to apply slowly.
+//  2. The region splits, or takes over a neighbour. The other followers acknowledge the entry, but
+//     don't hear that it is committed.
+//  3. The region goes on: it compacts its log, changes its leader, moves, splits and merges.
+
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"tinykv/kv/region"
+)
+
+// episode is the state of the nemesis for BiasAftermath.
+type episode struct {
+	region  uint64
+	lagging []*process // the followers that lag
+	others  []*process // the other followers
+	changed bool       // the split or merge was requested
+	steps   int        // the steps that are left after the change; 0 if no episode is under way
+}
+
+// aftermathFault takes the next step of an episode, and returns the pause before the following one.
+func (c *Cluster) aftermathFault() (pause time.Duration) {
+	e := &c.episode
+	switch {
+	case e.steps == 0 || c.model.Region(e.region).IsMerged():
+		return c.beginEpisode()
+	case !e.changed:
+		e.changed = true
+		c.changeUnnoticed()
+	default:
+		e.steps--
+		c.moveOn()
+	}
+	return c.randomTime(choose(c, tick/50, 3*tick, 10*tick, 30*tick))
+}
+
+// beginEpisode ends the earlier faults, and lets a minority of a region's peers lag. It returns how
+// long they lag before the region changes.
+func (c *Cluster) beginEpisode() time.Duration {
+	c.do(Decision{Verb: VerbHeal})
+	leader := c.leader(c.randomRegion())
+	if leader == nil {
+		return 5 * tick
+	}
+	var followers []*process
+	peers := leader.view.Region.Peers
+	for _, i := range c.rnd.Perm(len(peers)) {
+		if peers[i] != leader.view.Peer {
+			followers = append(followers, c.process(peers[i].StoreID))
+		}
+	}
+	minority := len(followers) / 2
+	c.episode = episode{
+		region:  leader.id,
+		lagging: followers[:minority],
+		others:  followers[minority:],
+		steps:   4 + c.rnd.IntN(12),
+	}
+	for _, p := range c.episode.lagging {
+		switch c.rnd.IntN(4) {
+		case 0:
+			c.holdAWhile(p, holdApply, noRegion)
+		case 1:
+			c.holdAWhile(p, holdMessages, leader.id)
+		case 2:
+			c.cut(leader.p, p)
+		case 3: // the store lags only after the change, because a merge needs all peers
+		}
+	}
+	return c.randomTime(30 * tick)
+}
+
+// changeUnnoticed splits the region of the episode, or merges a neighbour into it. The followers
+// that don't lag are slow to apply the change.
+func (c *Cluster) changeUnnoticed() {
+	e := &c.episode
+	for _, p := range e.others {
+		if c.oneIn(3) {
+			c.holdAWhile(p, holdApply, noRegion)
+		} else {
+			c.holdAWhile(p, holdCommits, e.region)
+		}
+	}
+	if c.rnd.IntN(c.opts.MaxRegions) >= len(c.model.Live) {
+		c.splitSlowly(e.region)
+		return
+	}
+	for _, p := range e.lagging {
+		c.holdAWhile(p, holdMessages, e.region)
+	}
+	c.mergeInto(c.randomNeighbour(e.region), e.region)
+}
+
+// splitSlowly splits a region at one key. The messages and snapshots of the new region are late.
+func (c *Cluster) splitSlowly(regionID uint64) {
+	leader := c.leader(regionID)
+	if leader == nil {
+		return
+	}
+	keys := c.keyspace.in(leader.view.Region.Range)
+	if len(keys) < 2 {
+		return
+	}
+	created := c.splitAt(leader, []int{choose(c, keys[1:]...)})
+	what := choose(c, holdMessages, holdMessages, holdStream)
+	for _, p := range slices.Concat(c.episode.lagging, c.episode.others) {
+		c.holdAWhile(p, what, created)
+	}
+}
+
+// moveOn changes the region of the episode once more, or lets a store catch up or fall behind.
+func (c *Cluster) moveOn() {
+	e := &c.episode
+	leader := c.leader(e.region)
+	if leader == nil || len(e.lagging) == 0 {
+		c.do(Decision{Verb: VerbHeal})
+		return
+	}
+	lagging := choose(c, e.lagging...)
+	other := choose(c, e.others...)
+	switch c.rnd.IntN(12) {
+	case 0, 1:
+		c.do(Decision{Verb: VerbHeal})
+	case 2:
+		c.isolateVictim(choose(c, lagging, other))
+	case 3, 4:
+		c.transferTo(e.region, lagging)
+	case 5:
+		c.orderMove(e.region)
+	case 6:
+		c.replaceOn(leader, choose(c, lagging, other, other))
+	case 7:
+		c.splitSlowly(e.region)
+	case 8:
+		c.mergeInto(e.region, c.randomNeighbour(e.region))
+	case 9:
+		c.mergeInto(c.randomNeighbour(e.region), e.region)
+	case 10:
+		c.crashVictim(choose(c, lagging, other, leader.p))
+	case 11: // a store may destroy the source of a merge once the source's keys have left it
+		if neighbour := c.leader(c.randomNeighbour(e.region)); neighbour != nil {
+			c.replaceOn(neighbour, lagging)
+		}
+	}
+}
+
+// replaceOn removes the peer of the leader's region from the store p. If the region has no peer to
+// spare, replaceOn adds one on another store instead.
+func (c *Cluster) replaceOn(leader *replicaState, p *process) {
+	hasPeer := func(q *process) bool {
+		return slices.ContainsFunc(leader.view.Region.Peers, func(m region.Peer) bool { return m.StoreID == q.id })
+	}
+	if len(leader.view.Region.Peers) < c.opts.Stores {
+		p = choose(c, slices.DeleteFunc(slices.Clone(c.processes), hasPeer)...)
+	}
+	c.togglePeer(leader, p)
+}
+
+// randomNeighbour returns a neighbour of a region, or the region itself if it has none.
+func (c *Cluster) randomNeighbour(regionID uint64) uint64 {
+	live := c.model.Live
+	at := slices.Index(live, c.model.Region(regionID))
+	next := at + choose(c, -1, 1)
+	if next < 0 || next == len(live) {
+		next = 2*at - next // the other side
+	}
+	return live[min(max(next, 0), len(live)-1)].ID
+}
+
+// holdAWhile delays one kind of work on a store for up to 15 election timeouts. That is long enough
+// for a store to give up a peer that has no leader.
+func (c *Cluster) holdAWhile(p *process, what string, regionID uint64) {
+	d := c.randomTime(choose(c, 50*tick, 150*tick))
+	c.do(Decision{Verb: VerbHold, Store: p.id, What: what, Region: regionID, For: d})
+}
