@@ -204,7 +204,7 @@ stress/transactions: ## simulate transactions with faults and garbage collection
 	go test -count=1 -timeout 12h -run '^TestSnapshotIsolation$$' ./kv/sim/txntest -seeds $(or $(SEEDS),1000) $(seed)
 
 stress/nodes: ## integration tests with fault injection, in virtual time | RUNS=1000 SEED=1
-	go test -count=1 -cpu 1 -timeout 12h -v -run '^Test(WholeNodes|RollingRestartCostsNothing)$$' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
+	go test -count=1 -cpu 1 -timeout 12h -v -run '^Test(WholeNodes|RollingRestartCostsNothing|LostStoreTakesNoKeyWithIt)$$' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
 
 stress/waits: ## contend for keys, without faults and with stalled clients | RUNS=300 SEED=1
 	go test -count=1 -cpu 1 -timeout 12h -v -run '^Test(NothingStalls|BankInEachMix|StalledClients|LargeValues)' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)

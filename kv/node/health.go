@@ -111,6 +111,7 @@ func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 	n.addCheck(func() *client.Problem { return n.checkDisk(s) })
 	n.addCheck(n.checkDamage)
 	n.addCheck(func() *client.Problem { return checkRetired(s.Views()) })
+	n.addCheck(checkWaitingRegions(s))
 	n.addCheck(whileCounting(n.limit.Refused, client.Problem{
 		Kind:   cluster.TooManyConnections,
 		What:   "it refuses connections, to keep file descriptors for its files",

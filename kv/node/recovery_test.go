@@ -202,7 +202,7 @@ func startOnce(m *machine) (*Node, error) {
 		return sockets.listen(network, strings.Replace(addr, m.ip, "10.0.1.99", 1))
 	}
 	cfg.Logger = m.c.log
-	cfg.system = system{fs: m.syncedDisk(), listen: listen, dial: sockets.dialOptions()}
+	cfg.system = system{fs: m.syncedDisk(), listen: listen, dial: sockets.dialOptions(), http: sockets.httpTransport()}
 	return Start(ctx, cfg)
 }
 

@@ -555,6 +555,32 @@ var regionFaults = []fault{
 			return p.wait
 		},
 	},
+	{
+		name:    "a new region is late",
+		kind:    cluster.WaitingRegion,
+		says:    "wait for its snapshot",
+		subject: wholeCluster,
+		cause: func(p *patient) func() {
+			// A follower gets the split from the log, but needs a snapshot of the new region, which
+			// is late. Then that follower leads the old region.
+			const cutTime = 10 * time.Second
+			old := p.regions()[0].Region.ID
+			p.follower.cutOff(cutTime, p.leader, p.other)
+			p.leader.pause("before-stream", faultTime)
+			p.other.pause("before-stream", faultTime)
+			_, _, err := p.kv.Scheduler().SplitRegions(p.ctx, [][]byte{[]byte("x")})
+			require.NoError(p.t, err)
+			for i := range 200 {
+				require.NoError(p.t, p.put(fmt.Sprint("y", i)))
+			}
+			time.Sleep(2 * cutTime)
+			peer := p.follower.store().View(old).Peer
+			for _, m := range []*machine{p.leader, p.other} {
+				_ = m.store().TransferLeader(p.ctx, old, peer.ID) // one of the two leads
+			}
+			return p.endsInTime
+		},
+	},
 }
 
 var clusterFaults = []fault{

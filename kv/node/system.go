@@ -5,6 +5,7 @@ package node
 
 import (
 	"net"
+	"net/http"
 	"os"
 	"slices"
 	"time"
@@ -15,6 +16,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/open"
+	"tinykv/kv/security"
 	"tinykv/proto/kvrpcpb"
 )
 
@@ -24,6 +26,7 @@ type system struct {
 	fs      vfs.FS
 	listen  func(network, addr string) (net.Listener, error)
 	dial    []grpc.DialOption
+	http    http.RoundTripper    // nil: the transport of Config.TLS
 	clock   func() time.Duration // see raftstore.Options.Clock; nil: the machine's clock
 	fatal   func(error)          // see pebble.Options.Fatal; nil: a fatal error ends the process
 	crash   func()               // ends the process as kill -9 does
@@ -65,6 +68,14 @@ func (s system) diskSpace(path string) (capacity, available uint64) {
 // dialOptions returns the options of all gRPC connections that the node makes.
 func (c *Config) dialOptions() []grpc.DialOption {
 	return slices.Concat(c.TLS.DialOptions(), c.system.dial)
+}
+
+// httpTransport returns the transport of all HTTP requests that the node makes.
+func (s system) httpTransport(tls *security.TLS) http.RoundTripper {
+	if s.http != nil {
+		return s.http
+	}
+	return tls.Transport()
 }
 
 // transportOptions returns the options of the connections that carry raft messages and snapshots.

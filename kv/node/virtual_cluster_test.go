@@ -297,6 +297,7 @@ func (p *process) run(disk *vfs.MemFS) {
 		fs:      sizedDisk{FS: hookedDisk, machine: p.machine},
 		listen:  p.sockets.listen,
 		dial:    p.sockets.dialOptions(),
+		http:    p.sockets.httpTransport(),
 		clock:   func() time.Duration { return time.Since(started) },
 		crash:   p.losePower,
 		watcher: p.c.watcher,

@@ -10,6 +10,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"net/netip"
 	"os"
 	"strings"
@@ -149,6 +150,13 @@ func (s *sockets) resetAll() {
 
 func (s *sockets) dialOptions() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithContextDialer(s.dial)}
+}
+
+func (s *sockets) httpTransport() http.RoundTripper {
+	return &http.Transport{
+		DisableKeepAlives: true,
+		DialContext:       func(ctx context.Context, _, addr string) (net.Conn, error) { return s.dial(ctx, addr) },
+	}
 }
 
 // dial connects to a listener. Like TCP's handshake, it first waits until both directions of the

@@ -6,6 +6,7 @@ package raftstore
 import (
 	"context"
 	"errors"
+	"time"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/command"
@@ -165,18 +166,18 @@ func (s *RaftStore) ChangePeer(
 	ctx context.Context, rc *kvrpcpb.Context, kind raft.ConfChangeType, peer region.Peer,
 ) error {
 	id := s.nextID.Add(1)
-	return s.propose(ctx, store.ChangePeer{ID: id, RequestContext: contextOf(rc), Type: kind, Peer: peer}, noData)
+	return s.proposeChange(ctx, store.ChangePeer{ID: id, RequestContext: contextOf(rc), Type: kind, Peer: peer})
 }
 
 // ReplaceVoter promotes a learner and demotes a voter in one joint change. It returns nil when the
 // joint configuration is applied here. Errors come from ChangePeer.
 func (s *RaftStore) ReplaceVoter(ctx context.Context, rc *kvrpcpb.Context, voter, learner region.Peer) error {
-	return s.propose(ctx, store.ReplaceVoter{
+	return s.proposeChange(ctx, store.ReplaceVoter{
 		ID:             s.nextID.Add(1),
 		RequestContext: contextOf(rc),
 		Voter:          voter,
 		Learner:        learner,
-	}, noData)
+	})
 }
 
 // SplitRegion splits a region that this store leads. It returns nil when the split is applied here.
@@ -187,7 +188,7 @@ func (s *RaftStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, region
 		return err
 	}
 	id := s.nextID.Add(1)
-	return s.propose(ctx, store.SplitRegion{ID: id, RequestContext: contextOf(rc), Regions: regions}, noData)
+	return s.proposeChange(ctx, store.SplitRegion{ID: id, RequestContext: contextOf(rc), Regions: regions})
 }
 
 // MergeRegion merges a region that this store leads into a neighbour, the target, whose peers must
@@ -196,11 +197,11 @@ func (s *RaftStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, region
 // target has changed; store.ErrBadMerge; the error of ctx.
 func (s *RaftStore) MergeRegion(ctx context.Context, regionID, target uint64) error {
 	id := s.nextID.Add(1)
-	return s.propose(ctx, store.MergeRegion{
+	return s.proposeChange(ctx, store.MergeRegion{
 		ID:             id,
 		RequestContext: store.RequestContext{RegionID: regionID},
 		Target:         target,
-	}, noData)
+	})
 }
 
 // ReportRegion passes on the newest state of a region that the scheduler knows. If this store's
@@ -216,6 +217,32 @@ func (s *RaftStore) ReportUnknownRegion(regionID uint64, holders []region.Region
 
 // ReportDiskSpace reports whether the disks have room for long logs: see store.DiskSpace.
 func (s *RaftStore) ReportDiskSpace(hasRoom bool) { s.report(store.DiskSpace{HasRoom: hasRoom}) }
+
+const (
+	// newRegionWait bounds how long a change waits for the regions of the last split. It allows for
+	// an election timeout.
+	newRegionWait = 3 * time.Second
+	// newRegionPause is the longest pause between two attempts of such a change.
+	newRegionPause = 50 * time.Millisecond
+)
+
+// proposeChange is propose for a change of a region's members or range. It repeats the request
+// while the answer is a replica.NewRegionError. That state is usually over in milliseconds, but
+// TiKV's client would pause for seconds after the error, and so would the scheduler.
+func (s *RaftStore) proposeChange(ctx context.Context, e store.Event) error {
+	end := time.Now().Add(newRegionWait)
+	for pause := time.Millisecond; ; pause = min(2*pause, newRegionPause) {
+		err := s.propose(ctx, e, noData)
+		if !errors.As(err, new(*replica.NewRegionError)) || time.Now().After(end) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(pause):
+		}
+	}
+}
 
 // propose queues a request and waits for its answer. bytes is the size of the request's data, for
 // the limit of the queue. When ctx ends, propose cancels the request, and waits for the outcome.

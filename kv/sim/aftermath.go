@@ -20,6 +20,7 @@ import (
 // episode is the state of the nemesis for BiasAftermath.
 type episode struct {
 	region  uint64
+	source  uint64     // the neighbour that the region takes over; 0 if the region splits
 	lagging []*process // the followers that lag
 	others  []*process // the other followers
 	changed bool       // the split or merge was requested
@@ -64,15 +65,18 @@ func (c *Cluster) beginEpisode() time.Duration {
 		others:  followers[minority:],
 		steps:   4 + c.rnd.IntN(12),
 	}
+	if c.rnd.IntN(c.opts.MaxRegions) < len(c.model.Live) {
+		c.episode.source = c.randomNeighbour(leader.id)
+		return c.randomTime(5 * tick) // a merge needs all peers, so no store lags yet
+	}
 	for _, p := range c.episode.lagging {
-		switch c.rnd.IntN(4) {
+		switch c.rnd.IntN(3) {
 		case 0:
 			c.holdAWhile(p, holdApply, noRegion)
 		case 1:
 			c.holdAWhile(p, holdMessages, leader.id)
 		case 2:
 			c.cut(leader.p, p)
-		case 3: // the store lags only after the change, because a merge needs all peers
 		}
 	}
 	return c.randomTime(30 * tick)
@@ -89,14 +93,14 @@ func (c *Cluster) changeUnnoticed() {
 			c.holdAWhile(p, holdCommits, e.region)
 		}
 	}
-	if c.rnd.IntN(c.opts.MaxRegions) >= len(c.model.Live) {
+	if e.source == 0 {
 		c.splitSlowly(e.region)
 		return
 	}
 	for _, p := range e.lagging {
 		c.holdAWhile(p, holdMessages, e.region)
 	}
-	c.mergeInto(c.randomNeighbour(e.region), e.region)
+	c.mergeInto(e.source, e.region)
 }
 
 // splitSlowly splits a region at one key. The messages and snapshots of the new region are late.

@@ -117,6 +117,9 @@ func newCluster(seed uint64, opts Options) *Cluster {
 	if opts.Bias == BiasOneStore {
 		c.drawSwarm()
 	}
+	if opts.Bias == BiasAftermath {
+		c.scheduler.patrols = c.oneIn(4) // patrols move neighbours apart, so they can't merge
+	}
 	c.limits = c.drawLimits().WithDefaults()
 	c.network = newNetwork(c, opts.Stores+opts.ExtraStores)
 	for id := range uint64(opts.Stores + opts.ExtraStores) {

@@ -17,6 +17,7 @@ var (
 	DiskError          = newKind("disk-error")
 	DamagedFile        = newKind("corrupt-file")
 	RetiredPeer        = newKind("retired-peer")
+	WaitingRegion      = newKind("waiting-region")
 	Overloaded         = newKind("overloaded")
 	TooManyConnections = newKind("too-many-connections")
 	Certificate        = newKind("certificate")

@@ -62,11 +62,16 @@ const getLimit = 10 * time.Second
 // Get requests the status of a store from its status address, host:port. tls is nil for a plain
 // connection. After any error the caller may try again.
 func Get(ctx context.Context, tls *security.TLS, addr string) (Status, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, tls.Scheme()+"://"+addr+"/status", nil)
+	return GetVia(ctx, tls.Transport(), tls.Scheme(), addr)
+}
+
+// GetVia is Get with a transport of the caller's choice. scheme is "http" or "https".
+func GetVia(ctx context.Context, transport http.RoundTripper, scheme, addr string) (Status, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+addr+"/status", nil)
 	if err != nil {
 		return Status{}, err
 	}
-	client := http.Client{Transport: tls.Transport(), Timeout: getLimit}
+	client := http.Client{Transport: transport, Timeout: getLimit}
 	response, err := client.Do(request)
 	if err != nil {
 		return Status{}, err

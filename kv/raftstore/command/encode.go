@@ -222,6 +222,16 @@ func IsWrite(data []byte) bool { return len(data) > headBytes && data[1] == kind
 // IsCommitMerge reports whether an encoded command is a CommitMerge, without decoding it.
 func IsCommitMerge(data []byte) bool { return len(data) > headBytes && data[1] == kindCommitMerge }
 
+// EpochOf returns the epoch at which an encoded command was proposed, without decoding the rest.
+// The result is zero if the command has no epoch, or if data is no command.
+func EpochOf(data []byte) region.Epoch {
+	if len(data) <= headBytes || data[1] == kindCompactLog || data[1] == kindRollbackMerge {
+		return region.Epoch{}
+	}
+	d := decoder{rest: data[headBytes:]}
+	return region.Epoch{ConfVer: d.number(), Version: d.number()}
+}
+
 // open verifies checksum, version and kind, and returns a decoder of the body.
 func open(data []byte) (kind byte, d decoder, err error) {
 	switch {

@@ -96,7 +96,7 @@ func (a *applier) applyEntry(e *raft.Entry) (result, err error) {
 func (a *applier) applyAdmin(c command.Command, e *raft.Entry) (result, err error) {
 	switch c := c.(type) {
 	case command.Split:
-		return a.applySplit(&c), nil
+		return a.applyAndRecordSplit(&c, e), nil
 	case command.CompactLog:
 		return nil, a.replica.applyCompactLog(&c, e.Index)
 	case command.PrepareMerge:

@@ -49,6 +49,10 @@ type Config struct {
 	// from a snapshot.
 	Superseded func(regionID, peerID uint64) bool
 
+	// HasCommitted reports whether this store knows that a region, which a split has created, has
+	// committed an entry. known is false if this store has no trace of the region.
+	HasCommitted func(regionID uint64) (committed, known bool)
+
 	// Outgoing bounds the snapshots that the store sends at the same time.
 	Outgoing *OutgoingSnapshots
 }

@@ -63,11 +63,13 @@
 // data. One batch records all regions, so a crash leaves the whole split or nothing. Requests that
 // the client routed by the old range fail with EpochNotMatchError. The leader gives up its lease
 // before it sends the entry, because a new region may have another leader as soon as the entry is
-// applied anywhere.
+// applied anywhere. A peer that has the entry applies it, even if the old region goes on without
+// that peer: see last_split.go.
 //
 // R10 - Merges. A log entry freezes the source, and an entry in the target's log decides whether
 // the merge takes place. The target takes over the source's data on each store when the source's
-// peer there has applied all entries before PrepareMerge. See merge.go.
+// peer there has applied all entries before PrepareMerge. See merge.go. A follower appends no
+// command of a Version that it has not reached: see early_append.go.
 //
 // R11 - Members. The leader proposes no change that would leave the responding voters without a
 // majority. A joint change replaces a voter with a learner. The commit of a change is synced before

@@ -48,8 +48,7 @@ func (r *Replica) appliedOrInstalling() uint64 {
 
 // ReceiveSnapshot offers a received snapshot, whose file is complete and durable, to raft. If it
 // returns nil, the file belongs to the replica and ends up in Work.Installs or Work.Discards. If it
-// returns a RefusedError, nothing has changed and the caller deletes the file. Other errors come
-// from the log.
+// returns a RefusedError, the caller deletes the file. Other errors come from the log.
 //
 // A snapshot is refused, in this order,
 //
@@ -58,6 +57,7 @@ func (r *Replica) appliedOrInstalling() uint64 {
 //   - while another snapshot is being installed (Installing);
 //   - if its epoch is older than the region's epoch here (Epoch.OlderThan; StaleEpoch);
 //   - if its header contradicts itself (checkHeader; BadSnapshot);
+//   - if it would replace a split that this peer can still apply (mustSplitFirst; SplitPending);
 //   - if raft refuses it (convertStepError).
 //
 // Raft gets a MsgSnap with the header's From, To, Term and metadata, and the file name as Data.
@@ -76,6 +76,13 @@ func (r *Replica) ReceiveSnapshot(header *snapshot.Header, file string) error {
 	}
 	if err := checkHeader(header); err != nil {
 		return refuse(BadSnapshot, err)
+	}
+	splitFirst, err := r.mustSplitFirst(header.LastSplit)
+	if err != nil {
+		return fmt.Errorf("region %d: %w", r.id, err)
+	}
+	if splitFirst {
+		return refuse(SplitPending, errors.New("the split in this peer's log must be applied first"))
 	}
 	r.peers.insert(header.From)
 	snap := &raft.Snapshot{Data: []byte(file), Metadata: metadata(header)}
@@ -176,6 +183,7 @@ func (r *Replica) adopt(in *Install) {
 	r.install.current = in
 	r.install.replaced = r.region
 	r.region, r.conf = header.Region, header.ConfState
+	r.lastSplit = header.LastSplit
 	r.merging = nil
 	r.merge = mergeProgress{requests: r.merge.requests} // applyPostponed answers these requests
 	r.queue = applyQueue{}                              // the snapshot covers these entries
@@ -194,6 +202,9 @@ func (r *Replica) startInstall(w *Work) {
 	in := *r.install.current
 	in.Records = new(engine.Batch)
 	PutRecord(in.Records, &Record{Peer: r.peer, Region: in.Header.Region, ConfState: in.Header.ConfState})
+	if in.Header.LastSplit != nil {
+		putLastSplit(in.Records, r.id, in.Header.LastSplit)
+	}
 	PutApplied(in.Records, r.id, in.Header.Position)
 	w.Installs = append(w.Installs, in)
 }

@@ -86,13 +86,19 @@ func (r *Replica) ReplaceVoter(id uint64, rc *RequestContext, voter, learner reg
 
 // proposeChange proposes all elements of the argument changes as one configuration change, for the
 // request with this id. The argument peer is the peer that changes[0] is about. Errors:
-// raft.ErrBadConfChange if peer has the id of a removed peer; ErrNoQuorum; errors from
-// trackProposal.
+// raft.ErrBadConfChange if peer has the id of a removed peer; ErrNoQuorum; BusyError while a split
+// or a merge is pending; NewRegionError; errors from trackProposal.
 func (r *Replica) proposeChange(id uint64, peer region.Peer, changes ...raft.ConfChangeSingle) error {
 	if r.wasRemoved(peer.ID) {
 		return fmt.Errorf("%w: peer %d was removed; ask the scheduler for a new id", raft.ErrBadConfChange, peer.ID)
 	}
 	if err := r.checkLiveQuorum(changes); err != nil {
+		return err
+	}
+	if r.splitPending() { // the change would take effect after the split, without the next check
+		return &region.BusyError{Reason: "it is being split or merged"}
+	}
+	if err := r.checkLastSplit(); err != nil {
 		return err
 	}
 	change := memberChange{epoch: r.region.Epoch, peer: peer}

@@ -32,7 +32,7 @@
 //     (region.Region.Merged). If the source is not among them, and the epoch is newer, then
 //     CommitMerge can never be applied.
 //   - The store has destroyed the source before the target's peer could apply the merge. The
-//     target's peer then asks for a snapshot.
+//     target's peer then asks for a snapshot, and acknowledges no later command meanwhile.
 //   - Two neighbours merge into each other. PrepareMerge changes the epoch, so neither merge can be
 //     committed, and both are rolled back.
 //   - A snapshot of the target replaces CommitMerge. The snapshot includes the source's data, and
@@ -278,6 +278,7 @@ func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *W
 	r.proposals.answerAll(&region.EpochNotMatchError{Current: []region.Region{*into}}, w)
 	r.reads.failAll(&region.EpochNotMatchError{Current: []region.Region{*into}}, w)
 	r.discardSnapshots(w)
+	r.ForgetLastSplit(w)
 	r.withdrawView(w) // the target may delete the keys in this turn
 
 	// The peer's last view replaces any other view of the peer from this turn.

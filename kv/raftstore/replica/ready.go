@@ -58,6 +58,9 @@ func (r *Replica) advance(w *Work) error {
 	if err := r.applyQueued(w); err != nil {
 		return err
 	}
+	if err := r.stepEarlyAppend(); err != nil {
+		return err
+	}
 	r.clearReplaced(w)
 	return r.truncateLog(w)
 }

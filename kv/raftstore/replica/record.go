@@ -1,7 +1,8 @@
-// What a store records about its peers: two keys of column family engine.Meta for each region.
+// What a store records about its peers: up to three keys of column family engine.Meta for each region.
 //
 //	'a' region id (8 bytes)   the position up to which the data store has applied the region's log
 //	'r' region id (8 bytes)   this store's peer, the region, the configuration, and whether the peer was removed
+//	's' region id (8 bytes)   the region's last split, if it was ever split (last_split.go)
 //
 // A value consists of: version (1 byte); numbers as uvarints, keys as length and bytes; CRC-32C (4
 // bytes, little endian). The checksum is there because not every engine has checksums of its own.
@@ -38,6 +39,7 @@ const (
 	recordVersion  = 2
 	appliedPrefix  = 'a'
 	regionPrefix   = 'r'
+	splitPrefix    = 's'
 	recordKeyBytes = 9 // the prefix and the region id
 )
 

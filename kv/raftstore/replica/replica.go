@@ -53,6 +53,7 @@ type Replica struct {
 	followers  followers        // on a leader, which members are down or lag behind: see followers.go
 	idle       idleness         // how long the region has been idle: see hibernate.go
 	split      raftlog.Position // the last split, or PrepareMerge, that this peer proposed
+	early      *earlyAppend     // the append that waits for a later Version, or nil: see early_append.go
 	merge      mergeProgress
 	contacts   []contact // when each member last sent a message: see joint.go
 	usedIDs    []uint64  // the ids of all members, present or former, that this peer has seen since its start

@@ -167,6 +167,11 @@ func (r *Replica) stream(m *raft.Message, to region.Peer, w *Work) {
 		ConfState: meta.ConfState,
 		Term:      m.Term,
 	}
+	// A split of this turn is not in the snapshot. The split before it needs no mention, because
+	// its regions have committed entries (checkLastSplit).
+	if r.lastSplit != nil && r.lastSplit.Position.Index <= meta.Index {
+		header.LastSplit = r.lastSplit
+	}
 	w.Streams = append(w.Streams, Stream{ID: held.id, Source: held.source, Header: header})
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/region"
 	"tinykv/raft"
 )
@@ -15,8 +16,8 @@ import (
 // peer's Record in the data store, and the applied position. It knows nothing of Raft's roles, of
 // messages, or of waiting requests.
 //
-// It is a value. Its slices and its Merging are never modified, so another goroutine may use a copy
-// (ApplyTask).
+// It is a value. Its slices and what its pointers refer to are never modified, so another goroutine
+// may use a copy (ApplyTask).
 //
 // Between Ready and Done it is ahead of the data store. While a snapshot is being installed, region
 // and conf are the snapshot's, and applied is still the old position.
@@ -28,6 +29,8 @@ type appliedState struct {
 	conf    raft.ConfState
 	merging *Merging // the merge that has frozen this region; nil if there is none
 	applied raftlog.Position
+
+	lastSplit *snapshot.Split // nil if the region was never split: see last_split.go
 }
 
 // emptyState returns the state of a peer that waits for its first snapshot.

@@ -23,11 +23,20 @@ func (r *Replica) Step(m *Message) error {
 	if contradiction := r.checkHeartbeat(&m.Raft); contradiction != nil {
 		return r.retire(m.Raft, contradiction)
 	}
-	if err := r.convertStepError(r.node.Step(m.Raft)); err != nil {
+	if err := r.convertStepError(r.stepRaft(m)); err != nil {
 		return err
 	}
 	r.heard(m)
 	return nil
+}
+
+// stepRaft passes a message to raft. A part of an append may have to wait: see early_append.go.
+func (r *Replica) stepRaft(m *Message) error {
+	// A leader has no command of a Version that it has not reached itself.
+	if m.Raft.Type == raft.MsgApp && m.Epoch.Version > r.region.Epoch.Version {
+		return r.stepAppendFromAhead(m)
+	}
+	return r.node.Step(m.Raft)
 }
 
 // checkMessage returns a RefusedError for, in this order,

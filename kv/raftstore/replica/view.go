@@ -81,6 +81,7 @@ func (r *Replica) view() View {
 		Retired:    r.retired,
 		Learners:   r.conf.Learners,
 		Joint:      r.joint(),
+		SplitOff:   r.splitOff(),
 	}
 }
 

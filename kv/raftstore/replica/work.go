@@ -100,6 +100,9 @@ type View struct {
 	Down, Pending []uint64
 	// Joint is the configuration while it is joint, and otherwise nil. See Role.
 	Joint *raft.ConfState
+	// SplitOff has the ids of the regions from the last split. This region can't change until each
+	// of them has committed an entry: see NewRegionError.
+	SplitOff []uint64
 
 	// LeaseUntil is the time, on the clock of store.Store.Handle, until which no other peer can
 	// lead; 0 if there is no lease.

@@ -4,6 +4,7 @@
 //	cluster, region, from (id, store), to (id, store)    uvarints
 //	the region and its configuration                     see package regionbin
 //	Position.Index, Position.Term, Term                  uvarints
+//	the last split, if there is one                      uvarints: index, term, ConfVer, the ids of the new regions
 //	CRC-32C (4 bytes)
 //
 // The checksum is little endian and covers everything before it. Each integer has exactly one valid
@@ -33,6 +34,31 @@ type Header struct {
 	Position  raftlog.Position // the last entry that the snapshot includes
 	ConfState raft.ConfState   // at Position
 	Term      uint64           // From's term as leader when it sent the snapshot
+	LastSplit *Split           // the region's last split up to Position; nil if there is none
+}
+
+// Split describes a split that has taken place. A snapshot says so because its receiver may have
+// the split in its log, and must apply it first.
+type Split struct {
+	Position raftlog.Position // the entry in the log of the region that was split
+	ConfVer  uint64           // the ConfVer of that region at the time
+	Regions  []uint64         // the ids of the new regions
+}
+
+// Append appends the encoding of the split to b. Nothing may follow it.
+func (s *Split) Append(b []byte) []byte {
+	b = regionbin.AppendNumbers(b, s.Position.Index, s.Position.Term, s.ConfVer)
+	return regionbin.AppendNumbers(b, s.Regions...)
+}
+
+// DecodeSplit decodes the rest of d as a Split. The caller checks d for a failure.
+func DecodeSplit(d *regionbin.Decoder) *Split {
+	s := &Split{Position: raftlog.Position{Index: d.Number(), Term: d.Number()}, ConfVer: d.Number()}
+	s.Regions = []uint64{d.Number()} // a split creates at least one region
+	for d.More() {
+		s.Regions = append(s.Regions, d.Number())
+	}
+	return s
 }
 
 // maxHeaderBytes has room for two keys of maximum size and thousands of peers.
@@ -51,6 +77,9 @@ func EncodeHeader(h Header) ([]byte, error) {
 		h.To.ID, h.To.StoreID)
 	b = regionbin.Append(b, h.Region, h.ConfState)
 	b = regionbin.AppendNumbers(b, h.Position.Index, h.Position.Term, h.Term)
+	if h.LastSplit != nil {
+		b = h.LastSplit.Append(b)
+	}
 	if len(b)+sumBytes > maxHeaderBytes {
 		return nil, fmt.Errorf("%w: a header of %d bytes, the limit is %d",
 			ErrTooLarge, len(b)+sumBytes, maxHeaderBytes)
@@ -90,6 +119,9 @@ func decodeHeader(b []byte) (h Header, err error) {
 	h.Region, h.ConfState = d.Region()
 	h.Position = raftlog.Position{Index: d.Number(), Term: d.Number()}
 	h.Term = d.Number()
+	if d.More() {
+		h.LastSplit = DecodeSplit(d)
+	}
 	if !d.Complete() {
 		return h, fmt.Errorf("%w: it can't be decoded", ErrCorrupt)
 	}

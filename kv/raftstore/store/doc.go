@@ -83,6 +83,33 @@
 // source serves again. merge.go, and the file of that name in package replica, say what can go
 // wrong.
 //
+// # Where a copy is deleted
+//
+// Each majority of a region's voters must keep one that can compute the region's newest state. A
+// store deletes data or entries in the following places, and nowhere else.
+//
+//   - Replica.truncateLog deletes entries. Their effect is durable in this store's data.
+//   - Replica.acceptSnapshot deletes the log, and the installation replaces the data. The snapshot
+//     has a later state of the same region. If the log has the region's last split, the peer has
+//     applied that split first.
+//   - Replica.clearReplaced deletes the keys that a snapshot's region no longer has. This store has
+//     missed their split, so it was not in the majority that committed it. Or the split was not the
+//     last one, and then its regions have committed entries of their own.
+//   - applier.applySplit deletes the keys of a new region that gets no peer here. This store is no
+//     member of that region, or its peer has had a snapshot already.
+//   - Store.endPeer destroys a peer that was removed. The removal is committed, so the remaining
+//     voters have the log. No peer is removed while a new region depends on that log.
+//   - Store.unknownRegion and Store.removeReplaced remove a peer whose keys all belong to newer
+//     regions. If the peer is the source of a merge that this store has yet to apply, a later split
+//     or merge is committed. A majority has acknowledged that entry, so it has applied the merge.
+//   - Store.removeMerged destroys the source of a merge, or a spare copy, when this store accepts a
+//     snapshot that has a later state of its keys.
+//   - Store.gcLogs deletes the log of a peer that was destroyed or merged. Its tombstone is
+//     durable, so no replay needs the log.
+//
+// Unsafe recovery works while no store runs, and keeps every copy of a key that it rebuilds: see
+// package recovery.
+//
 // # Idle regions
 //
 // A region without requests hibernates: its peers get no ticks, so it costs neither CPU time nor

@@ -158,6 +158,7 @@ func (s *Store) endPeer(p *peer, w *replica.Work) bool {
 // destroyPeer destroys a peer that was removed from its region, and remembers its id.
 func (s *Store) destroyPeer(p *peer, w *replica.Work) {
 	p.Destroy(w)
+	p.ForgetLastSplit(w)
 	sl := s.slot(p.RegionID())
 	sl.removed = p.Peer().ID
 	s.setState(sl, destroyed)
@@ -200,11 +201,13 @@ func (s *Store) currentRegion(current *region.Region) {
 
 // unknownRegion handles the scheduler's report that it doesn't know a peer's region, and that other
 // regions (the holders) have the region's keys. If the region was merged into another one
-// (ReplacedBy), the peer is destroyed in the next turn. There are two exceptions:
+// (ReplacedBy), the peer is destroyed in the next turn. There are three exceptions:
 //   - A holder has a peer on this store. That peer gets the keys by applying the merge, or by a
 //     snapshot (offerSnapshot).
 //   - The peer is a spare copy, which a recovery has left as a backup of these keys, and is still
 //     needed (NeededAsSpare).
+//   - A peer of this store replays its log. It may have applied the merge before a crash, and
+//     acknowledged later entries, so it needs the source again.
 //
 // The target of the merge need not be a holder. If this store has a peer of the target that has not
 // applied the merge yet, that peer finds its source gone, and asks for a snapshot (resumeMerge).
@@ -214,12 +217,15 @@ func (s *Store) unknownRegion(e *UnknownRegion) {
 		return
 	}
 	p.unknown = true
-	p.replaced = p.ReplacedBy(e.Holders)
+	p.replaced = p.ReplacedBy(e.Holders) && !slices.ContainsFunc(s.peers, (*peer).canReplay)
 	hasPeer := func(holder region.Region) bool { return s.peer(holder.ID) != nil }
 	if p.replaced && !slices.ContainsFunc(e.Holders, hasPeer) && !p.NeededAsSpare(e.Holders) {
 		s.removeStale(p)
 	}
 }
+
+// canReplay reports whether the peer is applying entries again after a restart, and can go on.
+func (p *peer) canReplay() bool { return p.Replaying() && !p.Stuck() }
 
 // removeReplaced destroys the peers that are marked as replaced (unknownRegion) and that hold
 // keys of the given region, if that region has a higher Version. Spare copies of these keys stay

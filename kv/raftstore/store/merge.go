@@ -49,6 +49,9 @@ func (s *Store) merge(p *peer, e *MergeRegion) error {
 		return err
 	}
 	into := target.Region()
+	if err := p.DelayMerge(&into); err != nil {
+		return err
+	}
 	return p.Merge(e.ID, &into)
 }
 

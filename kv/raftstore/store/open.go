@@ -50,6 +50,7 @@ func Open(cfg Config) (*Store, error) {
 		Outgoing:       replica.NewOutgoingSnapshots(limits.MaxSnapshots),
 	}
 	s.shared.Superseded = s.superseded
+	s.shared.HasCommitted = s.hasCommitted
 	s.shared.Peer = func(id uint64) *replica.Replica {
 		if p := s.peer(id); p != nil {
 			return p.Replica
@@ -164,7 +165,11 @@ func (s *Store) openPeer(data engine.Snapshot, rec replica.Record) error {
 	if !ok {
 		return fmt.Errorf("%w: region %d has no applied position", ErrCorrupt, rec.Region.ID)
 	}
-	return s.opened(replica.Open(&s.shared, rec, applied))
+	r, err := replica.Open(&s.shared, rec, applied)
+	if err == nil {
+		err = r.LoadLastSplit(data)
+	}
+	return s.opened(r, err)
 }
 
 // opened takes the results of a function that opens a replica, and runs that replica.

@@ -25,6 +25,7 @@ var rules = map[string]string{
 	"one-lease":            leaseEnds.Headline(),
 	"one-answer":           rerouted.Headline(),
 	"acknowledged-applied": together.Headline(),
+	"copies":               together.Headline(),
 	"state-machine-safety": together.Headline(),
 	"linearizable":         together.Headline(),
 	"liveness":             together.Headline(),

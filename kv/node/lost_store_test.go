@@ -1,0 +1,134 @@
+// A store is lost for good while regions split, scatter and merge. No acknowledged key may be lost
+// with it.
+//
+//	make stress NAME=nodes RUNS=200
+
+package node
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/client"
+	"tinykv/kv/node/tuning"
+	"tinykv/scheduler/balance"
+	scheduler "tinykv/scheduler/server"
+)
+
+func TestLostStoreTakesNoKeyWithIt(t *testing.T) {
+	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
+		passed := t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { inVirtualTime(t, seed, loseStore) })
+		if !passed {
+			t.Fatalf("seed %d failed. It chooses the faults, but not the order of goroutines, so repeat it:\n"+
+				"    go test ./kv/node -run '^TestLostStoreTakes' -seed %[1]d -runs 1 -count 100 -failfast", seed)
+		}
+	}
+}
+
+// loseStore is one run of TestLostStoreTakesNoKeyWithIt.
+func loseStore(c *virtualCluster) {
+	random := c.newRandom()
+	cfg := Config{LogEntries: oneOf[uint64](random, 8, 0), With: someOf(random, tuning.Extras, 0.6)}
+	c.network.maxDelay = oneOf(random, time.Millisecond, 10*time.Millisecond)
+	c.start(5, cfg, balance.Options{})
+	kv, _ := c.connect("10.0.2.1", client.Options{})
+
+	// Write keys and change regions until the store is lost.
+	ctx, cancel := context.WithTimeout(c.ctx, time.Second+randomTime(random, 5*time.Second))
+	defer cancel()
+	var acknowledged []string
+	var actors sync.WaitGroup
+	writes, changes := c.newRandom(), c.newRandom()
+	actors.Go(func() {
+		for n := 0; every(ctx, 20*time.Millisecond); n++ {
+			key := fmt.Sprintf("%c%d", 'a'+writes.IntN(26), n)
+			if kv.Raw().Put(ctx, []byte(key), []byte(key)) == nil {
+				acknowledged = append(acknowledged, key)
+			}
+		}
+	})
+	actors.Go(func() {
+		for every(ctx, randomTime(changes, 600*time.Millisecond)) {
+			c.delayFollower(changes)
+			c.changeRegion(ctx, kv, changes)
+		}
+	})
+	<-ctx.Done()
+
+	// A leader is the store that has most often applied what the others have not.
+	lost := oneOf(random, c.machines...)
+	leaderStore := oneOf(random, c.regions()...).Leader.StoreID
+	if i := slices.IndexFunc(c.machines, func(m *machine) bool { return m.id() == leaderStore }); i >= 0 {
+		lost = c.machines[i]
+	}
+	c.log.Info("a store is lost", "machine", lost.ip)
+	lost.takeDown(forGood, (*process).losePower)
+	actors.Wait()
+
+	reading, cancel := context.WithTimeout(c.ctx, settleLimit)
+	defer cancel()
+	require.NotEmpty(c.t, acknowledged)
+	for _, key := range acknowledged {
+		value, _, err := kv.Raw().Get(reading, []byte(key))
+		require.NoError(c.t, err, "key %s, without machine %s; the health report is:\n%v", key, lost.ip, c.health())
+		require.Equal(c.t, key, string(value), "without machine %s", lost.ip)
+	}
+}
+
+// delayFollower makes a store that leads no region late for up to three seconds: it is cut off, or
+// one write to its data store hangs.
+func (c *virtualCluster) delayFollower(random *rand.Rand) {
+	m := oneOf(random, c.machines...)
+	s := m.store()
+	if s == nil || len(s.Contexts()) > 0 {
+		return
+	}
+	d := randomTime(random, 3*time.Second)
+	if random.IntN(3) == 0 {
+		c.network.isolate(m.ip, d)
+		return
+	}
+	require.NoError(c.t, s.failPoints.Enable("before-write-data", fmt.Sprintf("1*sleep(%d)", d.Milliseconds())))
+}
+
+// changeRegion splits a random region and scatters its parts, or merges it into a neighbour. The
+// scheduler and the stores may refuse.
+func (c *virtualCluster) changeRegion(ctx context.Context, kv *client.Client, random *rand.Rand) {
+	regions := c.regions()
+	if len(regions) > 1 && random.IntN(3) == 0 {
+		left := random.IntN(len(regions) - 1)
+		source, target := regions[left].Region.ID, regions[left+1].Region.ID
+		if random.IntN(2) == 0 {
+			source, target = target, source
+		}
+		_, _ = c.currentScheduler().Schedule(func(s scheduler.State) ([]balance.Operator, error) {
+			return s.Balancer.MergeInto(s.Cluster, source, target, s.Now)
+		})
+		return
+	}
+	key := []byte{byte('b' + random.IntN(25))}
+	old, _, _ := kv.Scheduler().Region(ctx, key)
+	created, _, _ := kv.Scheduler().SplitRegions(ctx, [][]byte{key})
+	if len(created) > 0 && random.IntN(3) > 0 {
+		_ = kv.Scheduler().ScatterRegions(ctx, append(created, old.Region.ID))
+	}
+}
+
+// The copy asks the old address whether the store still runs there. That address exists only in the
+// virtual network, so the refusal shows that the request has gone through this network.
+func TestCopyOfAStoreAsksTheOldAddressOverTheNodesNetwork(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		copied := &machine{c: s.virtualCluster, ip: "10.0.1.9", cfg: s.other.cfg, disk: s.other.copyDisk()}
+		copied.cfg.Addr = copied.ip + ":20160"
+		copied.cfg.StatusAddr = copied.ip + ":20180"
+		_, err := startOnce(copied)
+		require.ErrorContains(t, err, "already runs at "+s.other.cfg.Addr)
+	})
+}

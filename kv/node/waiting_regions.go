@@ -1,0 +1,62 @@
+// The health check for regions that can't change, because a region that was split from them has
+// committed no entry (replica.NewRegionError).
+
+package node
+
+import (
+	"fmt"
+	"time"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/scheduler/client"
+	"tinykv/scheduler/cluster"
+)
+
+// longWait is how long a region may wait for a new region before that is a problem. It is several
+// election timeouts.
+const longWait = 10 * time.Second
+
+// checkWaitingRegions returns a check that finds the regions which this store leads, and which have
+// waited for a new region for longWait.
+func checkWaitingRegions(s storage) check {
+	var since map[uint64]time.Time // by the id of the new region
+	return func() (problem *client.Problem) {
+		views := s.Views()
+		earlier := since
+		since = map[uint64]time.Time{}
+		for i := range views {
+			created := awaitedRegion(&views[i], views)
+			if created == 0 {
+				continue
+			}
+			begun, known := earlier[created]
+			if !known {
+				begun = time.Now()
+			}
+			since[created] = begun
+			if problem == nil && time.Since(begun) >= longWait {
+				problem = &client.Problem{
+					Kind: cluster.WaitingRegion,
+					What: fmt.Sprintf("region %d can't split, merge or change its members until this store has "+
+						"a committed entry of region %d, which was split from it", views[i].Region.ID, created),
+					Remedy: "start the stores of the new region, make room on their disks, and wait for its snapshot",
+				}
+			}
+		}
+		return problem
+	}
+}
+
+// awaitedRegion returns the id of a new region that the leader v waits for, or 0. A new region
+// without a peer on this store doesn't count, because v then passes its leadership on.
+func awaitedRegion(v *replica.View, views []replica.View) uint64 {
+	if !v.Leads() {
+		return 0
+	}
+	for _, id := range v.SplitOff {
+		if created := findView(views, id); created != nil && created.Committed <= replica.InitialPosition.Index {
+			return id
+		}
+	}
+	return 0
+}

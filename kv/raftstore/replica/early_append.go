@@ -1,0 +1,83 @@
+// A follower appends no command of a Version that it has not reached.
+//
+// Raft assumes that a peer which has an entry can apply it. After a merge that can be false: the
+// target's peer needs the source's data, and its store may have destroyed the source meanwhile. If
+// such a peer went on acknowledging, writes and splits would be committed of which only the leader
+// has a usable copy. So a follower first applies the split or merge that has raised the Version:
+//
+//	leader's log   put (Version 1)   CommitMerge (Version 1)   put (Version 3)   Split (Version 3)
+//	follower       appends these two, and applies them       │ appends these two afterwards
+//
+// The follower needs no later entry for that. A leader proposes at a new Version only after it has
+// applied the change, so each append with such a command says that the change is committed.
+
+package replica
+
+import (
+	"errors"
+	"slices"
+
+	"tinykv/kv/raftstore/command"
+	"tinykv/raft"
+)
+
+// earlyAppend is an append that waits until the follower has reached a later Version. For raft, it
+// is a message that the network has delayed.
+type earlyAppend struct {
+	message Message
+	version uint64 // the Version of the region when the wait began
+	after   uint64 // the index of the last entry that the follower could append
+}
+
+// stepAppendFromAhead processes a MsgApp from a leader whose Version is higher than this peer's.
+// Raft gets only the entries before the first command of a later Version. The whole message waits
+// for stepEarlyAppend.
+func (r *Replica) stepAppendFromAhead(m *Message) error {
+	if e := r.early; e != nil && m.Raft.Term == e.message.Raft.Term && m.Raft.Index > e.after {
+		// Raft would reject this append, and the leader would send the same entries again and
+		// again. One rejection after the wait is enough, so only the newest append is kept.
+		e.message = *m
+		return nil
+	}
+	n := slices.IndexFunc(m.Raft.Entries, r.hasLaterVersion)
+	if n < 0 {
+		return r.node.Step(m.Raft)
+	}
+	first := m.Raft
+	first.Entries = first.Entries[:n]
+	if err := r.node.Step(first); err != nil {
+		return err
+	}
+	// If raft has rejected the append, the peer has nothing to apply, and the leader probes.
+	term, err := r.node.TermOf(first.Index)
+	if err == nil && term == first.LogTerm && first.Term == r.node.Term() {
+		r.early = &earlyAppend{message: *m, version: r.region.Epoch.Version, after: first.Index + uint64(n)}
+	}
+	return nil
+}
+
+// hasLaterVersion reports whether an entry was proposed at a Version that this peer has not
+// reached. The entry must have passed checkEntry.
+func (r *Replica) hasLaterVersion(e raft.Entry) bool {
+	if e.Type == raft.EntryConfChange {
+		_, change, _ := decodeConfChange(e.Data)
+		return change.epoch.Version > r.region.Epoch.Version
+	}
+	return command.EpochOf(e.Data).Version > r.region.Epoch.Version
+}
+
+// stepEarlyAppend processes the append that has waited, if the Version has changed since. Without
+// it, the leader would send the entries again only after its next heartbeat. The error comes from
+// the log.
+func (r *Replica) stepEarlyAppend() error {
+	e := r.early
+	if e == nil || e.version == r.region.Epoch.Version {
+		return nil
+	}
+	r.early = nil
+	err := r.Step(&e.message)
+	if errors.As(err, new(*RefusedError)) {
+		return nil // its sender was removed meanwhile, for example
+	}
+	return err
+}

@@ -1,0 +1,169 @@
+// A split must not be lost with the log that has it.
+//
+// A split is committed when a majority has its entry. But the peers that lack the entry may never
+// apply it: a later snapshot of the old region takes them past the split, and they delete the keys
+// of the new regions. So until a new region has committed an entry of its own, its keys are on a
+// majority only because the peers that have the entry can still apply it. Such a peer must apply
+// the entry even if no leader ever tells it of the commit. Three rules see to that:
+//
+//  1. A peer acknowledges only a split that it will be able to apply (early_append.go).
+//  2. The region records its last split, and each snapshot names that split. A peer that has the
+//     entry applies it before it takes the snapshot (mustSplitFirst).
+//  3. Until each new region has committed an entry, the old region doesn't change its members, is
+//     not merged away, and doesn't split again (checkLastSplit). So none of its peers is destroyed,
+//     and no later split takes the place of the recorded one.
+
+package replica
+
+import (
+	"errors"
+	"fmt"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// NewRegionError means that a region can't change yet, because a region that was split from it has
+// committed no entry. That normally takes a few round trips. Clients get the error as a
+// region.BusyError.
+type NewRegionError struct {
+	RegionID uint64
+	Created  uint64 // the id of the new region
+}
+
+func (e *NewRegionError) Error() string {
+	return fmt.Sprintf("region %d can't change until region %d, which was split from it, "+
+		"has elected a leader and committed an entry", e.RegionID, e.Created)
+}
+
+// Unwrap returns the BusyError.
+func (e *NewRegionError) Unwrap() error { return &region.BusyError{Reason: e.Error()} }
+
+// applyAndRecordSplit calls applySplit for c, the command of the entry e. If the split takes place,
+// the same batch records it as the region's last split.
+func (a *applier) applyAndRecordSplit(c *command.Split, e *raft.Entry) error {
+	if err := a.applySplit(c); err != nil {
+		return err
+	}
+	a.lastSplit = &snapshot.Split{
+		Position: raftlog.Position{Index: e.Index, Term: e.Term},
+		ConfVer:  c.Epoch.ConfVer,
+	}
+	for i := range c.Regions {
+		a.lastSplit.Regions = append(a.lastSplit.Regions, c.Regions[i].ID)
+	}
+	putLastSplit(a.batchFor(0), a.id, a.lastSplit)
+	return nil
+}
+
+// mustSplitFirst reports whether this peer has the entry of a snapshot's last split, and has yet to
+// apply it. The snapshot proves that the entry is committed, so the peer then applies the entry
+// without a leader. The argument may be nil. The error comes from the log.
+func (r *Replica) mustSplitFirst(split *snapshot.Split) (bool, error) {
+	if split == nil {
+		return false, nil
+	}
+	at := split.Position
+	if at.Index <= r.applied.Index || at.Index > r.node.LastIndex() || r.Stuck() {
+		return false, nil
+	}
+	term, err := r.node.TermOf(at.Index)
+	if errors.Is(err, raft.ErrCompacted) {
+		return false, nil // raft has taken another snapshot in this turn
+	}
+	if err != nil || term != at.Term {
+		return false, err
+	}
+	r.node.CommitTo(at.Index)
+	return true, nil
+}
+
+// splitOff returns the ids of the regions that checkLastSplit must ask about.
+func (s *appliedState) splitOff() []uint64 {
+	// ConfVer has grown only if an earlier request has passed the check. That matters because the
+	// stores that have joined since know nothing of the new regions.
+	if s.lastSplit == nil || s.lastSplit.ConfVer < s.region.Epoch.ConfVer {
+		return nil
+	}
+	return s.lastSplit.Regions
+}
+
+// checkLastSplit returns a NewRegionError unless this store knows that each region from the last
+// split has committed an entry. This peer must lead.
+func (r *Replica) checkLastSplit() error {
+	for _, id := range r.splitOff() {
+		committed, known := r.cfg.HasCommitted(id)
+		if !known {
+			// This store has missed the split, and the new region may have left it for good. Each
+			// majority has a store that has not missed the split.
+			r.PassLeadership()
+		}
+		if !committed {
+			return &NewRegionError{RegionID: r.id, Created: id}
+		}
+	}
+	return nil
+}
+
+// DelaySplit returns a NewRegionError if the region must not split yet. It returns nil for a split
+// that is impossible, because Split has the better answer to such a request.
+func (r *Replica) DelaySplit(newRegions []command.NewRegion) error {
+	if checkSplit(&r.region, newRegions) != nil {
+		return nil
+	}
+	return r.checkLastSplit()
+}
+
+// DelayMerge returns a NewRegionError if the region must not be merged into target yet. It returns
+// nil for a merge that is impossible, because Merge has the better answer to such a request.
+func (r *Replica) DelayMerge(target *region.Region) error {
+	if checkMerge(&r.region, target) != nil {
+		return nil
+	}
+	return r.checkLastSplit()
+}
+
+// LoadLastSplit reads the region's last split, after Open. data is the engine snapshot from which
+// the record has come. Errors: ErrCorrupt, errors from the engine.
+func (r *Replica) LoadLastSplit(data engine.Snapshot) error {
+	if r.installing() {
+		return nil // the snapshot's header has the split
+	}
+	value, err := data.Get(engine.Meta, recordKey(splitPrefix, r.id))
+	if errors.Is(err, engine.ErrNotFound) {
+		return nil
+	}
+	if err == nil {
+		r.lastSplit, err = decodeLastSplit(value)
+	}
+	if err != nil {
+		return fmt.Errorf("last split of region %d: %w", r.id, err)
+	}
+	return nil
+}
+
+func decodeLastSplit(value []byte) (*snapshot.Split, error) {
+	d, err := unseal(value)
+	if err != nil {
+		return nil, err
+	}
+	split := snapshot.DecodeSplit(d)
+	return split, checkComplete(d)
+}
+
+// ForgetLastSplit deletes the record of the last split, after this peer has ended.
+func (r *Replica) ForgetLastSplit(w *Work) {
+	if r.lastSplit != nil {
+		w.Data.batchFor(0).Delete(engine.Meta, recordKey(splitPrefix, r.id))
+	}
+}
+
+// putLastSplit adds the last split of a region to a batch.
+func putLastSplit(b *engine.Batch, id uint64, split *snapshot.Split) {
+	value := split.Append([]byte{recordVersion})
+	b.Take(engine.Op{Kind: engine.OpPut, CF: engine.Meta, Key: recordKey(splitPrefix, id), Value: seal(value)})
+}
