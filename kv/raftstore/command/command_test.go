@@ -5,6 +5,7 @@ package command
 import (
 	"bytes"
 	"errors"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -208,4 +209,15 @@ func TestPointerIsNotEncoded(t *testing.T) {
 		_, err := Encode(c)
 		require.ErrorIs(t, err, ErrNotAValue)
 	}
+}
+
+func TestEpochOfFindsTheEpochOfEachCommand(t *testing.T) {
+	for name, c := range samples {
+		var want region.Epoch
+		if field := reflect.ValueOf(c).FieldByName("Epoch"); field.IsValid() {
+			want = field.Interface().(region.Epoch)
+		}
+		assert.Equal(t, want, EpochOf(encode(t, c)), name)
+	}
+	assert.Zero(t, EpochOf(nil), "the empty entry of a new leader")
 }

@@ -1,4 +1,4 @@
-// What a store records about its peers: up to three keys of column family engine.Meta for each region.
+// What a store records about its peers: up to three keys in engine.Meta for each region.
 //
 //	'a' region id (8 bytes)   the position up to which the data store has applied the region's log
 //	'r' region id (8 bytes)   this store's peer, the region, the configuration, and whether the peer was removed

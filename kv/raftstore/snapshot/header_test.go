@@ -40,6 +40,10 @@ func randomHeader(rng *rand.Rand) Header {
 	for range rng.IntN(4) {
 		h.Region.Peers = append(h.Region.Peers, peer())
 	}
+	if created := ids(); created != nil {
+		at := raftlog.Position{Index: number(), Term: number()}
+		h.LastSplit = &Split{Position: at, ConfVer: number(), Regions: created}
+	}
 	return h
 }
 
