@@ -20,6 +20,7 @@ import (
 // episode is the state of the nemesis for BiasAftermath.
 type episode struct {
 	region  uint64
+	next    uint64     // a new region that takes the place of region as soon as it exists; or 0
 	source  uint64     // the neighbour that the region takes over; 0 if the region splits
 	lagging []*process // the followers that lag
 	others  []*process // the other followers
@@ -30,6 +31,9 @@ type episode struct {
 // aftermathFault takes the next step of an episode, and returns the pause before the following one.
 func (c *Cluster) aftermathFault() (pause time.Duration) {
 	e := &c.episode
+	if c.model.Region(e.next) != nil {
+		e.region = e.next
+	}
 	switch {
 	case e.steps == 0 || c.model.Region(e.region).IsMerged():
 		return c.beginEpisode()
@@ -114,6 +118,10 @@ func (c *Cluster) splitSlowly(regionID uint64) {
 		return
 	}
 	created := c.splitAt(leader, []int{choose(c, keys[1:]...)})
+	if c.oneIn(4) { // the episode goes on with the new region, which the lagging stores lack
+		c.episode.next = created
+		return
+	}
 	what := choose(c, holdMessages, holdMessages, holdStream)
 	for _, p := range slices.Concat(c.episode.lagging, c.episode.others) {
 		c.holdAWhile(p, what, created)

@@ -14,6 +14,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
 	"tinykv/kv/sim/regionmodel"
+	"tinykv/raft"
 )
 
 // checkCopies checks that each majority of a region's voters has a voter that could compute the
@@ -65,8 +66,7 @@ func (r *replicaState) lacks(index uint64) string {
 
 	// The store must apply the entries after base, and each merge among them needs its source.
 	h := r.history()
-	last := r.durable.last
-	if base < index && (last.Index < index || last.Term < h.At(index).Entry.Term) {
+	if base < index && !r.hasDurably(&h.At(index).Entry) {
 		return fmt.Sprintf("lacks entry %d of region %d", index, r.id)
 	}
 	for i := base + 1; i <= index; i++ {
@@ -80,6 +80,18 @@ func (r *replicaState) lacks(index uint64) string {
 		}
 	}
 	return ""
+}
+
+// hasDurably reports whether the store's log has an entry, and would keep it in a crash.
+func (r *replicaState) hasDurably(e *raft.Entry) bool {
+	if last := r.durable.last; last.Index < e.Index || last.Term < e.Term {
+		return false
+	}
+	if !r.p.Running() { // the log of a store that is down can't be read
+		return true
+	}
+	term, err := r.p.Log.Term(r.id, e.Index)
+	return err != nil || term == e.Term // a snapshot that is not durable yet may have replaced the log
 }
 
 // lacksSplit says why the store, which has no data of the region, can't get the data from the split

@@ -330,11 +330,13 @@ func (r *Replica) RollbackMerge() {
 	r.proposeOnce(command.RollbackMerge{Index: at.Index, Term: at.Term})
 }
 
-// PassLeadership transfers leadership to another voter, if this peer leads. If that fails, a later
-// call chooses again.
+// PassLeadership transfers leadership to another voter that responds, if this peer leads. If that
+// fails, a later call chooses again.
 func (r *Replica) PassLeadership() {
 	status := r.node.Status()
-	others := slices.DeleteFunc(status.ConfState.Voters, func(id uint64) bool { return id == r.peer.ID })
+	// A transfer to a silent voter would block the region's writes for an election timeout.
+	cannotLead := func(id uint64) bool { return id == r.peer.ID || !r.responds(id) }
+	others := slices.DeleteFunc(status.ConfState.Voters, cannotLead)
 	// A new leader waits for its first tick. Otherwise, if every peer wants to give up the
 	// leadership, the peers would pass it around without a pause.
 	hasTicked := r.followers.ticks > 0

@@ -32,7 +32,8 @@ func (r *Replica) Step(m *Message) error {
 
 // stepRaft passes a message to raft. A part of an append may have to wait: see early_append.go.
 func (r *Replica) stepRaft(m *Message) error {
-	// A leader has no command of a Version that it has not reached itself.
+	// A leader has no command of a Version that it has not reached itself. That holds after a crash
+	// too, because raft lets a restarted peer campaign only when it has replayed its log.
 	if m.Raft.Type == raft.MsgApp && m.Epoch.Version > r.region.Epoch.Version {
 		return r.stepAppendFromAhead(m)
 	}

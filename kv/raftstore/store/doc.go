@@ -100,8 +100,10 @@
 //   - Store.endPeer destroys a peer that was removed. The removal is committed, so the remaining
 //     voters have the log. No peer is removed while a new region depends on that log.
 //   - Store.unknownRegion and Store.removeReplaced remove a peer whose keys all belong to newer
-//     regions. If the peer is the source of a merge that this store has yet to apply, a later split
-//     or merge is committed. A majority has acknowledged that entry, so it has applied the merge.
+//     regions. If the peer is the source of a merge that this store has yet to apply, the target
+//     has left this store, or has committed a later split. The majority that has acknowledged the
+//     split has applied the merge. This store's peer of the target can't append the split, so it
+//     acknowledges nothing new, and the target is not merged away, until it has had a snapshot.
 //   - Store.removeMerged destroys the source of a merge, or a spare copy, when this store accepts a
 //     snapshot that has a later state of its keys.
 //   - Store.gcLogs deletes the log of a peer that was destroyed or merged. Its tombstone is

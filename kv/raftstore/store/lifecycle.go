@@ -201,16 +201,20 @@ func (s *Store) currentRegion(current *region.Region) {
 
 // unknownRegion handles the scheduler's report that it doesn't know a peer's region, and that other
 // regions (the holders) have the region's keys. If the region was merged into another one
-// (ReplacedBy), the peer is destroyed in the next turn. There are three exceptions:
+// (ReplacedBy), the peer is destroyed in the next turn. There are four exceptions:
 //   - A holder has a peer on this store. That peer gets the keys by applying the merge, or by a
 //     snapshot (offerSnapshot).
+//   - The holder of the peer's first key has a member on this store that doesn't run yet, for
+//     example because a split has yet to create it. That member may need the peer for the merge.
+//     Only the first key counts, because the peer may lose the others by a split in its own log.
 //   - The peer is a spare copy, which a recovery has left as a backup of these keys, and is still
 //     needed (NeededAsSpare).
 //   - A peer of this store replays its log. It may have applied the merge before a crash, and
 //     acknowledged later entries, so it needs the source again.
 //
-// The target of the merge need not be a holder. If this store has a peer of the target that has not
-// applied the merge yet, that peer finds its source gone, and asks for a snapshot (resumeMerge).
+// The target of the merge need not be a holder, because it may have been split since. If this store
+// has a peer of the target that has not applied the merge yet, that peer finds its source gone, and
+// asks for a snapshot (resumeMerge).
 func (s *Store) unknownRegion(e *UnknownRegion) {
 	p := s.peer(e.RegionID)
 	if p == nil {
@@ -218,8 +222,12 @@ func (s *Store) unknownRegion(e *UnknownRegion) {
 	}
 	p.unknown = true
 	p.replaced = p.ReplacedBy(e.Holders) && !slices.ContainsFunc(s.peers, (*peer).canReplay)
+	if !p.replaced {
+		return
+	}
+	_, p.staysHere = e.Holders[0].PeerOn(s.cfg.StoreID)
 	hasPeer := func(holder region.Region) bool { return s.peer(holder.ID) != nil }
-	if p.replaced && !slices.ContainsFunc(e.Holders, hasPeer) && !p.NeededAsSpare(e.Holders) {
+	if !p.staysHere && !slices.ContainsFunc(e.Holders, hasPeer) && !p.NeededAsSpare(e.Holders) {
 		s.removeStale(p)
 	}
 }
@@ -228,11 +236,15 @@ func (s *Store) unknownRegion(e *UnknownRegion) {
 func (p *peer) canReplay() bool { return p.Replaying() && !p.Stuck() }
 
 // removeReplaced destroys the peers that are marked as replaced (unknownRegion) and that hold
-// keys of the given region, if that region has a higher Version. Spare copies of these keys stay
-// until a snapshot of that region is accepted.
+// keys of the given region, if that region has a higher Version. The sources of that region's
+// merges, and spare copies of its keys, stay until its snapshot is accepted. If a peer's first key
+// stays on this store, only the region with that key can end the peer.
 func (s *Store) removeReplaced(newer *region.Region) {
 	for _, p := range s.peers {
-		if !p.replaced || p.IsSpareOf(newer) {
+		if !p.replaced || slices.Contains(newer.Merged, p.RegionID()) || p.IsSpareOf(newer) {
+			continue
+		}
+		if p.staysHere && !newer.Range.Contains(p.Region().Range.Start) {
 			continue
 		}
 		isOlder := p.Region().Epoch.Version < newer.Epoch.Version

@@ -17,52 +17,28 @@ import (
 	"tinykv/raft"
 )
 
-// withoutSource returns a cluster whose store 3 has destroyed region 2, the source of a merge. Its
-// target, region 3, is split off from region 1, and store 3 has yet to apply that split.
-func withoutSource(t *testing.T) (c *storetest.Cluster, s1, s3 *storetest.Store) {
-	c = storetest.New(t, storetest.Options{Regions: 2})
-	s1, s3 = c.Elect(1), c.Store(3)
-	s1.MustPut("b", "of the source")
-	c.Isolate(s3)
-	c.MustSucceed(s1.Split(1, "a5"))
-	c.Tick(5)
-	c.Heal()
-
-	// Store 3 gets only the entries of region 2, so it applies PrepareMerge but not the split.
-	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.RegionID != 2 && m.To.StoreID == 3 && m.Raft.Type == raft.MsgApp {
-			return storetest.Drop
-		}
-		return storetest.Deliver
-	}
-	c.MustSucceed(s1.Merge(2, 3))
-	c.Tick(leaderlessTicks)
-	s3.Deliver(store.UnknownRegion{RegionID: 2, Holders: []region.Region{c.Region(3)}})
-	c.Run()
-	require.Equal(t, "(no value)", s3.Get("b"))
-	c.Heal()
-	return c, s1, s3
-}
-
 func TestTargetThatLacksItsSourceGetsASnapshot(t *testing.T) {
-	c, s1, s3 := withoutSource(t)
+	c, s1 := withoutSourceOnStore3(t)
+	s3 := c.Store(3)
+	c.Heal()
 	c.Tick(100)
-	assert.False(t, s3.View(3).Removed)
+	assert.False(t, s3.View(1).Removed)
 	assert.Equal(t, s1.Pairs(), s3.Pairs())
 }
 
 // Store 2 is down, so each write needs the acknowledgement of store 3. The target's peer there must
 // get its snapshot although the writes never pause.
 func TestTargetThatLacksItsSourceGetsASnapshotWhileItIsNeededForEachWrite(t *testing.T) {
-	c, s1, s3 := withoutSource(t)
+	c, s1 := withoutSourceOnStore3(t)
 	c.Store(2).Crash(storetest.KeepAll)
+	c.Heal()
 	var last *storetest.Request
 	for range 150 {
-		last = s1.Put("b", "new")
+		last = s1.Put("a", "new")
 		c.Tick(1)
 	}
 	c.MustSucceed(last)
-	assert.Equal(t, "new", s3.Get("b"))
+	assert.Equal(t, "new", c.Store(3).Get("a"))
 }
 
 // rememberedMerges is how many of its last sources a region lists.
@@ -143,22 +119,35 @@ func TestMergeThatTheTargetMayHaveForgottenIsRolledBackOnlyIfAllPeersRespond(t *
 	}
 }
 
-// On store 3, region 3 waits for a snapshot, and can't apply its log. Meanwhile region 3 is merged
-// into region 1. Region 1 can't take over such a source, so it needs a snapshot, too.
+// Store 3 applies neither of two merges: region 3 into region 2, and region 2 into region 1. Then
+// it destroys region 3, so region 2 can't apply its log. Region 1 can't take over such a source, so
+// it needs a snapshot, too.
 func TestTargetGetsASnapshotIfItsSourceWaitsForOne(t *testing.T) {
-	c, s1, s3 := withoutSource(t)
+	c := storetest.New(t, storetest.Options{Regions: 3})
+	s1, s3 := c.Elect(1), c.Store(3)
+	s1.MustPut("z", "of the first source")
+	merge := s1.Applied(2).Index + 1
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.Raft.Type == raft.MsgHeartbeatResp && m.Raft.Reject { // the request for a snapshot
+		tellsCommit := m.RegionID == 2 && m.Raft.Commit >= merge
+		if m.To.StoreID == 3 && (tellsCommit || m.RegionID == 1) {
 			return storetest.Drop
 		}
 		return storetest.Deliver
 	}
-	c.Tick(30)
-	c.MustSucceed(s1.Merge(3, 1))
+	c.MustSucceed(s1.Merge(3, 2))
+	c.MustSucceed(s1.Merge(2, 1))
+	c.MustSucceed(s1.Split(1, "c"))
+	c.Isolate(s3)
+	c.Tick(leaderlessTicks)
+	holder := c.Region(4)
+	holder.Peers = holder.Peers[:2] // as if region 4 had left store 3
+	s3.Deliver(store.UnknownRegion{RegionID: 3, Holders: []region.Region{holder}})
+	c.Run()
+	require.True(t, s3.View(3).Removed)
+
 	c.Heal()
-	s1.MustPut("b", "new")
 	c.Tick(100)
-	assert.Equal(t, "new", s3.Get("b"))
+	assert.Equal(t, s1.Pairs(), s3.Pairs())
 }
 
 // The ids of the replica that plantSpare writes.

@@ -128,6 +128,7 @@ type peer struct {
 	applyWanted bool   // in asyncApply.waiting
 	unknown     bool   // the scheduler doesn't know its region
 	replaced    bool   // the scheduler knows newer regions for all of its keys
+	staysHere   bool   // if replaced: the region that has its first key now has a member on this store
 	mergedSeen  uint64 // the Version that its region had at the last check by removeMerged
 
 	awake       bool   // in Store.awake
