@@ -30,30 +30,51 @@ type earlyAppend struct {
 }
 
 // stepAppendFromAhead processes a MsgApp from a leader whose Version is higher than this peer's.
-// Raft gets only the entries before the first command of a later Version. The whole message waits
+// Raft gets only the entries before the first command of a later Version. The other entries wait
 // for stepEarlyAppend.
 func (r *Replica) stepAppendFromAhead(m *Message) error {
-	if e := r.early; e != nil && m.Raft.Term == e.message.Raft.Term && m.Raft.Index > e.after {
+	if r.followsEarlyAppend(&m.Raft) {
 		// Raft would reject this append, and the leader would send the same entries again and
 		// again. One rejection after the wait is enough, so only the newest append is kept.
-		e.message = *m
+		r.early.message = *m
 		return nil
 	}
 	n := slices.IndexFunc(m.Raft.Entries, r.hasLaterVersion)
 	if n < 0 {
 		return r.node.Step(m.Raft)
 	}
-	first := m.Raft
-	first.Entries = first.Entries[:n]
+	first, rest := splitAppend(m.Raft, n)
 	if err := r.node.Step(first); err != nil {
 		return err
 	}
-	// If raft has rejected the append, the peer has nothing to apply, and the leader probes.
-	term, err := r.node.TermOf(first.Index)
-	if err == nil && term == first.LogTerm && first.Term == r.node.Term() {
-		r.early = &earlyAppend{message: *m, version: r.region.Epoch.Version, after: first.Index + uint64(n)}
+	// The rest is worth keeping only if raft has taken the first part. Otherwise the leader probes.
+	term, err := r.node.TermOf(rest.Index)
+	if err == nil && term == rest.LogTerm && rest.Term == r.node.Term() {
+		r.early = &earlyAppend{message: *m, version: r.region.Epoch.Version, after: rest.Index}
+		r.early.message.Raft = rest
 	}
 	return nil
+}
+
+// followsEarlyAppend reports whether the append m continues the entries that wait, while this peer
+// is still applying the entries before them.
+func (r *Replica) followsEarlyAppend(m *raft.Message) bool {
+	e := r.early
+	applying := r.applied.Index < r.node.HardState().Commit
+	return e != nil && applying && m.Term == e.message.Raft.Term && m.Index > e.after
+}
+
+// splitAppend divides a MsgApp into one with its first n entries, and one with the others.
+func splitAppend(m raft.Message, n int) (first, rest raft.Message) {
+	first, rest = m, m
+	first.Entries = m.Entries[:n]
+	rest.Entries = m.Entries[n:]
+	if n > 0 {
+		last := &m.Entries[n-1]
+		rest.Index = last.Index
+		rest.LogTerm = last.Term
+	}
+	return first, rest
 }
 
 // hasLaterVersion reports whether an entry was proposed at a Version that this peer has not
