@@ -117,7 +117,7 @@ func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, 
 
 		for i := range views {
 			id := views[i].Region.ID
-			if !busy[id] {
+			if !busy[id] || awaitedRegion(&views[i], views) != 0 {
 				continue
 			}
 			// A region that has just become busy has no sample yet, so it doesn't split in this

@@ -75,7 +75,8 @@ func (s *replicatedStore) splitLargeRegions(ctx context.Context, limits splitLim
 			warnings.warn(ctx, "cannot estimate the sizes of regions, will try again", err)
 		}
 		for i := range views {
-			if !views[i].Leads() {
+			// The split of a region that waits would delay the splits of all others.
+			if !views[i].Leads() || awaitedRegion(&views[i], views) != 0 {
 				continue
 			}
 			err := s.splitIfLarge(ctx, &views[i], limits)

@@ -97,8 +97,8 @@
 //	restart               a store with intact disks starts
 //	flood                 no request repeats without end (rafttest.Flood)
 //	liveness              after the faults each region serves within a time limit, even if some stores stay down, as
-//	                      long as a majority of its voters runs; doc/architecture/fault-model.md has one rare
-//	                      exception, which is reported too
+//	                      long as a majority of its voters runs; doc/architecture/fault-model.md has rare
+//	                      exceptions, which are reported too
 //	converge              then all replicas reach the same state, all requests are answered, and destroyed peers leave
 //	                      no log
 //

@@ -49,11 +49,14 @@ func (r *Replica) stepAppendFromAhead(m *Message) error {
 	}
 	// The rest is worth keeping only if raft has taken the first part. Otherwise the leader probes.
 	term, err := r.node.TermOf(rest.Index)
+	if errors.Is(err, raft.ErrUnavailable) || errors.Is(err, raft.ErrCompacted) {
+		return nil
+	}
 	if err == nil && term == rest.LogTerm && rest.Term == r.node.Term() {
 		r.early = &earlyAppend{message: *m, version: r.region.Epoch.Version, after: rest.Index}
 		r.early.message.Raft = rest
 	}
-	return nil
+	return err
 }
 
 // followsEarlyAppend reports whether the append m continues the entries that wait, while this peer

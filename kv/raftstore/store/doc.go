@@ -104,6 +104,8 @@
 //     has left this store, or has committed a later split. The majority that has acknowledged the
 //     split has applied the merge. This store's peer of the target can't append the split, so it
 //     acknowledges nothing new, and the target is not merged away, until it has had a snapshot.
+//     If the peer's region still exists, with other keys, this store has missed a merge and the
+//     split after it. So it was not in the majority that committed the split.
 //   - Store.removeMerged destroys the source of a merge, or a spare copy, when this store accepts a
 //     snapshot that has a later state of its keys.
 //   - Store.gcLogs deletes the log of a peer that was destroyed or merged. Its tombstone is

@@ -109,10 +109,19 @@ func (s *Store) checkRoom(msg *replica.Message) error {
 	switch {
 	case len(s.peers) >= s.shared.Limits.MaxPeers:
 		return refusal(replica.TooMany, fmt.Errorf("%d peers", len(s.peers)))
-	case s.count(uninitialized) >= s.shared.Limits.MaxUninitialized:
+	case s.count(uninitialized) >= s.shared.Limits.MaxUninitialized && !s.endsReplaced(*msg.Range):
 		return refusal(replica.TooMany, fmt.Errorf("%d peers wait for their first snapshot", s.count(uninitialized)))
 	}
 	return s.checkSplitPending(msg)
+}
+
+// endsReplaced reports whether a region with these keys has the first key of a replaced peer. Such
+// a region always gets a peer, because the snapshots of all others may wait for it
+// (removeReplaced).
+func (s *Store) endsReplaced(keys region.Range) bool {
+	return slices.ContainsFunc(s.peers, func(p *peer) bool {
+		return p.replaced && keys.Contains(p.Region().Range.Start)
+	})
 }
 
 // occupied reports whether a peer runs, or has been destroyed and still has its log.
