@@ -358,7 +358,7 @@ func TestFastCommitsAreAboveAllReads(t *testing.T) {
 	second, err := srv.kv.KvPrewrite(srv.ctx(), async)
 	require.NoError(t, err)
 	assert.Equal(t, uint64(2001), second.GetMinCommitTs())
-	assert.Equal(t, uint64(1001), allocated.Load(), "one timestamp for each leadership")
+	assert.Equal(t, uint64(1002), allocated.Load(), "one timestamp for the leadership, one for the commit wait of b")
 }
 
 // A client repeats a fast commit on a new leader that can't reach the scheduler. It must get the

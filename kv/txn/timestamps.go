@@ -10,6 +10,8 @@
 // The server and the simulators call the same methods, in this order:
 //
 //	Timestamps.Admit ──► latches ──► snapshot ──► Timestamps.Run ──► the command ──► write
+//
+// After the write of a fast commit, the store also waits: see Timestamps.CommitWait.
 
 package txn
 
@@ -18,6 +20,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"tinykv/kv/engine"
 )
@@ -186,8 +189,8 @@ func (t *Timestamps) CheckSafePoint(snap engine.Snapshot, a Access) error {
 
 // uncheckedMillis is how far above its request's own timestamps a fast commit may land before the
 // store checks the commit timestamp with the scheduler: see inFuture. If it were 0, most fast
-// commits of a busy store would need that round trip. The price is that a client that reads at a
-// future timestamp can push a commit this far ahead, and new transactions miss it for that long.
+// commits of a busy store would need that round trip before their write. The price is that a client
+// that reads at a future timestamp can push a commit this far ahead: see Timestamps.CommitWait.
 const uncheckedMillis = 10
 
 // twoPhases is a MaxCommitTS below every commit timestamp. So it rules out a fast commit.
@@ -219,8 +222,7 @@ func (t *Timestamps) Prewrite(
 		req.MaxReadTS = t.maxReadTS.Load()
 	}
 	result, batch, err := prewrite(snap, req)
-	fastCommitTS := max(result.MinCommitTS, result.OnePCCommitTS) // 0 with two phases
-	if err == nil && t.inFuture(&req, fastCommitTS, scheduler.TryAllocate) {
+	if err == nil && t.inFuture(&req, result.FastCommitTS(), scheduler.TryAllocate) {
 		req.MaxCommitTS = twoPhases
 		result, batch, err = prewrite(snap, req)
 	}
@@ -247,6 +249,47 @@ func (t *Timestamps) inFuture(req *PrewriteRequest, ts uint64, allocate func() (
 	// If the scheduler has reached ts-1, its next timestamp is at least ts.
 	return allocate == nil || t.CheckAllocated(ts-1, allocate) != nil
 }
+
+// CommitWait returns how long the scheduler may still need to reach the timestamp of a fast commit.
+// The time counts from the return of Prewrite, so the write usually uses it up. It is at most 14
+// ms, and 0 for two phases. The argument age is how long the store has had the request.
+//
+// The store must keep the latches and hold back the response until that time has passed, or until
+// it knows that the scheduler has reached the timestamp (Corbett et al., "Spanner", §4.1.2).
+// Otherwise the next transaction could miss the commit. And a client that falls back to two phases
+// could commit the primary below the minimum of this request's locks.
+func (t *Timestamps) CommitWait(req *PrewriteRequest, result Prewritten, age time.Duration) time.Duration {
+	ts := result.FastCommitTS()
+
+	// The scheduler's next timestamp was at least atArrival when the request arrived, and is at
+	// least atPresent now.
+	atArrival := max(req.StartTS+1, req.ForUpdateTS+1, req.MinCommitTS)
+	atPresent := max(atArrival, t.allocated.Load()+1)
+	if ts <= atPresent {
+		return 0
+	}
+	const millisShift = 18 // a timestamp has its milliseconds above the lowest 18 bits
+	millisAbove := func(base uint64) uint64 { return ts>>millisShift - base>>millisShift }
+
+	// Prewrite lets no commit land more than uncheckedMillis ahead of the scheduler.
+	wait := timeToPass(min(millisAbove(atPresent), uncheckedMillis))
+	if millis := millisAbove(atArrival); millis <= maxFutureMillis { // the limit prevents an overflow
+		wait = min(wait, timeToPass(millis)-age)
+	}
+	return max(wait, 0)
+}
+
+// timeToPass returns how long the scheduler needs at most to get past a millisecond that is millis
+// ahead of its current one. Its clock may run 10 % slower than the store's. It also pauses for a
+// millisecond now and then, while it is ahead of its wall clock.
+func timeToPass(millis uint64) time.Duration {
+	toItsEnd := time.Duration(millis+1) * time.Millisecond
+	return toItsEnd + toItsEnd/10 + time.Millisecond
+}
+
+// FastCommitTS returns the timestamp that the store has chosen for a fast commit, or 0 if the
+// transaction needs two phases.
+func (p Prewritten) FastCommitTS() uint64 { return max(p.MinCommitTS, p.OnePCCommitTS) }
 
 // CheckAllocated returns ErrBadTimestamp if the scheduler has not reached ts. It calls allocate
 // only if the store has not yet got a timestamp >= ts. It also returns the error of allocate.

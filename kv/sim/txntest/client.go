@@ -111,15 +111,10 @@ func (c *client) runTransaction() {
 	}
 }
 
-// checkVisible checks that the next transaction sees a commit that has just been acknowledged. If
-// the run has reads at future timestamps, the commit may stay hidden for maxHiddenMillis.
+// checkVisible checks that the next transaction sees a commit that has just been acknowledged.
 func (c *client) checkVisible(t *transaction) {
 	nextTS := c.lastTS + 1
-	limit := nextTS
-	if c.readsAhead {
-		limit = c.lastTS + maxHiddenMillis*millisecond
-	}
-	if t.commitTS > limit {
+	if t.commitTS > nextTS {
 		c.history.fail("acknowledged", "transaction %d is committed at %d, but the next one begins at %d",
 			t.startTS, t.commitTS, nextTS)
 	}

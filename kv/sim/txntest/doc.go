@@ -47,7 +47,10 @@
 // # What it leaves out
 //
 // Commands run one at a time, so there are no latches. Only deadlocks within a store are found. All
-// stores share their data: package sim has the replicas. A key that is only checked is always in
-// the same request as the primary. In a request of its own the check would be unsafe with async
-// commit, whatever the store does (doc/testing/bugs-we-had.md).
+// stores share their data: package sim has the replicas.
+//
+// Two open risks of doc/architecture/fault-model.md don't occur here. The commit wait is a part of
+// its command, so no fault interrupts it. And a key that is only checked is always in the same
+// request as the primary. In a request of its own the check would be unsafe with async commit,
+// whatever the store does.
 package txntest

@@ -31,13 +31,6 @@ const (
 	slowMillis  = 8000 // the longest delay of a slow request or client
 	faultMillis = 3000 // the longest time between two faults
 
-	// maxHiddenMillis is how far the timestamp of a fast commit may be ahead of the scheduler. A
-	// read at a future timestamp (see readAhead) raises the commit timestamp, and new transactions
-	// don't see the commit until the scheduler has caught up. A store accepts a commit timestamp
-	// up to 10 ms ahead without asking the scheduler. The limit allows that much for each of the
-	// maxAttempts attempts of a prewrite.
-	maxHiddenMillis = 50
-
 	// finishSteps is how many events the last client may take to end all locks.
 	finishSteps = 5000
 )
@@ -173,7 +166,7 @@ func (s *simulation) crashClient() {
 // finish ends the faults and the clients, lets the last requests arrive, ends all locks, and checks
 // the history.
 func (s *simulation) finish() {
-	s.swarm = swarm{clockStepMillis: 1, readsAhead: s.readsAhead} // a swarm without faults
+	s.swarm = swarm{clockStepMillis: 1} // a swarm without faults
 	for _, c := range s.clients {
 		c.stop()
 	}

@@ -105,7 +105,25 @@ func (s *simulation) execute(a *arrival) (result any, err error) {
 		err = s.write(a, batch)
 		s.history.checkError(a.text, err)
 	}
+	if prewritten, ok := result.(txn.Prewritten); ok && err == nil {
+		s.awaitScheduler(a, prewritten)
+	}
 	return result, err
+}
+
+// awaitScheduler lets the store wait for as long as txn.Timestamps.CommitWait demands, unless the
+// scheduler has reached the commit timestamp. A real store holds its latches meanwhile. Here no
+// other command runs, so only the scheduler's clock moves. It loses a millisecond, as it may.
+func (s *simulation) awaitScheduler(a *arrival, result txn.Prewritten) {
+	req := a.Request.(txn.PrewriteRequest)
+	const age = 0 // the scheduler's clock may have stood still since the arrival: see clockStepMillis
+	wait := a.store.CommitWait(&req, result, age)
+	if wait == 0 || result.FastCommitTS() <= s.lastTS+1 {
+		return
+	}
+	s.cover("commit wait")
+	clock := s.lastTS/millisecond + uint64(wait.Milliseconds()) - 1
+	s.lastTS = max(s.lastTS, clock*millisecond)
 }
 
 // write writes the batch of a request, and wakes the requests that wait for its keys.

@@ -113,7 +113,8 @@ func (s *simulation) restartStore() {
 
 // readAhead reads a key at a timestamp that the scheduler has not allocated yet.
 func (s *simulation) readAhead() {
-	// A store notices a read only if it is more than 10 ms ahead. The two limits cover both cases.
+	// After a read that is at most 10 ms ahead, a fast commit waits. After a read that is further
+	// ahead, it falls back to two phases. The two limits cover both cases.
 	limitsMillis := []uint64{10, slowMillis}
 	maxAheadMillis := limitsMillis[s.random.IntN(len(limitsMillis))]
 	r := s.regions[s.random.IntN(len(s.regions))]

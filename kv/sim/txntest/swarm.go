@@ -59,20 +59,17 @@ func newSwarm(random *rand.Rand) swarm {
 		waitsForOldest:  random.IntN(2) == 0,
 		readsAhead:      random.IntN(6) == 0,
 		clockStepMillis: int64(pick(1, 2000)),
-	}
-	faults := []func(*simulation){
-		(*simulation).crashClient, (*simulation).heartbeat, (*simulation).changeLeader, (*simulation).restartStore,
+		unchecked:       feature(),
 	}
 	if w.readsAhead {
-		// A read at a future timestamp breaks the protocol. Stores and clients survive it only in a
-		// run without unchecked keys, splits and merges: see doc/testing/bugs-we-had.md.
 		w.faults = append(w.faults, (*simulation).readAhead)
-	} else {
-		w.unchecked = feature()
-		faults = append(faults, (*simulation).splitOrMerge)
 	}
 
 	// The run has each of these faults with a chance of one half.
+	faults := []func(*simulation){
+		(*simulation).crashClient, (*simulation).heartbeat, (*simulation).changeLeader, (*simulation).restartStore,
+		(*simulation).splitOrMerge,
+	}
 	for _, f := range faults {
 		if random.IntN(2) == 0 {
 			w.faults = append(w.faults, f)

@@ -17,6 +17,7 @@ func TestSnapshotIsolation(t *testing.T) {
 			"crash", "late command", "rollback", "async commit", "async commit resolved", "commit in one phase",
 			"commit timestamp expired", "garbage collected", "too old", "unknown outcome", "unchecked key",
 			"key that is only checked", "merge", "woken get", "woken scan", "woken prewrite", "woken lock", "deadlock",
+			"commit wait",
 		}},
 		{Name: "one key", Options: Options{Keys: 1}},
 		{Name: "many clients", Options: Options{Keys: 8, Clients: 10, Steps: 2000}},

@@ -1,0 +1,173 @@
+// The commit wait: a fast commit ends only when the scheduler has reached its timestamp.
+
+package server
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/internal/sys/virtualtime"
+	"tinykv/kv/engine"
+	"tinykv/kv/region"
+	"tinykv/proto/kvrpcpb"
+)
+
+// timedStore is a server in virtual time, whose scheduler follows the clock.
+type timedStore struct {
+	*Server
+	engineStorage
+	writeTime time.Duration
+	hangs     bool // the scheduler doesn't answer the store
+	asked     int  // how often the store has asked the scheduler
+
+	mu     sync.Mutex // guards lastTS
+	lastTS uint64
+}
+
+// withTimedStore runs a test on a store that has made a fast commit a second ago.
+func withTimedStore(t *testing.T, test func(t *testing.T, s *timedStore)) {
+	virtualtime.Test(t, func(t *testing.T) {
+		s := &timedStore{}
+		s.engineStorage, _ = newEngineStorage(t)
+		ask := func(ctx context.Context) (uint64, error) {
+			s.asked++
+			if s.hangs {
+				<-ctx.Done()
+				return 0, ctx.Err()
+			}
+			return s.timestamp(), nil
+		}
+		expected := func() uint64 { return uint64(time.Now().UnixMilli()) << 18 }
+		s.Server = New(s, Options{Timestamp: ask, ExpectedTimestamp: expected})
+		_, err := s.KvPrewrite(t.Context(), onePhase(s.timestamp(), "first"))
+		require.NoError(t, err)
+		<-time.After(time.Second)
+		s.asked = 0
+		test(t, s)
+	})
+}
+
+// Write implements Storage.
+func (s *timedStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error {
+	<-time.After(s.writeTime)
+	return s.engineStorage.Write(ctx, rc, batch)
+}
+
+// timestamp allocates a timestamp.
+func (s *timedStore) timestamp() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lastTS = max(s.lastTS+1, uint64(time.Now().UnixMilli())<<18)
+	return s.lastTS
+}
+
+// readAhead reads at a timestamp that is millis ahead of a new one.
+func (s *timedStore) readAhead(t *testing.T, millis uint64) {
+	_, err := s.KvGet(t.Context(), &kvrpcpb.GetRequest{Version: s.timestamp() + millis<<18, Key: []byte("other")})
+	require.NoError(t, err)
+}
+
+func TestFastCommitEndsAfterTheSchedulerHasReachedIt(t *testing.T) {
+	for _, prewrite := range []func(uint64, string) *kvrpcpb.PrewriteRequest{onePhase, asyncCommit} {
+		for _, hangs := range []bool{false, true} {
+			withTimedStore(t, func(t *testing.T, s *timedStore) {
+				s.hangs = hangs
+				req := prewrite(s.timestamp(), "a")
+				s.readAhead(t, 9)
+				begun := time.Now()
+				resp, err := s.KvPrewrite(t.Context(), req)
+				require.NoError(t, err)
+				commitTS := max(resp.GetOnePcCommitTs(), resp.GetMinCommitTs())
+				require.NotZero(t, commitTS)
+				assert.GreaterOrEqual(t, s.timestamp(), commitTS, "the next transaction's start")
+				assert.Equal(t, 12*time.Millisecond, time.Since(begun))
+			})
+		}
+	}
+}
+
+// lockedVersion takes a pessimistic lock on the key "a", which must have a newer version than the
+// lock's transaction. It returns the commit timestamp of that version.
+func (s *timedStore) lockedVersion(t *testing.T) uint64 {
+	start := s.timestamp()
+	resp, err := s.KvPessimisticLock(t.Context(), &kvrpcpb.PessimisticLockRequest{
+		Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: []byte("a")}},
+		PrimaryLock:  []byte("a"),
+		StartVersion: start,
+		ForUpdateTs:  start,
+		WakeUpMode:   kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock,
+	})
+	require.NoError(t, err)
+	version := resp.GetResults()[0].GetLockedWithConflictTs()
+	require.NotZero(t, version)
+	return version
+}
+
+// Otherwise the client of the lock would trust a timestamp that the scheduler has not reached.
+func TestLockRequestSeesNoCommitOfTheFuture(t *testing.T) {
+	withTimedStore(t, func(t *testing.T, s *timedStore) {
+		req := onePhase(s.timestamp(), "a")
+		s.readAhead(t, 9)
+		var committing sync.WaitGroup
+		defer committing.Wait()
+		committing.Go(func() { _, _ = s.KvPrewrite(t.Context(), req) })
+		<-time.After(time.Millisecond) // the version is written
+		version := s.lockedVersion(t)
+		assert.GreaterOrEqual(t, s.timestamp(), version)
+	})
+}
+
+// This test shows an open risk: see doc/architecture/fault-model.md.
+func TestInterruptedCommitWaitShowsACommitOfTheFuture(t *testing.T) {
+	withTimedStore(t, func(t *testing.T, s *timedStore) {
+		req := onePhase(s.timestamp(), "a")
+		s.readAhead(t, 9)
+		impatient, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		_, err := s.KvPrewrite(impatient, req)
+		require.Error(t, err)
+		version := s.lockedVersion(t)
+		assert.Less(t, s.timestamp(), version)
+	})
+}
+
+// The first request has ended early, so its repetition must wait in its place.
+func TestInterruptedCommitWaitIsUndeterminedAndIsRepeated(t *testing.T) {
+	withTimedStore(t, func(t *testing.T, s *timedStore) {
+		req := onePhase(s.timestamp(), "a")
+		s.readAhead(t, 9)
+		begun := time.Now()
+		impatient, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		_, err := s.KvPrewrite(impatient, req)
+		assert.ErrorAs(t, err, new(*region.UndeterminedError))
+		assert.Equal(t, time.Millisecond, time.Since(begun))
+
+		resp, err := s.KvPrewrite(t.Context(), req)
+		require.NoError(t, err)
+		require.NotZero(t, resp.GetOnePcCommitTs())
+		assert.GreaterOrEqual(t, s.timestamp(), resp.GetOnePcCommitTs())
+	})
+}
+
+// A younger transaction has read, as on every busy store. The commit must take no longer than its
+// write. It asks the scheduler only if that write is fast.
+func TestOrdinaryCommitDoesNotSleep(t *testing.T) {
+	for writeTime, asks := range map[time.Duration]int{0: 1, 3 * time.Millisecond: 0} {
+		withTimedStore(t, func(t *testing.T, s *timedStore) {
+			s.writeTime = writeTime
+			req := onePhase(s.timestamp(), "a")
+			s.readAhead(t, 0)
+			begun := time.Now()
+			_, err := s.KvPrewrite(t.Context(), req)
+			require.NoError(t, err)
+			assert.Equal(t, writeTime, time.Since(begun))
+			assert.Equal(t, asks, s.asked, "after a write of %v", writeTime)
+		})
+	}
+}
