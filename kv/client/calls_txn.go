@@ -25,11 +25,13 @@ func kvScanLock(r *kvrpcpb.ScanLockRequest) request {
 }
 
 func kvPrewrite(r *kvrpcpb.PrewriteRequest) request {
+	r.Context.RequestSource = regionpb.KnowsUndetermined
 	cmd := &tikvpb.BatchCommandsRequest_Request_Prewrite{Prewrite: r}
 	return rpc("KvPrewrite", r, tikvpb.TikvClient.KvPrewrite, &frameRequest{Cmd: cmd}, (*frameResponse).GetPrewrite)
 }
 
 func kvCommit(r *kvrpcpb.CommitRequest) request {
+	r.Context.RequestSource = regionpb.KnowsUndetermined
 	cmd := &tikvpb.BatchCommandsRequest_Request_Commit{Commit: r}
 	return rpc("KvCommit", r, tikvpb.TikvClient.KvCommit, &frameRequest{Cmd: cmd}, (*frameResponse).GetCommit)
 }

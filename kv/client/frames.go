@@ -229,6 +229,10 @@ func (f *frames) deliver(id uint64, res *frameResponse) {
 	if !ok {
 		return // its caller has given up
 	}
+	if res.GetCmd() == nil { // the store has withheld the response, which is like losing it
+		p.result <- result{err: status.Error(codes.Unavailable, "the store doesn't know the outcome")}
+		return
+	}
 	r, ok := p.req.unwrap(res)
 	if !ok {
 		err := status.Errorf(codes.Unimplemented, "the store answered %s with %T", p.req.name, res.GetCmd())

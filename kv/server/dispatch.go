@@ -22,8 +22,8 @@ type (
 )
 
 // dispatch runs one request of a frame. The response has the type that belongs to the request. The
-// error of a failed request is in the response. A large response comes with a reservation of
-// memory, which the caller releases when the response is sent (see serve).
+// error of a failed request is in the response, unless withholdsResponse applies. A large response
+// comes with a reservation of memory, which the caller releases when it is sent (see serve).
 func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, *reservation) {
 	resp := &batchResponse{}
 	if c.field == nil {
@@ -38,6 +38,8 @@ func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, 
 	case err == nil:
 		resp.ProtoReflect().Set(field, protoreflect.ValueOfMessage(answer.ProtoReflect()))
 		return resp, held
+	case withholdsResponse(c.message, err):
+		return resp, nil // TiKV's client takes a response without a command for a lost one
 	case field != nil:
 		setError(resp.ProtoReflect().Mutable(field).Message(), err, c.message)
 	}

@@ -25,7 +25,8 @@
 //     its read and its write. Latches exclude requests to this process. Requests to other leaders
 //     are excluded because the write fails if the Raft term has changed since the snapshot.
 //  4. Each request of a BatchCommands frame gets one response, unless the stream ends. The response
-//     has the request's id, and the type that belongs to the request.
+//     has the request's id, and the type that belongs to the request. It has no type if the store
+//     withholds the outcome of a commit from TiKV's client (errors.go).
 //  5. All errors are translated in errors.go.
 //  6. No request makes a handler panic. A panic is a broken invariant: it ends the process.
 //  7. Requests in progress, messages, and the memory for responses are bounded. Only large reads

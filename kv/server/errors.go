@@ -12,6 +12,10 @@
 //
 // The last row holds only for unary calls. On a BatchCommands stream, a gRPC status would end the
 // stream and all other requests on it. So there such an error is returned as text, too.
+//
+// There is one exception to the table. If an error leaves open whether a transaction is committed,
+// TiKV's client gets no response: see withholdsResponse. A unary call then ends with the status
+// Unavailable, and a request on a stream gets a response without a command.
 
 package server
 

@@ -260,7 +260,9 @@ func TestExecutionLimitIsServerIsBusy(t *testing.T) {
 func TestOnlyTransactionsRepeatAnUndeterminedWrite(t *testing.T) {
 	srv := newTestServer(t, failingStorage{&region.UndeterminedError{}}, Options{})
 	assert.NotNil(t, srv.prewrite(10, "a").GetRegionError().GetStaleCommand())
-	assert.NotNil(t, srv.commit(10, 15, "a").GetRegionError().GetStaleCommand())
+	commit, err := srv.kv.KvCommit(srv.ctx(), &kvrpcpb.CommitRequest{Context: ourClient(), StartVersion: 10})
+	require.NoError(t, err)
+	assert.NotNil(t, commit.GetRegionError().GetStaleCommand())
 	put, err := srv.kv.RawPut(srv.ctx(), &kvrpcpb.RawPutRequest{Key: []byte("a")})
 	require.NoError(t, err)
 	assert.Nil(t, put.GetRegionError())

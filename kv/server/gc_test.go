@@ -112,7 +112,11 @@ func TestTransactionAtTheSafePointCannotLock(t *testing.T) {
 func TestCommitWhoseRecordIsCollectedIsNotCalledRolledBack(t *testing.T) {
 	srv, _ := twoVersions(t)
 	srv.collect(30)
-	assert.Contains(t, srv.commit(10, 15, "a").GetError().GetAbort(), tooOld)
+	repeated := commitOf(10, 15, "a")
+	repeated.Context = ourClient()
+	resp, err := srv.kv.KvCommit(srv.ctx(), repeated)
+	require.NoError(t, err)
+	assert.Contains(t, resp.GetError().GetAbort(), tooOld)
 	assert.Nil(t, srv.commit(20, 25, "a").GetError(), "its record is still there")
 }
 

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -67,10 +69,13 @@ func (s *Server) serve(
 	return answer.(proto.Message), held, nil
 }
 
-// failed returns the error to report for a failed request, and logs it if it is a disk error.
+// failed returns the error to report for a failed request. It logs a disk error, and an error that
+// can last and that the client may not get to see.
 func (s *Server) failed(ctx context.Context, method string, req any, err error) error {
 	if errors.Is(err, engine.ErrFailed) || errors.Is(err, engine.ErrCorrupt) {
 		s.log.Error("a request failed because of the disk", "method", method, "err", err)
+	} else if withholdsResponse(req, err) && !isTransient(ctx, err) {
+		s.log.Warn("a commit failed, and its client can't know the outcome", "method", method, "err", err)
 	}
 	regionID := contextOf(req).GetRegionId()
 	damaged := errors.Is(err, engine.ErrCorrupt)
@@ -82,6 +87,12 @@ func (s *Server) failed(ctx context.Context, method string, req any, err error) 
 		return errDeadlineExceeded
 	}
 	return err
+}
+
+// isTransient reports whether a request has failed because its time was up or its leader lost it.
+// That can happen to all requests of a store at the same time.
+func isTransient(ctx context.Context, err error) bool {
+	return ctx.Err() != nil || errors.As(err, new(*region.UndeterminedError))
 }
 
 // withExecutionLimit bounds ctx by the time that the client allows the request. 0, or more than an
@@ -128,6 +139,9 @@ func (s *Server) interceptUnary(
 	// The client gets the error as a gRPC status if it has one, and otherwise inside a response.
 	if status := toStatus(err); status != nil {
 		return nil, status
+	}
+	if withholdsResponse(req, err) {
+		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	failure := newResponse(method)
 	if failure == nil {

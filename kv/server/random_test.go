@@ -29,6 +29,11 @@ func TestRandomRequestsAreAnswered(t *testing.T) {
 			fill(random, req.ProtoReflect().Mutable(command).Message())
 			resp, memory := server.dispatch(t.Context(), commandOf(req))
 			memory.release()
+			if commit := req.GetCommit(); commit != nil && resp.GetCmd() == nil {
+				// The response was withheld from TiKV's client. Our client must get one.
+				commit.Context = ourClient()
+				resp, _ = server.dispatch(t.Context(), commandOf(req))
+			}
 			field := responseFields.ByNumber(command.Number())
 			require.True(t, resp.ProtoReflect().Has(field),
 				"seed %d: the response to %s is %s", seed, prototext.Format(req), prototext.Format(resp))

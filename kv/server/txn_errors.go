@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"tinykv/kv/region"
+	"tinykv/kv/region/regionpb"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/lockwait"
 	"tinykv/kv/txn/mvcc"
@@ -82,6 +83,35 @@ func keyError(err error) *kvrpcpb.KeyError {
 		}}
 	}
 	return &kvrpcpb.KeyError{Abort: err.Error()}
+}
+
+// withholdsResponse reports whether a failed request must get no response, because its transaction
+// may be committed. The protocol has no error that says so. TiKV's client reports "undetermined"
+// only after a lost response, and forgets even that if a repeated commit gets any key error.
+func withholdsResponse(req any, err error) bool {
+	if contextOf(req).GetRequestSource() == regionpb.KnowsUndetermined {
+		return false
+	}
+	switch req := req.(type) {
+	case *kvrpcpb.PrewriteRequest: // only the prewrite of a fast commit can commit a transaction
+		fast := req.GetUseAsyncCommit() || req.GetTryOnePc()
+		return fast && errors.As(err, new(*region.UndeterminedError))
+	case *kvrpcpb.CommitRequest: // an earlier copy of the request may have succeeded
+		return regionError(err, req) == nil && !refusesEveryCopy(err)
+	}
+	return false
+}
+
+// refusesEveryCopy reports whether the error of a commit proves that no copy of the request has
+// succeeded. A txn.TooOldError doesn't: garbage collection may have removed the commit record.
+func refusesEveryCopy(err error) bool {
+	for _, invalid := range []error{txn.ErrBadTimestamp, txn.ErrEmptyKey, txn.ErrKeyTooLarge, errRawOnly} {
+		if errors.Is(err, invalid) {
+			return true
+		}
+	}
+	return errors.As(err, new(*txn.TxnLockNotFoundError)) || errors.As(err, new(*txn.CommitTSExpiredError)) ||
+		errors.As(err, new(*region.APIVersionError))
 }
 
 // addTxnError sets the other fields of a failed response that TiKV's client relies on.

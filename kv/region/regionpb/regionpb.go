@@ -90,6 +90,11 @@ func FromUndetermined(e *region.UndeterminedError) string { return undeterminedM
 // IsUndetermined reports whether an error string says that the write may or may not take effect.
 func IsUndetermined(text string) bool { return strings.HasPrefix(text, undeterminedMark) }
 
+// KnowsUndetermined is the request_source of a prewrite or a commit whose client takes no other
+// error for a rollback than those that prove one. Such a client gets every error in words. Other
+// clients get no response if an error leaves the outcome of their transaction open.
+const KnowsUndetermined = "tinykv"
+
 // StreamDrained is the message of the gRPC status Unavailable with which a stopping store ends a
 // BatchCommands stream. The store has responded to every request that it has begun, and will begin
 // no other. So a client may send the remaining requests again, even raw writes.

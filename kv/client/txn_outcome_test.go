@@ -1,0 +1,78 @@
+// What Commit says about a transaction is true, and names its reason.
+
+package client_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/client"
+	"tinykv/kv/engine"
+	"tinykv/kv/region"
+	"tinykv/proto/kvrpcpb"
+)
+
+// TiKV's client would get no response here, and so no reason.
+func TestUndeterminedCommitNamesTheErrorOfTheStore(t *testing.T) {
+	for _, unary := range []bool{false, true} {
+		inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+			breakDisk := func(ctx context.Context, rpc client.RPC) (client.Response, error) {
+				if rpc.Method == "KvCommit" {
+					cluster.set(func() { cluster.afterWrite = func() error { return engine.ErrCorrupt } })
+				}
+				return rpc.Send(ctx)
+			}
+			txn := begin(t, cluster.client(t, client.Options{Unary: unary, Interceptor: breakDisk}))
+			txn.Mode = client.TwoPhase
+			require.NoError(t, set(txn, "a", "new"))
+			err := txn.Commit(t.Context())
+			assert.ErrorIs(t, err, client.ErrUndetermined)
+			assert.ErrorContains(t, err, engine.ErrCorrupt.Error())
+		})
+	}
+}
+
+// The request loses its mark, so the store withholds the response as it does for TiKV's client.
+func TestWithheldResponseCountsAsLost(t *testing.T) {
+	for _, unary := range []bool{false, true} {
+		inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+			cluster.afterWrite = func() error { return &region.UndeterminedError{} }
+			unmark := func(ctx context.Context, rpc client.RPC) (client.Response, error) {
+				rpc.Request.GetContext().RequestSource = ""
+				return rpc.Send(ctx)
+			}
+			c := cluster.client(t, client.Options{Unary: unary, Interceptor: unmark})
+			txn := begin(t, c)
+			require.NoError(t, set(txn, "a", "new"))
+			assert.NoError(t, txn.Commit(t.Context()))
+			assert.Equal(t, "new", get(t, begin(t, c), "a"))
+		})
+	}
+}
+
+// A transaction sets and deletes a key that is alone in its region, and fails on that key. Its
+// client dies before the rollback. With TiKV's client such an async commit can succeed after all
+// (see the fault model). Our client locks the key like any other, so other clients miss that lock.
+func TestAsyncCommitThatFailsOnADeletedKeyIsRolledBack(t *testing.T) {
+	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
+		other := cluster.connect(&link{})
+		noRollback := func(req any) bool {
+			_, isRollback := req.(*kvrpcpb.BatchRollbackRequest)
+			return !isRollback
+		}
+		dying := cluster.connect(&link{arrives: noRollback})
+		txn := begin(t, dying)
+		txn.Mode = client.AsyncCommit
+		require.NoError(t, set(txn, "a", "new", "z", "new"))
+		require.NoError(t, txn.Delete([]byte("z")))
+		put(t, other, "z", "old")
+
+		require.True(t, client.IsConflict(txn.Commit(t.Context())))
+		require.NoError(t, dying.Close())
+		require.Len(t, cluster.locks(), 1, "the primary is still locked")
+		assert.Equal(t, "none", get(t, begin(t, other), "a"))
+	})
+}
