@@ -35,6 +35,8 @@
 //  5. After Close every call fails, and no goroutine and no connection is left.
 //  6. A transaction is committed on all of its keys or on none, whichever process crashes. Unlike
 //     raw writes, its commands may be sent twice.
+//  7. The client keeps no slice of its caller after a call has returned, and none that it has given
+//     to its caller. So the caller may change keys, values and the bounds of a scan.
 //
 // # Where to start
 //

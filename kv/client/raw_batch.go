@@ -3,6 +3,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 
@@ -39,11 +40,22 @@ func (r Raw) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 	if err := run(ctx, r.c, get, distinct(keys, self)); err != nil {
 		return nil, err
 	}
+	return valuesOf(keys, found), nil
+}
+
+// valuesOf returns the values of keys in their order, with nil for a key that is not in found. If a
+// key is listed twice, its second value is a copy, so that the caller may change each of them.
+func valuesOf(keys [][]byte, found map[string][]byte) [][]byte {
 	values := make([][]byte, len(keys))
-	for i, k := range keys {
-		values[i] = found[string(k)]
+	seen := make(map[string]bool, len(keys))
+	for i, key := range keys {
+		values[i] = found[string(key)]
+		if seen[string(key)] {
+			values[i] = bytes.Clone(values[i])
+		}
+		seen[string(key)] = true
 	}
-	return values, nil
+	return values
 }
 
 // BatchPut writes pairs. If several pairs have the same key, the last one counts. It sends

@@ -73,6 +73,9 @@ func (r Raw) All(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, error] {
 // all yields the pairs of a scan, and ends after an error. The argument limit is how many pairs the
 // caller wants: no page is requested beyond them.
 func (c *Client) all(ctx context.Context, r pageReader, opts ScanOptions, limit int) iter.Seq2[Pair, error] {
+	// The scan reads its bounds later and in other goroutines, when the caller may reuse them.
+	opts.Start = bytes.Clone(opts.Start)
+	opts.End = bytes.Clone(opts.End)
 	return func(yield func(Pair, error) bool) {
 		if err := opts.check(); err != nil {
 			yield(Pair{}, err)
@@ -203,10 +206,11 @@ func (o ScanOptions) clip(r region.Range) []byte {
 	return o.End
 }
 
-// after returns where the scan continues after key.
+// after returns where the scan continues after key. The result is a copy, because the caller of the
+// scan gets key, and may change it.
 func (o ScanOptions) after(key []byte) []byte {
 	if o.Reverse {
-		return key // a reverse scan excludes its Start
+		return bytes.Clone(key) // a reverse scan excludes its Start
 	}
 	return append(bytes.Clone(key), 0) // the smallest key above key
 }

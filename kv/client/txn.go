@@ -187,11 +187,7 @@ func (t *Txn) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	values := make([][]byte, len(keys))
-	for i, key := range keys {
-		values[i] = found[string(key)]
-	}
-	return values, nil
+	return valuesOf(keys, found), nil
 }
 
 // batchGet returns the values by key. A pessimistic transaction locks the keys first.

@@ -104,7 +104,8 @@ func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair,
 			if !c.Found {
 				return true
 			}
-			return yield(Pair{Key: c.Key, Value: c.Value}, nil)
+			// The caller may change the pair, and then iterate again.
+			return yield(Pair{Key: bytes.Clone(c.Key), Value: bytes.Clone(c.Value)}, nil)
 		}
 		for pair, err := range stored {
 			if err != nil {

@@ -280,7 +280,7 @@ func (c *commit) checkWait(ctx context.Context, attempt int, locks []*txn.KeyIsL
 	return &txn.WriteConflictError{
 		StartTS:         c.TS,
 		Key:             locked.Key,
-		Primary:         c.primary,
+		Primary:         bytes.Clone(c.primary), // Finish still needs the primary
 		ConflictStartTS: locked.Lock.StartTS,
 		Reason:          txn.Optimistic,
 	}

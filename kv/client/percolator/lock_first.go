@@ -25,6 +25,7 @@ func (t *Transaction) LockFirst(ctx context.Context, keys [][]byte) (Snapshot, e
 	if err := t.LockKeys(ctx, keys...); err != nil {
 		return Snapshot{}, err
 	}
+	keys = t.Keys() // the snapshot keeps these copies, so the caller may reuse its own
 	for key, c := range t.changes {
 		c.unused = true
 		t.changes[key] = c
@@ -90,7 +91,7 @@ func (r *checkingReader) check(ctx context.Context) error {
 	for _, key := range r.keys {
 		value, found := values[string(key)]
 		if c := r.locked[string(key)]; found != c.Found || !bytes.Equal(value, c.Value) {
-			return &txn.WriteConflictError{StartTS: r.startTS, Key: key, Reason: txn.PessimisticRetry}
+			return &txn.WriteConflictError{StartTS: r.startTS, Key: bytes.Clone(key), Reason: txn.PessimisticRetry}
 		}
 	}
 	r.agrees.Store(true)

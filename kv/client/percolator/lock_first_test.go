@@ -84,3 +84,14 @@ func TestCallerMayEditALockedValue(t *testing.T) {
 	_, err = view.BatchGet(t.Context(), otherKey)
 	assert.NoError(t, err, "the key has not changed in the store")
 }
+
+func TestCallerMayReuseTheKeysOfLockFirst(t *testing.T) {
+	core, err := Begin(t.Context(), &changedCluster{stored: "old"})
+	require.NoError(t, err)
+	keys := [][]byte{[]byte("a")}
+	snapshot, err := core.LockFirst(t.Context(), keys)
+	require.NoError(t, err)
+	keys[0][0]++
+	_, err = core.Over(snapshot).BatchGet(t.Context(), otherKey)
+	assert.NoError(t, err)
+}

@@ -122,3 +122,39 @@ func TestLockedValuesCountTowardsTheSizeLimit(t *testing.T) {
 	require.NoError(t, core.LockKeys(t.Context(), []byte("a")))
 	assert.ErrorIs(t, core.LockKeys(t.Context(), []byte("b")), ErrTooLarge)
 }
+
+// The caller gets the error while Finish rolls the primary back in the background.
+func TestCallerMayEditTheKeysOfAConflict(t *testing.T) {
+	c := &commit{Transaction: &Transaction{Snapshot: Snapshot{TS: 5}}, primary: []byte("a")}
+	younger := []*txn.KeyIsLockedError{{Lock: mvcc.Lock{StartTS: 6}}}
+	var conflict *txn.WriteConflictError
+	require.ErrorAs(t, c.checkWait(t.Context(), 0, younger), &conflict)
+	conflict.Primary[0]++
+	assert.Equal(t, "a", string(c.primary))
+}
+
+// tickingCluster has a scheduler that advances by 1 while the client waits.
+type tickingCluster struct {
+	stubCluster
+	now uint64
+}
+
+func (c *tickingCluster) Timestamp(context.Context) (uint64, error) { return c.now, nil }
+
+func (c *tickingCluster) Wait(context.Context, int) error {
+	c.now++
+	return nil
+}
+
+// A store names such timestamps only if its commit wait was cut short, so no simulation gets here.
+func TestCommitWaitsForTimestampsOfTheFuture(t *testing.T) {
+	for name, c := range map[string]*commit{
+		"the minimum of a lock":       {Transaction: &Transaction{}, minCommitTS: 5},
+		"the version of a locked key": {Transaction: &Transaction{newestLock: 4}},
+	} {
+		c.Cluster = &tickingCluster{}
+		ts, err := c.commitTimestamp(t.Context())
+		require.NoError(t, err)
+		assert.Equal(t, uint64(5), ts, name)
+	}
+}
