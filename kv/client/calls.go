@@ -18,8 +18,8 @@ import (
 type request struct {
 	name    string
 	message Request
-	// slow says that the time of the call depends on the amount of data or on a queue. Only the
-	// caller's deadline bounds such a call.
+	// slow says that only the caller's deadline bounds the attempt. Its time depends on the amount
+	// of data or on a queue, or it is a write that can't be repeated.
 	slow   bool
 	waited time.Duration // the time since the first attempt of the client's call
 	unary  func(ctx context.Context, kv tikvpb.TikvClient, opts ...grpc.CallOption) (Response, error)
@@ -122,10 +122,8 @@ func rawScan(r *kvrpcpb.RawScanRequest) request {
 
 func rawDeleteRange(r *kvrpcpb.RawDeleteRangeRequest) request {
 	cmd := &tikvpb.BatchCommandsRequest_Request_RawDeleteRange{RawDeleteRange: r}
-	req := rpc("RawDeleteRange", r, tikvpb.TikvClient.RawDeleteRange, &frameRequest{Cmd: cmd},
+	return rpc("RawDeleteRange", r, tikvpb.TikvClient.RawDeleteRange, &frameRequest{Cmd: cmd},
 		(*frameResponse).GetRawDeleteRange)
-	req.slow = true
-	return req
 }
 
 // The protocol has the following calls only as unary calls.

@@ -27,8 +27,8 @@ const (
 	// DefaultConnections is the number of connections to each store, as in TiKV's client: gRPC
 	// handles one connection on one processor.
 	DefaultConnections = 4
-	// attemptTimeout bounds the first attempts of a short request, so that a hanging store doesn't
-	// use up the whole deadline.
+	// attemptTimeout bounds the first attempts of a short request that may be sent twice, so that a
+	// hanging store doesn't use up the whole deadline.
 	attemptTimeout = 5 * time.Second
 	// addressTimeout bounds the lookup of an unknown store. The client can then try another peer.
 	addressTimeout = 500 * time.Millisecond

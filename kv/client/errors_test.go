@@ -403,11 +403,12 @@ func withHangingStore(t *testing.T, f func(t *testing.T, c *client.Client)) {
 	}
 }
 
-func TestAttemptEndsBeforeTheDeadline(t *testing.T) {
+// No other store leads, so the put has nowhere else to go, and its response may still come.
+func TestWriteToAHangingStoreEndsAtTheDeadline(t *testing.T) {
 	withHangingStore(t, func(t *testing.T, c *client.Client) {
 		begun := time.Now()
 		assert.ErrorIs(t, c.Raw().Put(t.Context(), []byte("a"), nil), client.ErrUndetermined)
-		assert.Equal(t, 5*time.Second, time.Since(begun)) // attemptTimeout, and not DefaultTimeout
+		assert.Equal(t, client.DefaultTimeout, time.Since(begun))
 	})
 }
 

@@ -203,7 +203,7 @@ func sendGroups[T any](ctx context.Context, c *Client, begun time.Time, j job[T]
 	g.SetLimit(maxGroupsAtOnce)
 	for _, part := range groups {
 		g.Go(func() error {
-			o := c.sendOnce(ctx, begun, part.at, j.build(part.items))
+			o := c.sendOnce(ctx, begun, j.effect, part.at, j.build(part.items))
 			r.record(&j, begun, part.items, o)
 			return nil
 		})

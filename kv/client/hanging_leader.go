@@ -4,6 +4,10 @@
 // attempt takes long, the client sends probes, which are empty scans, to the region's peers. It
 // gives the attempt up if the attempt's peer doesn't answer its probe, and another peer answers as
 // the leader.
+//
+// A peer whose disk hangs may still answer probes, with "not leader" or "busy". A healthy peer
+// gives the same answers just before it finishes its requests. So they count as silence only for an
+// attempt that is overdue, which means older than attemptTimeout.
 
 package client
 
@@ -36,22 +40,27 @@ func (c *Client) cancelIfReplaced(ctx context.Context, cancel context.CancelFunc
 	if len(at.Region.Peers) <= 1 {
 		return
 	}
+	begun := time.Now().Add(-probeInterval) // the attempt began one interval before this call
 	// The loop needs no pause of its own: c.replaced takes probeInterval if it returns false.
-	check := func() (any, error) { return c.replaced(at), nil }
 	for c.ended(ctx) == nil {
-		// All attempts at one peer share their probes.
-		replaced, _, _ := c.probes.Do(fmt.Sprint(at.Peer), check)
+		overdue := time.Since(begun) >= attemptTimeout
+		check := func() (any, error) { return c.replaced(at, overdue), nil }
+		// The attempts at one peer share their probes.
+		replaced, _, _ := c.probes.Do(fmt.Sprint(at.Peer, overdue), check)
 		if replaced.(bool) {
 			cancel()
 		}
 	}
 }
 
-// replaced reports whether a peer doesn't respond and another one leads. If so, it stores the new
+// replaced reports whether a peer seems to hang and another one leads. If so, it stores the new
 // leader in the cache. If not, it takes at least probeInterval, which paces the caller's loop.
-func (c *Client) replaced(at regionLocation) bool {
+func (c *Client) replaced(at regionLocation, overdue bool) bool {
 	next := time.Now().Add(probeInterval)
-	if _, err := c.probe(at); err != nil { // at.Peer doesn't respond
+	regionErr, err := c.probe(at)
+	silent := err != nil
+	refuses := regionErr.GetNotLeader() != nil || regionErr.GetServerIsBusy() != nil
+	if silent || (overdue && refuses) {
 		if peer, found := c.findSuccessor(at); found {
 			c.updateCache(at, errorAction{cause: &region.NotLeaderError{RegionID: at.Region.ID, Leader: peer}})
 			return true

@@ -1,15 +1,19 @@
-// A leader that neither answers nor closes its connections.
+// A leader that neither answers nor closes its connections, and a leader that is only slow.
 
 package client_test
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/sys/virtualtime"
 	"tinykv/kv/client"
+	"tinykv/kv/region"
 )
 
 // Every request to store 1 hangs, and the caller waits only a second, less than the timeout of an
@@ -33,5 +37,68 @@ func TestImpatientCallerLeavesAHangingLeader(t *testing.T) {
 		require.ErrorIs(t, get(), context.DeadlineExceeded, "while store 1 leads")
 		cluster.transfer("a", 3)
 		require.NoError(t, get(), "the first call after the election")
+	})
+}
+
+// delaying returns an interceptor that delays the first request with this method.
+func delaying(method string, delay time.Duration) client.Interceptor {
+	var delayed atomic.Bool
+	return func(ctx context.Context, rpc client.RPC) (client.Response, error) {
+		if rpc.Method == method && !delayed.Swap(true) {
+			select {
+			case <-time.After(delay):
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+		}
+		return rpc.Send(ctx)
+	}
+}
+
+func TestAttemptOfAReadEndsBeforeTheDeadline(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t).client(t, client.Options{Interceptor: delaying("RawGet", time.Hour)})
+		begun := time.Now()
+		_, _, err := c.Raw().Get(t.Context(), []byte("a"))
+		require.NoError(t, err)
+		assert.Equal(t, 5*time.Second, time.Since(begun).Truncate(time.Second)) // attemptTimeout
+	})
+}
+
+// A raw write can't be repeated. So it must wait for a slow leader, beyond the limit of an attempt.
+func TestRawWritesWaitForASlowLeader(t *testing.T) {
+	key := []byte("a")
+	for method, write := range map[string]func(context.Context, client.Raw) error{
+		"RawPut":    func(ctx context.Context, kv client.Raw) error { return kv.Put(ctx, key, nil) },
+		"RawDelete": func(ctx context.Context, kv client.Raw) error { return kv.Delete(ctx, key) },
+		"RawBatchPut": func(ctx context.Context, kv client.Raw) error {
+			return kv.BatchPut(ctx, []client.Pair{{Key: key}})
+		},
+		"RawBatchDelete": func(ctx context.Context, kv client.Raw) error { return kv.BatchDelete(ctx, [][]byte{key}) },
+		"RawDeleteRange": func(ctx context.Context, kv client.Raw) error {
+			return kv.DeleteRange(ctx, region.Range{Start: key})
+		},
+		"RawCompareAndSwap": func(ctx context.Context, kv client.Raw) error {
+			_, err := kv.CompareAndSwap(ctx, client.Swap{Key: key, ExpectAbsent: true})
+			return err
+		},
+	} {
+		virtualtime.Test(t, func(t *testing.T) {
+			c := newTestCluster(t).client(t, client.Options{Interceptor: delaying(method, 15*time.Second)})
+			begun := time.Now()
+			assert.NoError(t, write(t.Context(), c.Raw()), method)
+			assert.Equal(t, 15*time.Second, time.Since(begun), method)
+		})
+	}
+}
+
+// Store 1 never ends the put, as if its disk hung. It answers the probes, with "not leader".
+func TestWriteLeavesAHangingStoreThatAnswersProbes(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.client(t, client.Options{Interceptor: delaying("RawPut", time.Hour)})
+		time.AfterFunc(time.Second, func() { cluster.transfer("a", 3) })
+		begun := time.Now()
+		assert.ErrorIs(t, c.Raw().Put(t.Context(), []byte("a"), nil), client.ErrUndetermined)
+		assert.Equal(t, 5*time.Second, time.Since(begun)) // attemptTimeout, and not DefaultTimeout
 	})
 }

@@ -51,7 +51,7 @@ type outcome struct {
 
 // sendOnce sends a request to the cached leader once, and updates the cache from the response.
 // begun is the time of the call's first attempt.
-func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocation, build builder) outcome {
+func (c *Client) sendOnce(ctx context.Context, begun time.Time, e effect, at regionLocation, build builder) outcome {
 	if c.followerReads {
 		if res, served := c.readFromFollower(ctx, at, build); served {
 			return outcome{res: res}
@@ -76,6 +76,9 @@ func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocatio
 	rc := c.requestContext(at)
 	req := build(at, rc)
 	req.waited = time.Since(begun)
+	if e == writes {
+		req.slow = true // no attempt can follow, so an earlier end would only lose the outcome
+	}
 	// This limit stops the store from working for a client that has given up. The deadline of ctx
 	// can't do that if the request shares a gRPC stream with other requests.
 	rc.MaxExecutionDurationMs = uint64(max(1, req.timeout(ctx).Milliseconds()))
@@ -94,8 +97,8 @@ func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocatio
 			reason:       noLeader,
 		}
 	}
-	if e := res.GetRegionError(); e != nil {
-		return c.regionFailed(at, addr, e)
+	if regionErr := res.GetRegionError(); regionErr != nil {
+		return c.regionFailed(at, addr, regionErr)
 	}
 	c.mu.Lock()
 	c.cache.Correct(at, nil) // without an error, this records that the peer responds
@@ -184,7 +187,7 @@ func (c *Client) call(
 	begun := time.Now()
 	var last error // the failure that a timeout error will name
 	for {
-		at, o := c.locateAndSend(ctx, begun, find, build)
+		at, o := c.locateAndSend(ctx, begun, effect, find, build)
 		if o.err == nil {
 			return o.res, at, nil
 		}
@@ -212,7 +215,7 @@ var errNoRegion = errors.New("the scheduler knows no region for the key at prese
 
 // locateAndSend makes one attempt of call.
 func (c *Client) locateAndSend(
-	ctx context.Context, begun time.Time, find locateFunc, build builder,
+	ctx context.Context, begun time.Time, e effect, find locateFunc, build builder,
 ) (regionLocation, outcome) {
 	at, known, err := find(ctx)
 	switch {
@@ -221,7 +224,7 @@ func (c *Client) locateAndSend(
 	case !known:
 		return at, outcome{err: errNoRegion, retry: true, reason: noLeader}
 	}
-	return at, c.sendOnce(ctx, begun, at, build)
+	return at, c.sendOnce(ctx, begun, e, at, build)
 }
 
 // atKey locates the region of a key.

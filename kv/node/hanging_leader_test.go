@@ -119,3 +119,19 @@ func repeatUntilSuccess(
 		}
 	}
 }
+
+// A put can't be repeated, so only its deadline limits it. Still it must not wait that long for a
+// leader whose disk hangs.
+func TestPutLeavesALeaderWhoseDiskHangs(t *testing.T) {
+	for _, with := range [][]string{nil, {"async-log-writes"}} {
+		inScene(t, 3, Config{With: with}, balance.Options{}, func(s *scene) {
+			s.leader.freeze(faultTime)
+			begun := time.Now()
+			if err := s.kv.Raw().Put(s.ctx, []byte("k"), nil); err != nil {
+				assert.ErrorIs(s.t, err, client.ErrUndetermined)
+			}
+			assert.Less(s.t, time.Since(begun), client.DefaultTimeout/2, "with %v", with)
+			assert.NoError(s.t, s.put("k"))
+		})
+	}
+}
