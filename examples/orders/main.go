@@ -60,6 +60,7 @@ func main() {
 		log.Fatal("there are no arguments, -rate is from 1 to 10000, and -timeout is positive: see -help")
 	}
 
+	front.SurviveBrokenPipe()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	outcomes, err := run(ctx, cfg, os.Stdout)

@@ -26,6 +26,8 @@ const (
 	connectTimeout = 5 * time.Second
 	// writeTimeout bounds the wait for a client that doesn't read its replies.
 	writeTimeout = time.Minute
+	// stopTimeout bounds how long a stopping front waits for the requests that it has read.
+	stopTimeout = 5 * time.Second
 )
 
 // Server serves one protocol.
@@ -49,6 +51,7 @@ func Main(name, port, try string, newServer func(*client.Client) Server) {
 		log.Fatalf("unexpected argument %q: -help lists the flags", flag.Arg(0))
 	}
 
+	SurviveBrokenPipe()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	c, err := Connect(ctx, *scheduler)
@@ -67,6 +70,11 @@ func Main(name, port, try string, newServer func(*client.Client) Server) {
 	fmt.Printf("Try:  "+try+"\nctrl-C stops this front end. The data stays in the cluster.\n", actualPort)
 	Serve(ctx, listener, newServer(c))
 }
+
+// SurviveBrokenPipe makes a write to a closed output fail, instead of ending the process. If the
+// output goes to a program such as tee, ctrl-C ends that program first, and this one must still
+// stop in order.
+func SurviveBrokenPipe() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
 
 // Connect returns a client of a cluster whose scheduler has answered.
 func Connect(ctx context.Context, scheduler string) (*client.Client, error) {
@@ -88,7 +96,7 @@ func Connect(ctx context.Context, scheduler string) (*client.Client, error) {
 }
 
 // Serve accepts connections, and calls s.Sweep in the background, until ctx ends. Then it closes
-// the listener and all connections.
+// the listener, answers the requests that it has read, and closes all connections.
 func Serve(ctx context.Context, listener net.Listener, s Server) {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -121,12 +129,24 @@ func sweep(ctx context.Context, s Server) {
 	}
 }
 
-// serveConn serves a connection until it ends or ctx ends, and closes it.
+// serveConn serves a connection until it ends or ctx ends, and closes it. The end of ctx only stops
+// the reading, because a cancelled commit would leave its client without an outcome. The requests
+// that were read get stopTimeout more.
 func serveConn(ctx context.Context, s Server, conn net.Conn) {
 	defer conn.Close()
-	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	serving, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() {
+		_ = conn.SetReadDeadline(time.Now()) // it fails only if conn is closed
+		select {
+		case <-serving.Done():
+		case <-time.After(stopTimeout):
+			cancel()
+			conn.Close()
+		}
+	})
 	defer stop()
-	s.ServeConn(ctx, timedConn{conn})
+	s.ServeConn(serving, timedConn{conn})
 }
 
 // pause waits for a second, or until ctx ends.

@@ -160,6 +160,7 @@ func withPlayground(
 	}
 	// Catch the signals before creating the directory, so that it is removed after any of them.
 	// SIGHUP comes from a closed terminal.
+	surviveBrokenPipe()
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	dir, err := os.MkdirTemp("", "tinykv-play-")

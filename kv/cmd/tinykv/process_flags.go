@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
+	"os/signal"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -63,3 +66,8 @@ func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {
 	}
 	return nil, fmt.Errorf("--log-format %q: use text or json", format)
 }
+
+// surviveBrokenPipe makes a write to a closed output fail, instead of ending the process. In
+// "tinykv serve 2>&1 | tee log", ctrl-C ends tee first, and the server must still stop in order.
+// signal.Ignore would do the same, but child processes would inherit it.
+func surviveBrokenPipe() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }

@@ -135,6 +135,7 @@ func (f *schedulerFlags) listen() (err error) {
 
 // run serves until a signal or a failure.
 func (f *schedulerFlags) run(ctx context.Context, out io.Writer) error {
+	surviveBrokenPipe()
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := f.listen(); err != nil {

@@ -185,6 +185,7 @@ func (f *serveFlags) complete(cmd *cobra.Command) (err error) {
 
 // serve runs a store until a signal, a failure, or node.ErrRestart.
 func serve(ctx context.Context, cfg node.Config, out io.Writer) error {
+	surviveBrokenPipe()
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	n, err := node.Start(ctx, cfg)

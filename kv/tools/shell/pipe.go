@@ -8,7 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"strings"
+	"syscall"
 
 	"tinykv/kv/client"
 )
@@ -65,7 +67,7 @@ func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 		if err == nil {
 			continue
 		}
-		if s.opts.StopAtError {
+		if s.opts.StopAtError || isClosedOutput(err) {
 			return fmt.Errorf("stopped at line %d: %w", lineNumber, err)
 		}
 		failed++
@@ -80,6 +82,13 @@ func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 		}
 		s.rollback()
 	}
+}
+
+// isClosedOutput reports whether an error says that the reader of the output has ended, as head
+// does. A broken network connection has the same errno, but is no fs.PathError.
+func isClosedOutput(err error) bool {
+	failed, isFile := errors.AsType[*fs.PathError](err)
+	return isFile && errors.Is(failed, syscall.EPIPE)
 }
 
 // commandName returns the name of the shell's command that a line means, or "". It guesses only at
