@@ -7,13 +7,15 @@
 //
 // A peer whose disk hangs may still answer probes, with "not leader" or "busy". A healthy peer
 // gives the same answers just before it finishes its requests. So they count as silence only for an
-// attempt that is overdue, which means older than attemptTimeout.
+// attempt that is overdue, which means older than attemptTimeout. For such an attempt the client
+// also asks the scheduler, because the new leader may not be among the peers that it knows.
 
 package client
 
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"tinykv/kv/region"
@@ -37,9 +39,6 @@ func (c *Client) sendToLeader(ctx context.Context, at regionLocation, addr strin
 
 // cancelIfReplaced probes the region until ctx ends. It calls cancel if at.Peer has been replaced.
 func (c *Client) cancelIfReplaced(ctx context.Context, cancel context.CancelFunc, at regionLocation) {
-	if len(at.Region.Peers) <= 1 {
-		return
-	}
 	begun := time.Now().Add(-probeInterval) // the attempt began one interval before this call
 	// The loop needs no pause of its own: c.replaced takes probeInterval if it returns false.
 	for c.ended(ctx) == nil {
@@ -65,9 +64,29 @@ func (c *Client) replaced(at regionLocation, overdue bool) bool {
 			c.updateCache(at, errorAction{cause: &region.NotLeaderError{RegionID: at.Region.ID, Leader: peer}})
 			return true
 		}
+		if overdue && c.schedulerKnowsSuccessor(at) {
+			return true
+		}
 	}
 	_ = c.sleep(c.ctx, time.Until(next))
 	return false
+}
+
+// schedulerKnowsSuccessor reports whether the scheduler knows a leader that has joined the region
+// since the client has cached it. If so, it stores that leader in the cache.
+func (c *Client) schedulerKnowsSuccessor(at regionLocation) bool {
+	ctx, cancel := context.WithTimeout(c.ctx, probeInterval)
+	defer cancel()
+	info, known, err := c.scheduler.Region(ctx, at.Region.Range.Start)
+	if err != nil || !known {
+		return false // the next round of probes asks again
+	}
+	if info.Leader == (region.Peer{}) || slices.Contains(at.Region.Peers, info.Leader) {
+		return false // the probes know more about the cached peers than the scheduler does
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.cache.Insert(info.Region, info.Leader)
 }
 
 // findSuccessor probes the peers other than at.Peer, and returns the first one that leads or that

@@ -102,3 +102,35 @@ func TestWriteLeavesAHangingStoreThatAnswersProbes(t *testing.T) {
 		assert.Equal(t, 5*time.Second, time.Since(begun)) // attemptTimeout, and not DefaultTimeout
 	})
 }
+
+// The client has cached the region when it had fewer peers. Then store 1 hangs, and store 3 leads.
+func TestWriteLeavesAHangingLeaderForAPeerThatItDoesNotKnow(t *testing.T) {
+	for _, cachedPeers := range []int{1, 2} {
+		inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+			var hangs atomic.Bool
+			hang := func(ctx context.Context, rpc client.RPC) (client.Response, error) {
+				if hangs.Load() && rpc.Request.GetContext().GetPeer().GetStoreId() == 1 {
+					<-ctx.Done()
+					return nil, ctx.Err()
+				}
+				return rpc.Send(ctx)
+			}
+			c := cluster.client(t, client.Options{Interceptor: hang})
+			all := cluster.regions[0].Peers
+			cluster.set(func() { cluster.regions[0].Peers = all[:cachedPeers] })
+			cluster.syncScheduler()
+			_, _, err := c.Raw().Get(t.Context(), []byte("a"))
+			require.NoError(t, err)
+
+			hangs.Store(true)
+			cluster.set(func() { cluster.regions[0].Peers = all })
+			cluster.transfer("a", 3)
+			cluster.syncScheduler()
+			begun := time.Now()
+			assert.ErrorIs(t, c.Raw().Put(t.Context(), []byte("a"), nil), client.ErrUndetermined)
+			_, _, err = c.Raw().Get(t.Context(), []byte("a"))
+			assert.NoError(t, err)
+			assert.Less(t, time.Since(begun), 6*time.Second, "with %d cached peers", cachedPeers)
+		})
+	}
+}

@@ -100,7 +100,8 @@ type Limits struct {
 	MaxPeers int
 
 	// MaxUninitialized bounds the peers that wait for their first snapshot. A single message for an
-	// unknown region creates such a peer. Default: 1024.
+	// unknown region creates such a peer. A region that can end an outdated peer of the store is
+	// exempt. Default: 1024.
 	MaxUninitialized int
 }
 

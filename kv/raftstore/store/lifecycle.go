@@ -116,8 +116,8 @@ func (s *Store) checkRoom(msg *replica.Message) error {
 }
 
 // endsReplaced reports whether a region with these keys has the first key of a replaced peer. Such
-// a region always gets a peer, because the snapshots of all others may wait for it
-// (removeReplaced).
+// a region is exempt from Limits.MaxUninitialized, because the snapshots of all other peers without
+// data may wait for it (removeReplaced).
 func (s *Store) endsReplaced(keys region.Range) bool {
 	return slices.ContainsFunc(s.peers, func(p *peer) bool {
 		return p.replaced && keys.Contains(p.Region().Range.Start)
