@@ -276,6 +276,7 @@ func (r *raft) switchToConfig(newConfig membership) {
 			r.becomeFollower(r.term, None)
 			return
 		}
+		// The votes that the candidate has can be a quorum of fewer voters.
 		r.countVotes()
 	}
 }

@@ -81,6 +81,8 @@ func (r *raft) serveReads() {
 	q := &r.leader.reads
 	sure := r.inLease() || r.selfIsQuorum()
 	if !sure {
+		// Only responses to heartbeats that leave after a request has arrived prove that this node
+		// still led at that time. So a round that is already in flight doesn't count.
 		r.startRound()
 	}
 	for _, req := range q.asked {
@@ -158,6 +160,8 @@ func (r *raft) answerRead(req readRequest) {
 		return
 	}
 	r.send(Message{Type: MsgReadIndexResp, To: req.from, Index: req.index, Context: req.id})
+	// The follower serves the read only when it has applied req.index, and it may not know yet that
+	// this index is committed. So its next append is due now, to carry the commit index.
 	if p := findProgress(r.leader.progress, req.from); p != nil {
 		p.sendCommit = true
 	}

@@ -306,6 +306,8 @@ func (r *raft) persistedTo(number uint64) {
 		n++
 	}
 	r.log.writes = append(writes[:0], writes[n:]...)
+	// The leader's own write can be the last copy that a quorum lacks, and then no response will
+	// come to raise the commit index.
 	r.persisted()
 }
 

@@ -83,6 +83,8 @@ func (r *raft) sendAppends() error {
 //
 // See [raftLog.slice], [raft.send], [raft.sendSnapshot], [inflights.add] and [totalBytes].
 func (r *raft) sendAppend(p *progress) error {
+	// The follower accepts the entries only if it has the entry before them (§5.3). So the message
+	// needs a snapshot even if only the term of that entry is compacted.
 	prev := p.next - 1
 	prevTerm, err := r.log.term(prev)
 	var entries []Entry

@@ -20,6 +20,7 @@ import (
 // See [raft.send], [progress.become] and [progress.due].
 func (r *raft) sendSnapshot(p *progress) error {
 	if !p.active {
+		// The probe counts as sent. Otherwise the append would be due again in every Ready.
 		p.probeAfterSnapshot(false)
 		return nil
 	}

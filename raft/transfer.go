@@ -30,6 +30,8 @@ func (r *raft) transferLeader(target uint64) error {
 		r.abortTransfer()
 		return nil
 	case target == r.leader.transferee:
+		// The leader accepts no proposals during a transfer. If a repeated request restarted the
+		// timeout, a dead target could block all writes for ever.
 		return nil
 	}
 	r.beginTransfer(target)

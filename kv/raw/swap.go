@@ -37,6 +37,7 @@ type Swapped struct {
 //
 // Errors: the errors of [Put], even if the condition is false; the errors of [Get].
 func CompareAndSwap(snap engine.Snapshot, cf engine.CF, swap Swap, now uint64) (Swapped, *engine.Batch, error) {
+	// The batch comes first, so that an invalid request fails whatever the stored value is.
 	batch, err := Put(cf, swap.Key, swap.Value, swap.TTL, now)
 	if err != nil {
 		return Swapped{}, nil, err

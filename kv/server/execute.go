@@ -52,6 +52,8 @@ func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, 
 	if err != nil {
 		return err
 	}
+	// Plain writes may overlap each other, so a shared latch is enough. It only keeps this write
+	// out of the gap between the read and the write of a readModifyWrite.
 	release, err := s.latchShared(ctx, batch)
 	if err != nil {
 		return err
@@ -71,6 +73,8 @@ func (s *Server) readModifyWrite(
 	if err != nil {
 		return err
 	}
+	// The latch comes before the snapshot. An earlier snapshot could miss the write of the request
+	// that held the latch.
 	release, err := s.latches.Exclusive(ctx, keys...)
 	if err != nil {
 		return err

@@ -122,6 +122,8 @@ func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, userKey
 	if err != nil {
 		return LockedKey{}, err
 	}
+	// A late copy of an earlier request must not lower ForUpdateTS. Otherwise a late rollback of
+	// that request could remove the lock on which a newer statement relies.
 	if held == nil || held.ForUpdateTS < req.ForUpdateTS {
 		mvcc.PutLock(batch, key, req.lock(held))
 	}

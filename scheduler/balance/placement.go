@@ -104,6 +104,8 @@ func (all *stores) lacksReplica(peers []*store) bool {
 func (all *stores) operator(r *cluster.RegionInfo, reason string, source, target *store) *Operator {
 	o := &Operator{RegionID: r.Region.ID, Reason: reason}
 	if target != nil {
+		// A voter without data would raise the quorum before it can acknowledge anything. And the
+		// source stays until the end, so the region never has fewer copies than before.
 		o.Steps = append(o.Steps, Step{AddLearner, target.id}, Step{Promote, target.id})
 	}
 	if source == nil {

@@ -41,6 +41,8 @@ func (rs *regions) update(info RegionInfo) (HeartbeatResult, error) {
 			return HeartbeatResult{}, err
 		}
 	}
+	// A split or a merge gives keys to a region with another id. So a late heartbeat can pass the
+	// check above, and only the regions that have its keys now show that it is stale.
 	removed, err := rs.overlaps(r)
 	if err != nil {
 		return HeartbeatResult{}, err

@@ -39,6 +39,8 @@ func resolve(ctx context.Context, cluster Cluster, attempt int, read *txn.Read, 
 		case err != nil:
 			return err
 		case status.Action == txn.MinCommitTSPushed:
+			// The transaction can now commit only after read.TS, so this read can never see its
+			// writes.
 			read.Resolved = append(read.Resolved, locks[0].Lock.StartTS)
 		case alive:
 			blocking = locks[0]

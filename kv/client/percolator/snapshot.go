@@ -31,6 +31,8 @@ func (s Snapshot) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byt
 		if err != nil {
 			return nil, err
 		}
+		// A value at s.TS never changes, so only the blocked keys need another attempt. They go
+		// into a new slice, because the first one belongs to the caller.
 		keys = nil
 		var locks []*txn.KeyIsLockedError
 		for _, pair := range pairs {

@@ -138,6 +138,7 @@ func (it *iterator) land(c *cursor) bool {
 		}
 		return false
 	}
+	// The cursor may reuse its memory when it moves, so the iterator keeps copies.
 	it.key = append(it.key[:0], c.key()...)
 	value, err := c.value()
 	if err != nil {

@@ -58,6 +58,7 @@ func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Itera
 	}
 	it := &iterator{s: s, cf: cf}
 	it.lower, it.upper = EncodeRange(cf, opts.Lower, opts.Upper)
+	// The snapshot remembers its iterators, because it must stop them when it is closed.
 	s.itersMu.Lock()
 	defer s.itersMu.Unlock()
 	s.iters[it] = struct{}{}

@@ -45,6 +45,8 @@ func stageRangeDelete(txn *transaction, cf engine.CF, start, end []byte) error {
 		if bytes.Compare(key, upper) >= 0 {
 			break
 		}
+		// Badger deletes a range key by key, and holds all these deletions in memory until the
+		// commit.
 		size += len(key) + engine.OpOverhead
 		if size > engine.MaxBatchSize {
 			return fmt.Errorf("%w: the range [%q, %q) of %v holds too many keys for one batch, delete it in parts",

@@ -98,6 +98,8 @@ func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if err := checkMerge(&r.region, target); err != nil {
 		return err
 	}
+	// After the merge, the source has no leader that could send entries. So each store must already
+	// have all entries before the PrepareMerge.
 	if !r.allHaveLog() {
 		return &region.BusyError{Reason: "a peer of the region lacks entries of the log"}
 	}
@@ -201,6 +203,8 @@ func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 		return nil, nil
 	}
 	source := a.replica.cfg.Peer(c.Source)
+	// The source's log reaches this store independently of the target's log. So the target freezes
+	// the source itself, instead of waiting for an entry that may never come.
 	if err := source.freeze(c.Index); err != nil {
 		return nil, err
 	}

@@ -132,6 +132,8 @@ func (q *proposalQueue) expireCancelled(leadTerm uint64, w *Work) {
 		case !p.cancelled:
 			kept = append(kept, p)
 		case p.term == leadTerm:
+			// The entry may still be applied. If its latches were released now, the next request
+			// could read the old value, and overwrite this write.
 			kept = append(kept, p)
 			q.cancelled++
 		default:

@@ -82,6 +82,8 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 				continue
 			}
 			batch := q.requested[i]
+			// The index covers every write that was committed before these reads arrived. The data
+			// may still lack some of these writes, so the reads can't be served yet.
 			batch.index = state.Index
 			q.confirmed = append(q.confirmed, batch)
 			q.requested = slices.Delete(q.requested, i, i+1)

@@ -127,10 +127,14 @@ func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err er
 	if err != nil {
 		return 0, err
 	}
+	// A peer without data may have voted already. If the new log lost that vote, the peer could
+	// vote twice in one term. A running peer can have a newer vote than the log.
 	hard := state.Hard
 	if p := s.peer(regionID); p != nil {
 		hard = p.HardState()
 	}
+	// The log is synced and the data is not. So after a crash the split is applied again, while the
+	// region's log may already have acknowledged entries.
 	if state.Last == (raftlog.Position{}) {
 		start := replica.InitialPosition
 		w.Log.Create(regionID, start, raft.HardState{Term: hard.Term, Vote: hard.Vote, Commit: start.Index})
@@ -191,6 +195,9 @@ const maxEarlyVotes = 16
 // the message in s.earlyVotes only if the sender would otherwise repeat it no sooner than after an
 // election timeout. That list has the newest [maxEarlyVotes] messages of all regions.
 func (s *Store) keepEarlyVote(msg *replica.Message) {
+	// The store that applies a split first campaigns immediately, so its requests for votes often
+	// arrive before the region exists here. A leader repeats its messages with each heartbeat, but
+	// a candidate asks only once for each election.
 	if msg.Raft.Type != raft.MsgVote && msg.Raft.Type != raft.MsgPreVote {
 		return
 	}

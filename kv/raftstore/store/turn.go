@@ -260,6 +260,8 @@ func (s *Store) effects(w *replica.Work) []Effect {
 		list = append(list, WriteLog{&w.Log, w.Durability})
 		s.countLogWrite(w.Durability)
 	}
+	// Votes and acknowledgements promise what the log holds, so they leave after its write. The
+	// data needs no sync: after a crash, the store applies the log again.
 	list = s.send(list, w.Deferred)
 	for _, b := range w.Data.Batches() {
 		list = append(list, WriteData{b})

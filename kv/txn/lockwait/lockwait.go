@@ -90,6 +90,8 @@ func (q *Queue) Add(w Wait) error {
 	if l != nil && l.holder != w.LockedBy {
 		q.Locked(w.Key, w.LockedBy)
 	}
+	// The new wait closes a cycle if the holder already waits for this transaction, directly or
+	// through others.
 	if path := q.path(w.LockedBy, w.StartTS, map[uint64]bool{}); path != nil {
 		return &DeadlockError{Cycle: append(path, w)}
 	}
@@ -177,6 +179,7 @@ func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 		delete(q.keys, string(w.Key))
 	}
 	if woken {
+		// The woken request has left without taking the key, so no release will wake the next one.
 		return q.Released(w.Key)
 	}
 	return 0, false

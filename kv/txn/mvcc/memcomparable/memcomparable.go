@@ -63,6 +63,7 @@ func Decode(encoded []byte) (key, rest []byte, err error) {
 		if n < 0 {
 			return nil, nil, fmt.Errorf("%w: marker %#x", ErrInvalid, marker)
 		}
+		// Other padding would give one key two encodings, which sort to different places.
 		for _, padding := range group[n:] {
 			if padding != 0 {
 				return nil, nil, fmt.Errorf("%w: padding %#x", ErrInvalid, group[n:])
