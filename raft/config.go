@@ -97,7 +97,8 @@ type Config struct {
 	SequentialAppend bool
 
 	// LinearBacktrack makes a leader step back one entry for each rejection, as in figure 2,
-	// instead of skipping whole terms (end of §5.3).
+	// instead of skipping whole terms (end of §5.3). The leader replaces the hint of each rejection
+	// by its own entry before the rejected one, and then handles the rejection as usual.
 	LinearBacktrack bool
 
 	// AsyncStorage lets the caller take the next Ready before the last one is durable or applied.

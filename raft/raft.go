@@ -364,7 +364,9 @@ func (r *raft) stepToLeader(m *Message) error {
 		return nil
 	}
 	if m.Reject && r.cfg.LinearBacktrack {
-		m.Hint, m.LogTerm = m.Index, r.term // with this hint, the leader steps back by only one entry
+		if err := r.hintAtPreviousEntry(m); err != nil {
+			return err
+		}
 	}
 	before := p.match
 	err := r.handleAppendResp(p, m)
@@ -373,6 +375,20 @@ func (r *raft) stepToLeader(m *Message) error {
 		r.maybeTransferAfterRemoval()
 	}
 	return err
+}
+
+// hintAtPreviousEntry replaces the hint of the rejection m by that of a follower that lacks only
+// the rejected entry. With this hint, the leader steps back by one entry.
+func (r *raft) hintAtPreviousEntry(m *Message) error {
+	previous := min(max(m.Index, 1)-1, r.log.last())
+	term, err := r.log.term(previous)
+	if errors.Is(err, ErrCompacted) {
+		term = 0 // a follower also names no term for a compacted entry
+	} else if err != nil {
+		return fmt.Errorf("raft: term of entry %d: %w", previous, err)
+	}
+	m.Hint, m.LogTerm = previous, term
+	return nil
 }
 
 // stepTermless serves a forwarded request if this node is the leader.

@@ -81,7 +81,7 @@ func TestLinearBacktrackStepsByOne(t *testing.T) {
 	sent := n.Receive(reject(2, 2, 4, 0, 0))
 	ms := find(sent, raft.MsgApp, 2)
 	if len(ms) != 1 || ms[0].Index == 0 || ms[0].Index > 3 {
-		c.Broken("with LinearBacktrack, an append after entry 3, one further back than the last", format(ms))
+		c.Broken("an append after entry 3: with LinearBacktrack, given code has changed the hint to 3/1", format(ms))
 	}
 
 	c = newCluster(t, convergence)

@@ -199,6 +199,22 @@ func TestStaleRejectionIsIgnored(t *testing.T) {
 	}
 }
 
+// The append of entry 4 overtakes the append of entry 2, and the two responses swap places too.
+// So the rejection counts, but its hint is older than the acknowledgement.
+func TestOldHintKeepsNextAboveMatch(t *testing.T) {
+	c := newCluster(t, staleMessages)
+	n, _ := leader(c, 3, nil)
+	n.Receive(ack(2, 1, 1))
+	for _, data := range []string{"x", "y", "z"} {
+		n.MustPropose(data)
+		n.Drain()
+	}
+	n.Receive(ack(2, 1, 2), reject(2, 1, 3, 1, 1))
+	if p := n.ProgressOf(2); p.Match != 2 || p.Next <= p.Match {
+		c.Broken("match is 2, and next is higher: the hint is older than the acknowledgement of 2", formatProgress(p))
+	}
+}
+
 // A heartbeat's commit index doesn't exceed the follower's match index (§5.3).
 func TestHeartbeatCommitIsBoundedByMatch(t *testing.T) {
 	c := newCluster(t, followerCommit)
