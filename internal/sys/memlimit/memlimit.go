@@ -55,6 +55,7 @@ func Enforce(limitMiB int, cleanUp func()) {
 	limit := int64(limitMiB) << 20
 	const unchanged = -1
 	debug.SetMemoryLimit(min(debug.SetMemoryLimit(unchanged), limit/4*3))
+	debug.SetMaxStack(int(limit / 16)) // the stack of an endless recursion is no part of the heap
 	go func() {
 		for heapBytes() <= limit {
 			time.Sleep(pollInterval)

@@ -22,12 +22,22 @@ var programs = map[string]func(){
 		}
 		time.Sleep(time.Minute)
 	},
+	"recursion": func() { descend(100_000) },
 	"garbage": func() {
 		for range 512 {
 			kept = [][]byte{make([]byte, 1<<20)}
 			time.Sleep(time.Millisecond)
 		}
 	},
+}
+
+// descend takes 1 KiB of the stack for each call.
+func descend(depth int) byte {
+	var frame [1024]byte
+	if depth > 0 {
+		frame[depth%len(frame)] = descend(depth - 1)
+	}
+	return frame[depth/2%len(frame)]
 }
 
 func TestMain(m *testing.M) {
@@ -63,4 +73,10 @@ func TestVariableSetsTheLimit(t *testing.T) {
 	assert.Contains(t, output, "more than 100 MiB")
 	output, _ = run(t, "garbage", "1G")
 	assert.Contains(t, output, "TINYKV_MAX_MIB=1G: use a number of MiB")
+}
+
+func TestGrowingStackEndsTheProcess(t *testing.T) {
+	output, err := run(t, "recursion", "")
+	require.Error(t, err)
+	assert.Contains(t, output, "stack overflow")
 }

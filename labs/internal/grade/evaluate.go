@@ -166,25 +166,27 @@ func (p place) firstFrame(trace string) (file, line string) {
 	return file, line
 }
 
-// at formats the result of firstFrame as a suffix of a message. That frame may be outside the files
-// that the learner writes in this stage. Then the suffix also names the nearest caller inside them.
+// maxCallers is enough to lead from a given helper to the learner's function that calls it.
+const maxCallers = 3
+
+// at formats the result of firstFrame as a suffix of a message. The suffix also names the nearest
+// callers in the files that the learner writes in this stage, each once. One position in these
+// files would not be enough, because they have given functions too.
 func (p place) at(trace string) string {
 	file, line := p.firstFrame(trace)
 	if file == "" {
 		return ""
 	}
-	at := "\nat " + file + ":" + line
-	if p.own[file] {
-		return at
-	}
-	_, callers, _ := strings.Cut(trace, file+":"+line)
+	positions := []string{file + ":" + line}
+	_, callers, _ := strings.Cut(trace, positions[0])
 	callers, _, _ = strings.Cut(callers, "\n\n") // where the next goroutine begins
 	for _, m := range traceFile.FindAllStringSubmatch(callers, -1) {
-		if caller := strings.TrimPrefix(m[1], p.module+"/"); p.own[caller] {
-			return at + "\ncalled from " + caller + ":" + m[2]
+		caller := strings.TrimPrefix(m[1], p.module+"/")
+		if position := caller + ":" + m[2]; p.own[caller] && !slices.Contains(positions, position) {
+			positions = append(positions, position)
 		}
 	}
-	return at
+	return "\nat " + strings.Join(positions[:min(len(positions), 1+maxCallers)], "\ncalled from ")
 }
 
 // wasAt is like place.at, for a process that was stopped.

@@ -50,6 +50,20 @@ tinykv/labs/tests/1a_test.TestX(0xc000012345)
 goroutine 1 [chan receive]:
 `
 
+// recursivePanic is a panic in a given helper of the learner's file. The helper has called itself.
+const recursivePanic = `panic: no batch
+
+goroutine 7 [running]:
+tinykv/kv/engine/badger.helper(...)
+	tinykv/kv/engine/badger/open.go:50
+tinykv/kv/engine/badger.helper(...)
+	tinykv/kv/engine/badger/open.go:55 +0x44
+tinykv/kv/engine/badger.helper(...)
+	tinykv/kv/engine/badger/open.go:55 +0x44
+tinykv/kv/engine/badger.Open(...)
+	tinykv/kv/engine/badger/open.go:30 +0x44
+`
+
 // Each case says how a test's process ended, and which outcome and message evaluate must derive
 // from that. A Go program exits with status 1 after a failed test, 2 after a panic, and 66 after a
 // data race. The field proved is set if the guard (see guard.go) has seen the tests end, and
@@ -88,6 +102,11 @@ func TestEvaluate(t *testing.T) {
 		"a panic in the reference's code": {
 			execution{output: referencePanic, exit: 2}, Crashed,
 			"panic: runtime error: index out of range [3] with length 3\nat kv/engine/badger/checksum.go:12\n" +
+				"called from kv/engine/badger/open.go:30",
+		},
+		"a panic in given code of the learner's file": {
+			execution{output: recursivePanic, exit: 2}, Crashed,
+			"panic: no batch\nat kv/engine/badger/open.go:50\ncalled from kv/engine/badger/open.go:55\n" +
 				"called from kv/engine/badger/open.go:30",
 		},
 		"a panic in a generated case": {

@@ -66,7 +66,7 @@ func TestOutcomes(t *testing.T) {
 		message string // a regular expression
 	}{
 		{"TestPasses", grade.Passed, 5, `^$`},
-		{"TestFails", grade.Failed, 0, `^Wrong\(\) = 41\nwant 42\nat labs/tests/9a/box_test.go:26$`},
+		{"TestFails", grade.Failed, 0, `^Wrong\(\) = 41\nwant 42\nat labs/tests/9a/box_test.go:25$`},
 		{"TestSubtests", grade.Failed, 0,
 			`^want_41: got 42\nat labs/tests/9a/box_test.go:\d+\n\(and 2 more that failed\)$`},
 		{"TestHole", grade.NotImplemented, 0, `^not implemented: Put in box/box.go$`},
@@ -149,7 +149,7 @@ func TestLongOutputKeepsItsBeginningAndEnd(t *testing.T) {
 	assert.LessOrEqual(t, len(got), 400<<10) // 192 KiB of the beginning, and up to 128 KiB of the end
 	assert.Contains(t, got, "bytes left out")
 	assert.Contains(t, got, "drowned")
-	assert.Equal(t, "    box_test.go:17: all is well", find(t, sharedRun(t), "TestPasses").Output)
+	assert.Equal(t, "    box_test.go:16: all is well", find(t, sharedRun(t), "TestPasses").Output)
 }
 
 func TestNoFilesOrProcessesRemain(t *testing.T) {

@@ -48,6 +48,8 @@ func init() {
 // guardSource is the format of the file with the guard's TestMain. Its arguments are the name of
 // the tests' package and the import path of the package in inputSource.
 //
+//   - TestMain limits the stack, because Go would let an endless recursion take 1 GB. The limit
+//     leaves 300 bytes for each call of a recursion through the 100,000 items of the largest test.
 //   - TestMain takes its flags from the input, because an init function can change os.Args.
 //   - TestMain wraps the function of the test to see whether it returns. Package testing has no
 //     public way to do that, so TestMain changes the private field M.tests by reflection.
@@ -59,6 +61,7 @@ import (
 	labsfmt "fmt"
 	labsos "os"
 	labsreflect "reflect"
+	labsdebug "runtime/debug"
 	labsstrings "strings"
 	"testing"
 
@@ -66,6 +69,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	labsdebug.SetMaxStack(32 << 20)
 	words := labsstrings.Split(labsinput.Text, "\x00")
 	end, pass, name := words[0], words[1], words[2]
 	labsflag.CommandLine.Parse(words[3:])

@@ -544,7 +544,8 @@ func (m *member) responded(msg *raft.Message) {
 	m.probing &^= setOf(msg.From)
 
 	// Compute the member's new progress from its old one, and compare.
-	want := progressIn(&m.before, msg.From)
+	before := progressIn(&m.before, msg.From)
+	want := before
 	got := progressIn(&m.now, msg.From)
 	switch {
 	case msg.Type == raft.MsgHeartbeatResp:
@@ -569,8 +570,8 @@ func (m *member) responded(msg *raft.Message) {
 		}
 	}
 	m.check(got.State == want.State && got.Next == want.Next, "2ab.8 2ca.3",
-		"node %d is in %v with next %d, not in %v with next %d",
-		msg.From, want.State, want.Next, got.State, got.Next)
+		"node %d is in %v with next %d, not in %v with next %d; before, it was in %v with match %d and next %d",
+		msg.From, want.State, want.Next, got.State, got.Next, before.State, before.Match, before.Next)
 }
 
 // acknowledged returns a member's state and next index after its acknowledgement.
@@ -617,7 +618,8 @@ func (m *member) reportSnapshot(to uint64, status raft.SnapshotStatus) {
 		return fmt.Sprintf("node %d: ReportSnapshot(%d), arrived: %v", m.id, to, status == raft.SnapshotFinish)
 	}
 	m.do(line, func() { m.node.ReportSnapshot(to, status) }, func() {
-		want := progressIn(&m.before, to)
+		before := progressIn(&m.before, to)
+		want := before
 		got := progressIn(&m.now, to)
 		if want.State == raft.ProgressSnapshot {
 			want.State = raft.ProgressProbe
@@ -629,7 +631,8 @@ func (m *member) reportSnapshot(to uint64, status raft.SnapshotStatus) {
 			}
 		}
 		m.check(got.State == want.State && got.Next == want.Next, "2ca.3",
-			"node %d is in %v with next %d", to, want.State, want.Next)
+			"node %d is in %v with next %d; before, it was in %v with match %d and next %d",
+			to, want.State, want.Next, before.State, before.Match, before.Next)
 	})
 }
 
