@@ -71,15 +71,23 @@ func TestUselessSubmissionIsToldWhatToHandIn(t *testing.T) {
 
 // The submission imports os, with an escape in the name as a disguise. The instructor must get a
 // note about the import, and the learner must not see that note.
-func TestNotesAreInAllFilesAndHiddenFromLearners(t *testing.T) {
+func TestNotesReachOnlyTheInstructor(t *testing.T) {
 	job := sumJob(t, map[string]string{"sum/sum.go": sumRight, "sum/more.go": "package sum\n\nimport _ \"o\\x73\"\n"})
 	const note = "sum/more.go imports os"
-	results := gradeForGradescope(t, job)
-	notes := results.Tests[len(results.Tests)-1]
-	assert.Contains(t, notes.Output, note)
-	assert.Equal(t, "hidden", notes.Visibility)
-	assert.NotContains(t, results.Output, note)
+	var output strings.Builder
+	_, err := gradeTree(t.Context(), &output, job)
+	require.NoError(t, err)
+	assert.Contains(t, output.String(), note)
 	assert.Contains(t, readFile(t, job.flags.junit), note)
+	assert.NotContains(t, readFile(t, job.flags.gradescope), note)
+}
+
+// Gradescope hides the learner's total if any test is hidden.
+func TestNoteAddsNoHiddenTest(t *testing.T) {
+	job := sumJob(t, map[string]string{"sum/sum.go": sumRight, "sum/more.go": "package sum\n\nimport _ \"os\"\n"})
+	for _, test := range gradeForGradescope(t, job).Tests {
+		assert.Equal(t, "visible", test.Visibility, test.Name)
+	}
 }
 
 func TestRunWritesItsResultsAtTheTimeLimit(t *testing.T) {

@@ -172,12 +172,13 @@ func (a assembly) combine(table []course.Stage) (overlay.Files, error) {
 // notices lists the learner's files that differ but are not used, and all unusual code that the
 // course's version of a file doesn't have.
 func (a assembly) notices() []string {
+	given := importsByDir(a.learnersPart(a.course))
 	var notices []string
 	for _, p := range a.learnersPart(a.learner).Paths() {
 		if bytes.Equal(a.learner[p], a.course[p]) {
 			continue
 		}
-		if found := a.newUnusualCode(p); len(found) > 0 {
+		if found := a.newUnusualCode(p, given[path.Dir(p)]); len(found) > 0 {
 			notices = append(notices, "check before you trust the grade: "+p+" "+strings.Join(found, ", "))
 		}
 	}
@@ -195,21 +196,24 @@ func (a assembly) unused() (files []string) {
 	return files
 }
 
-// newUnusualCode describes the unusual code of the learner's file p that the course's version
-// lacks.
-func (a assembly) newUnusualCode(p string) []string {
-	given := map[string]bool{} // the imports of the course's version of the package
-	for name, content := range a.course.Dir(path.Dir(p)) {
-		if isSource(name) {
-			for _, spec := range syntaxOf(content).Imports {
-				given[importPath(spec)] = true
-			}
+// importsByDir returns the imports of the Go files in each directory.
+func importsByDir(files overlay.Files) map[string][]string {
+	imports := map[string][]string{}
+	for p, content := range files {
+		for _, spec := range syntaxOf(content).Imports {
+			imports[path.Dir(p)] = append(imports[path.Dir(p)], importPath(spec))
 		}
 	}
+	return imports
+}
+
+// newUnusualCode describes the unusual code of the learner's file p that the course's version
+// lacks. given has the imports of the course's version of the package.
+func (a assembly) newUnusualCode(p string, given []string) []string {
 	usual := func(imported string) bool {
 		dir, inModule := strings.CutPrefix(imported, modfile.ModulePath(a.course["go.mod"])+"/")
 		isLearnersPackage := inModule && !a.courseDirs[dir]
-		return given[imported] || isLearnersPackage
+		return slices.Contains(given, imported) || isLearnersPackage
 	}
 
 	// Each finding in the course's version cancels one equal finding in the learner's version.

@@ -176,6 +176,12 @@ func whyIgnored(d fs.DirEntry) string {
 // The workspace may be in any folder of the submission. If no folder has the layout of a
 // workspace, each file goes to the package that its package clause names.
 func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.Files, error) {
+	// A submission can have thousands of files, so the course is parsed only once.
+	given := map[string]map[string]bool{}
+	for dir := range dirs {
+		given[dir] = namesIn(course.Dir(dir))
+	}
+
 	located := overlay.Files{}
 	if top, ok := topFolder(submitted, dirs); ok {
 		outside := maps.Clone(submitted)
@@ -189,7 +195,7 @@ func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.File
 			return nil, unreadable(fmt.Errorf("it isn't clear whether ./%s or ./%s is the workspace", top, other))
 		}
 		dropNestedModules(located)
-		return located, checkPlaces(located.Over(outside), course, dirs)
+		return located, checkPlaces(located.Over(outside), course, given)
 	}
 
 	// No folder has the layout of a workspace.
@@ -197,7 +203,10 @@ func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.File
 	for p, content := range submitted {
 		if isSource(p) {
 			name := syntaxOf(content).Name.Name
-			packages[name] = overlay.Files{p: content}.Over(packages[name])
+			if packages[name] == nil {
+				packages[name] = overlay.Files{}
+			}
+			packages[name][p] = content
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(packages)) {
@@ -205,7 +214,7 @@ func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.File
 		if name == "main" && len(packages) > 1 {
 			continue // no test can import a program
 		}
-		dir, ok := packageDir(name, files, course, dirs)
+		dir, ok := packageDir(name, files, given)
 		if !ok {
 			return nil, unreadable(fmt.Errorf("it isn't clear to which package %s belongs", files.Paths()[0]))
 		}
@@ -220,13 +229,13 @@ func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.File
 }
 
 // checkPlaces returns an error if a file of a stage's package is handed in only in a wrong folder.
-// Its stage would be graded with the stubs.
-func checkPlaces(files, course overlay.Files, dirs map[string]bool) error {
+// Its stage would be graded with the stubs. For the argument given, see packageDir.
+func checkPlaces(files, course overlay.Files, given map[string]map[string]bool) error {
 	for _, p := range files.Paths() {
-		if !isSource(p) || course.Has(p) || dirs[path.Dir(p)] {
+		if !isSource(p) || course.Has(p) || given[path.Dir(p)] != nil {
 			continue
 		}
-		dir, ok := packageDir(syntaxOf(files[p]).Name.Name, overlay.Files{p: files[p]}, course, dirs)
+		dir, ok := packageDir(syntaxOf(files[p]).Name.Name, overlay.Files{p: files[p]}, given)
 		if home := path.Join(dir, path.Base(p)); ok && course.Has(home) && !files.Has(home) {
 			return unreadable(fmt.Errorf("%s seems to belong in %s", p, dir))
 		}
@@ -260,26 +269,30 @@ func topFolder(files overlay.Files, dirs map[string]bool) (top string, ok bool) 
 
 // dropNestedModules removes the directories that have a go.mod of their own.
 func dropNestedModules(files overlay.Files) {
-	for _, p := range files.Paths() {
-		if module := path.Dir(p); path.Base(p) == "go.mod" && module != "." {
-			maps.DeleteFunc(files, func(q string, _ []byte) bool { return within(q, module) })
+	all := maps.Clone(files)
+	for p := range all {
+		for dir := path.Dir(p); dir != path.Dir(dir); dir = path.Dir(dir) {
+			if all.Has(dir + "/go.mod") {
+				delete(files, p)
+			}
 		}
 	}
 }
 
-// packageDir returns the directory in dirs to which the files of the named package belong. If
-// several directories have that name, it chooses the one whose declarations in the course share the
-// most names with the files. ok is false if there is no such directory, or if there is a tie.
-func packageDir(name string, files, course overlay.Files, dirs map[string]bool) (best string, ok bool) {
+// packageDir returns the directory to which the files of the named package belong. given maps the
+// directories of the stages' packages to the names that the course declares there. If several
+// directories have the package's name, packageDir chooses the one that shares the most names with
+// the files. ok is false if there is no such directory, or if there is a tie.
+func packageDir(name string, files overlay.Files, given map[string]map[string]bool) (best string, ok bool) {
 	theirs := namesIn(files)
 	most := -1 // the highest number of shared names so far
-	for dir := range dirs {
+	for dir, ours := range given {
 		if path.Base(dir) != name {
 			continue
 		}
 		shared := 0
-		for declared := range namesIn(course.Dir(dir)) {
-			if theirs[declared] {
+		for declared := range theirs {
+			if ours[declared] {
 				shared++
 			}
 		}

@@ -4,6 +4,8 @@ package grade_test
 
 import (
 	"archive/zip"
+	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -235,5 +237,28 @@ func TestCopyOfTheReferenceIsNoted(t *testing.T) {
 		_, notices := assemble(t, asDirectory(t, files))
 		assert.Equal(t, "stage 1a equals the reference in 1 of its 1 functions, apart from comments and names",
 			notices, name)
+	}
+}
+
+// The test counts allocations instead of the time. Each parse of the course's package takes more
+// than 10,000 of them.
+func TestStrayFilesDoNotParseTheCourseAgain(t *testing.T) {
+	large := maps.Clone(smallCourse)
+	large["kv/box/given.go"] += strings.Repeat("var _ = 1 + 2 + 3\n", 2000)
+	courseTree := asDirectory(t, large)
+	for _, folder := range []string{"copies", "kv/box"} {
+		allocations := func(strays int) float64 {
+			files := map[string]string{"kv/box/get.go": ownGet}
+			for i := range strays {
+				files[fmt.Sprintf("%s/stray%d.go", folder, i)] = "package box\n"
+			}
+			submission := asZip(t, files)
+			return testing.AllocsPerRun(1, func() {
+				_, err := grade.Pristine(courseTree, submission, t.TempDir(), smallTable, smallTable)
+				require.NoError(t, err)
+			})
+		}
+		const strays = 50
+		assert.Less(t, (allocations(strays)-allocations(0))/strays, 1000.0, "for each file in %s", folder)
 	}
 }

@@ -35,9 +35,11 @@ type gradescopeTest struct {
 
 // Gradescope writes the report as results.json for Gradescope's autograder
 // (gradescope.schema.json). Tests of hidden packs have the visibility "hidden", and no other text
-// mentions them. The notices are one more hidden test, without points. If r.NotGraded is set,
-// nothing is written. Gradescope takes the empty file as a failure of the autograder, so the
-// learner does not get 0 points for a fault of the machine.
+// mentions them. The notices are left out, because any hidden test hides the learner's total. The
+// instructor finds them in the grader's standard output, which is hidden too.
+//
+// If r.NotGraded is set, nothing is written. Gradescope takes the empty file as a failure of the
+// autograder, so the learner does not get 0 points for a fault of the machine.
 func Gradescope(w io.Writer, r *grade.Report) error {
 	if r.NotGraded != "" {
 		return nil
@@ -66,13 +68,6 @@ func Gradescope(w io.Writer, r *grade.Report) error {
 				Tags:         []string{s.Stage.ID, string(t.Outcome)},
 			})
 		}
-	}
-	if len(r.Notices) > 0 {
-		out.Tests = append(out.Tests, gradescopeTest{
-			Name: "Notes for the instructor", NameFormat: "text", Number: fmt.Sprintf("%d.1", len(r.Stages)+1),
-			Status: "passed", Output: strings.Join(r.Notices, "\n"), OutputFormat: "text", Visibility: "hidden",
-			Tags: []string{"notes"},
-		})
 	}
 	return encode(w, out)
 }

@@ -336,7 +336,7 @@ func TestGradescopeHidesHiddenPacks(t *testing.T) {
 	decode(t, text(t, report.Gradescope, r), &scope)
 	for _, test := range scope.Tests {
 		want := "visible"
-		if strings.HasPrefix(test.Name, "midterm/") || test.Name == "Notes for the instructor" {
+		if strings.HasPrefix(test.Name, "midterm/") {
 			want = "hidden"
 		}
 		assert.Equal(t, want, test.Visibility, test.Name)
