@@ -61,11 +61,15 @@ var largeStudies = []largeStudy{
 // Main serves the request in the program's arguments. After an error it ends the program.
 func (m Mode) Main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	stderr := screen.NewWriter(os.Stderr)
+	results, messages := os.Stdout, os.Stderr
 	r, err := request.Decode(os.Args[1:])
+	if err == nil && r.Prints != "" {
+		results, messages, err = divertPrints(r.Prints)
+	}
+	stderr := screen.NewWriter(messages)
 	if err == nil {
 		l := &lab{Request: &r, mode: m, progress: stderr}
-		err = l.serve(ctx, os.Stdout)
+		err = l.serve(ctx, results)
 	}
 	if ctx.Err() != nil {
 		err = errors.New("interrupted")

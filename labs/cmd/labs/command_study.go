@@ -70,12 +70,19 @@ project 5 while it is slow. doc/optimizations/your-own.md shows how to add an op
 			if r.Sweep.Name != "" && r.SVG == "" && r.HTML == "" {
 				r.SVG = filepath.Join(filepath.Dir(program), "sweep.svg")
 			}
+			r.Prints = filepath.Join(filepath.Dir(program), "study.log")
 			run := exec.CommandContext(cmd.Context(), program, r.Encode())
 			run.Stdout = screen.Unwrap(cmd.OutOrStdout()) // the program needs the terminal for colours
 			run.Stderr = screen.Unwrap(cmd.ErrOrStderr())
 			run.Cancel = func() error { return run.Process.Signal(os.Interrupt) }
 			run.WaitDelay = 10 * time.Second
-			return silentIfExited(run.Run())
+			err = run.Run()
+			if run.ProcessState.ExitCode() == 2 { // a fatal error of Go, or the memory limit
+				fmt.Fprintln(cmd.ErrOrStderr(), "The code has crashed. The reason is at the end of bin/study.log.")
+			} else if prints, _ := os.Stat(r.Prints); prints != nil && prints.Size() > 0 {
+				fmt.Fprintln(cmd.ErrOrStderr(), "What the code has printed is in bin/study.log.")
+			}
+			return silentIfExited(err)
 		},
 	}
 	flags := command.Flags()

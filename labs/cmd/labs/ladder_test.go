@@ -95,3 +95,18 @@ func TestLadderRisesWithTheLearnersWork(t *testing.T) {
 		}
 	}
 }
+
+func TestLadderKeepsPrintsOutOfItsResults(t *testing.T) {
+	dir := enterStudyWorkspace(t)
+	l := &learner{t: t, dir: dir}
+	l.succeeds("echo y | make solution STAGE=2aa")
+	l.edit("raft/election.go", `package raft\n`, `${0}import (stdfmt "fmt"; "log"; "os")`)
+	l.prepend("raft/election.go", "handleVote",
+		`stdfmt.Println("print 1"); stdfmt.Fprintln(os.Stderr, "print 2"); log.Print("print 3"); println("print 4")`)
+
+	messages := l.succeeds("make study NAME=ladder FLAGS='--json --network 200us --runs 1' 2>&1 >result.json")
+	assert.True(t, json.Valid([]byte(readFile(t, "result.json"))))
+	assert.NotRegexp(t, `print \d`, messages)
+	assert.Contains(t, messages, "is in bin/study.log")
+	assert.Contains(t, readFile(t, "bin/study.log"), "print 4")
+}

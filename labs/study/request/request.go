@@ -31,6 +31,7 @@ type Request struct {
 	JSON, CSV bool   // instead of tables
 	SVG       string // a file for the pictures
 	HTML      string // a file for the pictures and the tables
+	Prints    string // a file for what the measured code prints
 }
 
 // HasLadder reports whether the request measures the rungs of the ladder, or sweeps over its ends.

@@ -1,0 +1,38 @@
+// What the measured code prints. A learner's code runs in this process, and a forgotten print would
+// bury the results under thousands of lines.
+
+package study
+
+import (
+	"errors"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// maxPrintsBytes keeps a loop that prints from filling the disk.
+const maxPrintsBytes = 8 << 20
+
+// divertPrints sends the standard output and the standard error to a new file, and returns the two
+// original outputs. It replaces the file descriptors, because println doesn't use os.Stderr.
+func divertPrints(name string) (stdout, stderr *os.File, err error) {
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|os.O_APPEND, 0o644)
+	if err != nil {
+		return os.Stdout, os.Stderr, err
+	}
+	go func() {
+		for range time.Tick(100 * time.Millisecond) {
+			if info, err := file.Stat(); err == nil && info.Size() > maxPrintsBytes {
+				_ = file.Truncate(maxPrintsBytes / 2) // after an error, the next round tries again
+			}
+		}
+	}()
+	divert := func(output *os.File) *os.File {
+		original, dupErr := unix.FcntlInt(output.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+		err = errors.Join(err, dupErr, unix.Dup2(int(file.Fd()), int(output.Fd())))
+		return os.NewFile(uintptr(original), output.Name())
+	}
+	stdout, stderr = divert(os.Stdout), divert(os.Stderr)
+	return stdout, stderr, err
+}
