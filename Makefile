@@ -56,7 +56,7 @@ test: modules ## run the short tests of the database, and the graded tests
 	@echo "This takes about two minutes on two cores, and up to eight the first time,"
 	@echo "when the dependencies are compiled."
 	@sh .ci/go-test -short -vet=off -timeout 40m -p 4 \
-		./kv/cmd/tinykv ./scheduler/... ./raft/... $$(go list ./... | grep -vxF "$$(go list $(TOOLS))")
+		./kv/cmd/tinykv ./scheduler/... ./raft/... $$(go list -e ./... | grep -vxF "$$(go list -e $(TOOLS))")
 
 ## Applications
 
@@ -84,7 +84,7 @@ project%: labs FORCE ## grade a stage; make project1 grades a whole project | RU
 update: labs ## bring new stages into a workspace: make update DIR=...
 	@$(if $(DIR),,echo "say which workspace: make update DIR=../my-tinykv" >&2; exit 1;) $(LABS) update --dir "$$DIR"
 
-soak: labs ## run a stage with new seeds: make soak STAGE=2aa | SEEDS=10000 MINUTES=5 SEED=1
+soak: labs ## run a stage with new seeds: make soak STAGE=2aa | SEEDS=10000 MINUTES=5 SEED=1 RUN=TestName
 	@$(if $(STAGE),,echo "say which: make soak STAGE=2aa" >&2; exit 1;) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) \
 		$(call given,SEED,--first) $(call given,RUN,--run)
 
@@ -105,7 +105,7 @@ check: labs ## format, style, vet, staticcheck, and references to the code
 	$(LABS) check
 
 race: ## the tests with goroutines, under the race detector | SHORT=1 PKG=./kv/server/...
-	go test -race $(short) -timeout $(if $(SHORT),40m,3h) $$(go list $(or $(PKG),./internal/sys/... ./kv/... ./scheduler/... ./labs/tests/1a ./labs/tests/1b) | grep -vE '$(PURE)')
+	go test -race $(short) -timeout $(if $(SHORT),40m,3h) $$(go list -e $(or $(PKG),./internal/sys/... ./kv/... ./scheduler/... ./labs/tests/1a ./labs/tests/1b) | grep -vE '$(PURE)')
 
 interop: ## an unmodified TiKV client and go-ycsb against our server | SHORT=1 RUN=TestName
 	cd kv/tests/interop && go test $(short) -count=1 -timeout 40m -run '$(RUN)' ./...
@@ -276,8 +276,8 @@ stress/tidy: ## each go.mod and go.sum must be tidy | SHORT=1
 		go -C $$dir mod tidy -diff || { echo "run: go -C $$dir mod tidy" >&2; exit 1; }; \
 	done
 
-stress/release: ## give a copy of the tree a public module path, and tag it
-	go test -count=1 -timeout 60m -v -run '^TestPublished' ./internal/repocheck
+stress/release: ## publish and tag a copy; grade the last release's solutions
+	go test -count=1 -timeout 60m -v -run '^Test(Published|SolutionsOfTheLastRelease)' ./internal/repocheck
 
 # The names of make bench.
 

@@ -21,6 +21,15 @@ export GO111MODULE = on
 # download fetches what the module in a folder needs. If it can't, it says in one line what to do.
 download = sh labs/go.sh download $(1)
 
+# A test that ignores a flag misleads: without RACE=1 it finds no race. So a command refuses each of these
+# flags unless the first line of its rule, from which the list of commands is made, shows that flag.
+test_flags = STAGE PKG RUN RUNS SEED SEEDS MINUTES RACE BENCH SHORT
+typed_flags = $(foreach flag,$(test_flags),$(if $(filter command line,$(origin $(flag))),$(flag)))
+rule_of = $(shell grep -E '^$(if $(filter project%,$(1)),project%,$(1)(/$(NAME))?):' Makefile)
+rules = $(foreach goal,$(MAKECMDGOALS),$(call rule_of,$(goal)))
+$(foreach flag,$(typed_flags),$(if $(rules),$(if $(filter $(flag)=%,$(rules)),, \
+	$(error make $(MAKECMDGOALS) takes no $(flag). Type make for the flags))))
+
 .PHONY: modules labs
 
 modules:

@@ -26,6 +26,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # the check of a release needs the last tag
       - id: go
         run: echo "version=$(go env GOVERSION)" >>"$GITHUB_OUTPUT"
       - uses: actions/cache@v4

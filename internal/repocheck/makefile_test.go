@@ -11,6 +11,7 @@ import (
 	"go/types"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -158,4 +159,76 @@ func TestCIRunsEveryCheck(t *testing.T) {
 		callsName := `(?m)^[^#\n]*make stress NAME=` + regexp.QuoteMeta(match[1]) + `(\s|$)`
 		assert.Regexp(t, callsName, readFile(t, ".ci/long"), "add it to .ci/long")
 	}
+}
+
+func TestIgnoredFlagIsRefused(t *testing.T) {
+	t.Chdir(treeRoot)
+	for _, line := range []string{"test RACE=1", "project2ab SEEDS=9", "race RUN=TestX", "stress NAME=nodes SEEDS=9"} {
+		output, err := runMake(t, strings.Fields("--dry-run "+line)...)
+		assert.Error(t, err, line)
+		assert.Contains(t, output, "takes no", line)
+	}
+}
+
+// commandWithFlags finds a command such as "make soak STAGE=2aa SEEDS=100". It captures the verb
+// and the flags.
+var commandWithFlags = regexp.MustCompile(`\bmake ([a-z][a-z0-9]*)((?: [A-Z]+=(?:"[^"\n]*"|'[^'\n]*'|[\w./$]*))+)`)
+
+// A command refuses the flags that its rule doesn't show: see labs/go.mk.
+func TestTextsUseFlagsThatMakeTakes(t *testing.T) {
+	t.Chdir(treeRoot)
+	makefiles := readFile(t, "Makefile") + readFile(t, "labs/internal/workspace/template/Makefile")
+	checked := findAll(t, `(?m)^test_flags = (.*)`, readFile(t, "labs/go.mk"))[0][1]
+	checkedFlag := regexp.MustCompile(` (` + strings.ReplaceAll(checked, " ", "|") + `)=`)
+	texts := readPages(t)
+	for _, script := range []string{".ci/run", ".ci/long"} {
+		texts[script] = readFile(t, script)
+	}
+	for file, text := range texts {
+		for _, found := range commandWithFlags.FindAllStringSubmatch(text, -1) {
+			rule, flags := found[1], found[2]
+			if strings.HasPrefix(rule, "project") {
+				rule = "project%"
+			} else if name := regexp.MustCompile(` NAME=(\w+)`).FindStringSubmatch(flags); name != nil {
+				rule += "(?:/" + name[1] + ")?"
+			}
+			lines := regexp.MustCompile(`(?m)^`+rule+`:.*`).FindAllString(makefiles, -1)
+			for _, flag := range checkedFlag.FindAllString(flags, -1) {
+				assert.Contains(t, strings.Join(lines, ""), flag, "%s: %s", file, found[0])
+			}
+		}
+	}
+}
+
+// makeTest runs make test in a module with the given files. Each of the folders that the Makefile
+// names has a package without tests.
+func makeTest(t *testing.T, files map[string]string) (string, error) {
+	t.Chdir(treeRoot)
+	files["go.mod"] = "module tiny\n"
+	for _, name := range []string{"Makefile", "labs/help.awk", "labs/go.mk", "labs/go.sh", ".ci/go-test"} {
+		files[name] = readFile(t, name)
+	}
+	for _, dir := range []string{"kv/cmd/tinykv", "scheduler", "raft", "labs/cmd/labs", "labs/internal/grade"} {
+		files[dir+"/doc.go"] = "package p\n"
+	}
+	t.Chdir(t.TempDir())
+	for name, text := range files {
+		require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o755))
+		require.NoError(t, os.WriteFile(name, []byte(text), 0o644))
+	}
+	return runMake(t, "test")
+}
+
+const passingTest = "package p\n\nimport \"testing\"\n\nfunc TestPasses(*testing.T) {}\n"
+
+func TestMakeTestFailsIfAPackageCannotBeListed(t *testing.T) {
+	output, err := makeTest(t, map[string]string{"raft/a_test.go": passingTest, "labs/tests/2aa/new_test.go": ""})
+	assert.Error(t, err)
+	assert.Contains(t, output, "Failed: tiny/labs/tests/2aa")
+}
+
+func TestMakeTestFailsIfNoTestRuns(t *testing.T) {
+	output, err := makeTest(t, map[string]string{"raft/a_test.go": "package p\n"})
+	assert.Error(t, err)
+	assert.Contains(t, output, "No test has run.")
 }

@@ -1,4 +1,5 @@
-// CONTRIBUTING's commands for a release, run in a copy of the tree.
+// The checks before a release: CONTRIBUTING's commands, run in a copy of the tree, and the grade of
+// the last release's solutions.
 //
 //	make stress NAME=release
 
@@ -7,10 +8,15 @@
 package repocheck
 
 import (
+	"fmt"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"tinykv/labs/course"
 )
 
 // newestRelease returns the first version that is a heading of the changelog.
@@ -56,5 +62,32 @@ func TestPublishedTreeWorks(t *testing.T) {
 		"bin/labs check",
 	} {
 		t.Run(check, func(t *testing.T) { outputOf(t, dir, check) })
+	}
+}
+
+// A class may update in mid-term, so a solution of the last release must keep its points. It loses
+// them, for example, if given code begins to need a new field in a file of the learner.
+func TestSolutionsOfTheLastReleaseEarnAllPoints(t *testing.T) {
+	if testing.Short() {
+		t.Skip("grades all stages: make stress NAME=release")
+	}
+	t.Chdir(treeRoot)
+	tags := strings.Fields(outputOf(t, ".", "git tag --list 'v[0-9]*' --merged HEAD --sort=-version:refname"))
+	if len(tags) == 0 {
+		t.Skip("there is no release yet")
+	}
+	released := strings.Fields(outputOf(t, ".", "git ls-tree -r --name-only "+tags[0]))
+	labs := filepath.Join(t.TempDir(), "labs")
+	outputOf(t, ".", fmt.Sprintf("go build -o %q ./labs/cmd/labs", labs))
+	for _, s := range course.Stages() {
+		if !slices.Contains(released, s.Handout) {
+			continue // the stage is new
+		}
+		// Each stage is handed in alone. Otherwise an earlier stage could take the blame.
+		t.Run(s.ID, func(t *testing.T) {
+			submission := filepath.Join(t.TempDir(), "solution.zip")
+			outputOf(t, ".", fmt.Sprintf("git archive -o %q %s %s", submission, tags[0], strings.Join(s.Files(), " ")))
+			outputOf(t, ".", fmt.Sprintf("%q grade %q --stages %s", labs, submission, s.ID))
+		})
 	}
 }

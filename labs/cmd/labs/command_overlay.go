@@ -31,7 +31,7 @@ The file describes your code as it is now. Run the command again after changes.
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := strings.Join(args, "") // the only argument, or ""
-			if _, known := course.ByID(id); id != "" && !known {
+			if _, known := course.ByID(id); id != "" && id != course.Together.ID && !known {
 				return fmt.Errorf("there is no stage %q", id)
 			}
 			if current && id != "" {
@@ -42,9 +42,7 @@ The file describes your code as it is now. Run the command again after changes.
 				return err
 			}
 			if current {
-				if id, err = here.Current(); err != nil {
-					return err
-				}
+				id = workspace.Written
 			}
 			path, err := here.OverlayFile(id)
 			if err != nil {
@@ -60,7 +58,7 @@ The file describes your code as it is now. Run the command again after changes.
 		},
 	}
 	command.Flags().BoolVar(&current, "current", false,
-		"use the stage that you are working on, if any: the last one that is begun and not finished")
+		"use your finished stages, and the last one that is begun and not finished")
 	return command
 }
 

@@ -5,7 +5,9 @@ package main
 import (
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -95,6 +97,9 @@ func printEnding(out io.Writer, here *workspace.Tree, project int) error {
 	fmt.Fprintf(out, "  hunt a bug         make hunt STAGE=%d    (you get only a run that fails)\n", project)
 	fmt.Fprintf(out, "  try to break it    make soak STAGE=%s MINUTES=1    (all your code, all faults)\n",
 		course.Together.ID)
+	if project == 2 {
+		fmt.Fprintln(out, "\nWe then recommend Raft once more, with your own design: make read STAGE=6a")
+	}
 	return nil
 }
 
@@ -127,8 +132,7 @@ func printNextSteps(out io.Writer, r *grade.Report) {
 		}
 		if slices.ContainsFunc(r.Stages, report.HasFailure) {
 			if report.HasFailure(s) && s.BuildError == "" {
-				test := report.MostTelling(s.Tests).Test
-				fmt.Fprintf(out, "  debug:  make debug %s\n", debugArguments(s.Stage, test))
+				fmt.Fprintf(out, "  debug:  make debug %s\n", debugArguments(s.Stage, report.MostTelling(s.Tests)))
 			}
 			fmt.Fprintf(out, "  stuck?  make hint STAGE=%s\n", s.Stage.ID)
 			return
@@ -143,13 +147,18 @@ func printNextSteps(out io.Writer, r *grade.Report) {
 	}
 }
 
-// debugArguments returns the arguments of make debug for a test of a stage. A test that repeats an
-// earlier stage has no source of its own, so the arguments then name all tests of that stage.
-func debugArguments(s course.Stage, test string) string {
+// seedArgument matches the seed in a make command.
+var seedArgument = regexp.MustCompile(` SEED=\d+`)
+
+// debugArguments returns the arguments of make debug for a failed test of a stage. A test that
+// repeats an earlier stage has no source of its own, so the arguments then name all tests of the
+// earlier stage, and the code of s.
+func debugArguments(s course.Stage, failed grade.TestResult) string {
 	for _, t := range s.Tests {
-		if earlier, ok := t.Repeated(course.Stages()); ok && t.Name == test {
-			return fmt.Sprintf("PKG=./%s RUN=Test", earlier.TestDir)
+		if earlier, ok := t.Repeated(course.Stages()); ok && t.Name == failed.Test {
+			return fmt.Sprintf("PKG=./%s RUN=Test STAGE=%s", earlier.TestDir, s.ID)
 		}
 	}
-	return fmt.Sprintf("PKG=./%s RUN=%s", s.TestDir, test)
+	seed := seedArgument.FindString(strings.Join(failed.TestReplays, "\n") + failed.Replay)
+	return fmt.Sprintf("PKG=./%s RUN=%s%s", s.TestDir, failed.Test, seed)
 }

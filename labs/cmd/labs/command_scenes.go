@@ -107,7 +107,7 @@ func addSceneModule(cmd *cobra.Command, here *workspace.Tree, word string) error
 
 // findScenes returns the scripts that a word selects, and the stage whose code they run on. The
 // word is the id of a stage, or the name of a file. A file runs on the stage with which its name
-// begins, as the name of a saved run does. Otherwise it runs on the learner's current stage.
+// begins, as the name of a saved run does. Otherwise it runs on what the learner has written.
 func findScenes(here *workspace.Tree, word string) (stage string, scripts []string, err error) {
 	if _, isStage := course.ByID(word); isStage {
 		names, _ := fs.Glob(os.DirFS(here.Root), "labs/handouts/scenes/"+word+"-*.txt") // the pattern is valid
@@ -123,6 +123,5 @@ func findScenes(here *workspace.Tree, word string) (stage string, scripts []stri
 	if _, isStage := course.ByID(prefix); isStage {
 		return prefix, []string{word}, nil
 	}
-	stage, err = here.Current()
-	return stage, []string{word}, err
+	return workspace.Written, []string{word}, nil
 }

@@ -193,6 +193,16 @@ func TestCompleteProjectLeadsToAHuntAndASoak(t *testing.T) {
 	assert.Regexp(t, `(?s)make hunt STAGE=3 .*make soak STAGE=all`, ending("3ca"))
 }
 
+func TestEndOfProjectTwoRecommendsOwnDesign(t *testing.T) {
+	t.Chdir(t.TempDir())
+	here := &workspace.Tree{Root: ".", Learner: true, Setup: workspace.Setup{From: "2cc"}}
+	last, _ := course.ByID("2cc")
+	markComplete(t, last)
+	var out bytes.Buffer
+	require.NoError(t, printEnding(&out, here, last.Project))
+	assert.Contains(t, out.String(), "make read STAGE=6a")
+}
+
 func readFile(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(name)

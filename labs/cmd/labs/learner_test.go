@@ -381,3 +381,19 @@ func TestLearnerSeesTheMessagesOfALivelock(t *testing.T) {
 	assert.Regexp(t, `(?s)repeats: .*\d+× node \d to node \d: \S*InstallSnapshot`, l.fails("make project6a RUN="+test))
 	assert.Contains(t, l.succeeds("cat .labs/traces/6a-"+test+".txt"), " more events)")
 }
+
+// make unit and make debug select their code in the same way.
+func TestLearnerWhoSkipsAStageTestsTheirOwnCode(t *testing.T) {
+	l := newLearner(t, "1a")
+	l.skipFirstStage()
+	l.write("2ab", l.mistake("2ab", "earlier_terms_are_counted")...)
+	const test = "TestEntriesOfEarlierTermsCommitIndirectly"
+	assert.Contains(t, l.fails("make unit PKG=./labs/tests/2ab/ RUN="+test), "--- FAIL: "+test)
+}
+
+func TestLearnerSeesTheProgressBeforeAWrongStep(t *testing.T) {
+	l := newLearner(t, "2ab")
+	l.write("2ab", l.mistake("2ab", "rejection_does_not_step_back")...)
+	assert.Regexp(t, `before, it was in \S+ with match \d+ and next \d+`,
+		strings.Join(strings.Fields(l.fails("make project2ab RUN=TestGeneratedCalls")), " "))
+}

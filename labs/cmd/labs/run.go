@@ -83,17 +83,18 @@ func (f *runFlags) only(stages []course.Stage) (*regexp.Regexp, error) {
 func (f *runFlags) applyTo(opts *grade.Options) {
 	opts.Jobs = f.jobs
 	opts.Race = f.race
+	again := "" // the flags of the make command that repeats a test
 	if f.race {
-		opts.Replay = func(stage, test string) string {
-			return fmt.Sprintf("make project%s RUN=%s RACE=1", stage, test)
-		}
+		again += " RACE=1"
 	}
 	if f.seed != 0 {
+		again += fmt.Sprintf(" SEED=%d", f.seed)
 		opts.Args = append(opts.Args, fmt.Sprintf("-seed=%d", f.seed))
 	}
 	if f.seeds != 0 {
 		opts.Args = append(opts.Args, fmt.Sprintf("-seeds=%d", f.seeds))
 	}
+	opts.Replay = func(stage, test string) string { return course.Stage{ID: stage}.Command(test) + again }
 }
 
 // writeReports writes the files that the flags ask for.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -417,6 +418,7 @@ func (r *runner) result(s *stageRun, t course.Test, v evaluation, exec execution
 			race = "-race "
 		}
 		result.PlainReplay = fmt.Sprintf("go test -trimpath %s-count=1 -run '^%s$' ./%s", race, t.Name, s.TestDir)
+		result.PlainReplay = strings.Join(append([]string{result.PlainReplay}, r.opts.Args...), " ")
 	}
 	return result
 }

@@ -18,7 +18,7 @@ import (
 
 // Overlay returns the files of the reference that are compiled in place of the learner's when the
 // given stage is tested. If stage is "", they are the files for a build of the learner's program.
-// See [starter.Supplied].
+// See [starter.Supplied] and [Written].
 func (t *Tree) Overlay(stage string) (overlay.Files, error) {
 	if !t.Learner {
 		return overlay.Files{}, nil
@@ -31,7 +31,25 @@ func (t *Tree) Overlay(stage string) (overlay.Files, error) {
 	if err != nil {
 		return nil, err
 	}
-	return starter.Replace(learner, reference, starter.Supplied(learner, t.stages, stage))
+	return starter.Replace(learner, reference, t.supplied(learner, stage))
+}
+
+// Written can take the place of a stage's id. It selects the code for a learner's own tests: all
+// finished stages, and the last stage that is begun and not finished, with its stubs.
+const Written = "written"
+
+// supplied is like [starter.Supplied], but also accepts Written.
+func (t *Tree) supplied(learner overlay.Files, stage string) []course.Stage {
+	if stage != Written {
+		return starter.Supplied(learner, t.stages, stage)
+	}
+	unfinished := starter.Supplied(learner, t.stages, "")
+	for i, s := range slices.Backward(unfinished) {
+		if len(starter.Unimplemented(learner, s)) < len(s.Functions) {
+			return slices.Delete(unfinished, i, i+1)
+		}
+	}
+	return unfinished
 }
 
 // Own returns the stages whose code is the learner's when Overlay(stage) is laid over the
@@ -49,7 +67,7 @@ func (t *Tree) Own(stage string) ([]course.Stage, error) {
 		return nil, err
 	}
 	isEdited := func(file string) bool { return !bytes.Equal(learner[file], reference[file]) }
-	changes := starter.ReplaceFiles(learner, reference, starter.Supplied(learner, t.stages, stage))
+	changes := starter.ReplaceFiles(learner, reference, t.supplied(learner, stage))
 	var own []course.Stage
 	for _, s := range t.stages {
 		replaced := slices.ContainsFunc(s.Files(), changes.Has)
@@ -58,20 +76,6 @@ func (t *Tree) Own(stage string) ([]course.Stage, error) {
 		}
 	}
 	return own, nil
-}
-
-// Current returns the last stage of which some functions are implemented and some are not, or "".
-func (t *Tree) Current() (string, error) {
-	for _, s := range slices.Backward(t.stages) {
-		stubs, err := t.Unimplemented(s)
-		if err != nil {
-			return "", err
-		}
-		if len(stubs) > 0 && len(stubs) < len(s.Functions) {
-			return s.ID, nil
-		}
-	}
-	return "", nil
 }
 
 // plainTestFile is a file for tests that plain "go test" has built, as an editor does. Its code

@@ -364,7 +364,7 @@ func TestReferenceIsWhatGitTracks(t *testing.T) {
 	assert.Equal(t, []string{"Makefile", "go.mod"}, reference.Paths())
 }
 
-func TestOwnAndCurrentStages(t *testing.T) {
+func TestOwnStages(t *testing.T) {
 	w := made(t, clone(t), "1a")
 	own := func(stage string) (ids []string) {
 		stages, err := w.Own(stage)
@@ -374,26 +374,22 @@ func TestOwnAndCurrentStages(t *testing.T) {
 		}
 		return ids
 	}
-	current := func() string {
-		id, err := w.Current()
-		require.NoError(t, err)
-		return id
-	}
 	assert.Empty(t, own(""), "nothing is implemented")
-	assert.Empty(t, current(), "no stage is begun")
+	assert.Empty(t, own(Written), "no stage is begun")
 
 	mine := []byte("package a\n\nfunc A() string { return \"mine\" }\n")
 	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/a/a.go"), mine, 0o644))
 	assert.Equal(t, []string{"1a"}, own(""))
 	assert.Equal(t, []string{"1a", "1b"}, own("1b"), "the tested stage is the learner's, stubs included")
-	assert.Empty(t, current(), "1a is implemented in full")
+	assert.Equal(t, []string{"1a"}, own(Written), "1a is implemented in full")
 
 	// Stage 1a gets a second function, which is still a stub.
 	w.stages = slices.Clone(table)
 	w.stages[0].Functions = append([]course.Function{{File: "kv/a/b.go", Name: "T.B"}}, table[0].Functions...)
 	stub := []byte("package a\n\nfunc B() { panic(\"1a: T.B is not implemented\") }\n")
 	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/a/b.go"), stub, 0o644))
-	assert.Equal(t, "1a", current(), "one of its functions is a stub")
+	assert.Empty(t, own(""), "one function of 1a is a stub")
+	assert.Equal(t, []string{"1a"}, own(Written), "1a is begun")
 }
 
 func TestCopyWithoutHiddenFoldersSaysWhatIsMissing(t *testing.T) {

@@ -8,6 +8,11 @@ need = $(if $(STAGE),,echo "say which stage: make $(1)" >&2; exit 1;)
 # given passes a variable on as a flag, but only from the command line: an environment may have a SEED.
 given = $(if $(filter command line,$(origin $(1))),$(2) '$($(1))')
 
+# graded names the stages whose tests are in PKG. code gives such tests the same code as make project does.
+graded = $(if $(PKG),$(shell go list -e $(PKG) | sed -nE 's|.*labs/tests/([0-9][a-z]+)$$|\1|p; s|.*labs/together$$|all|p'))
+one_stage = $(if $(word 2,$(1)),$(error PKG has the tests of several stages: name one),$(1))
+code = $(or $(call given,STAGE),$(call one_stage,$(graded)),--current)
+
 .DEFAULT_GOAL := help
 .PHONY: help play sql unit debug test status read book watch study soak replay scenes hunt hint outline solution catchup update \
 	overlay raftkv balance FORCE
@@ -50,19 +55,20 @@ hint: labs ## a nudge: make hint STAGE={{.First.ID}}, then STAGE={{.First.ID}}.1
 scenes: labs ## the handout's figures on your code: make scenes STAGE=2ab | FILE=mine.txt SHORT=1
 	@$(if $(FILE),,$(call need,scenes STAGE=2ab)) $(LABS) scenes '$(or $(FILE),$(STAGE))' $(if $(SHORT),--short)
 
-watch: labs ## grade a stage whenever you save: make watch STAGE={{.First.ID}}
-	@$(call need,watch STAGE={{.First.ID}}) $(LABS) watch $(STAGE)
+watch: labs ## grade a stage whenever you save: make watch STAGE={{.First.ID}} | RUN=TestName
+	@$(call need,watch STAGE={{.First.ID}}) $(LABS) watch $(STAGE) $(call given,RUN,--run)
 
-unit: labs ## run Go tests, yours too: make unit PKG=./raft | RUN=TestMine BENCH=.
+unit: labs ## run Go tests, yours too: make unit PKG=./raft | RUN=TestMine BENCH=. SEED=7 RACE=1 STAGE=2ab
 	@$(if $(PKG),,echo "say which package: make unit PKG=./raft" >&2; exit 1;) \
-		overlay=$$($(LABS) overlay --current) && go test -overlay="$$overlay" $(if $(RUN),-v -run '$(RUN)') $(call given,BENCH,-bench) $(PKG)
+		overlay=$$($(LABS) overlay $(code)) && \
+		go test -overlay="$$overlay" $(if $(RACE),-race) $(if $(RUN),-v -run '$(RUN)') $(call given,BENCH,-bench) $(PKG) $(call given,SEED,-seed)
 
-debug: labs ## stop at breakpoints: make debug PKG=./raft RUN=TestMine
+debug: labs ## stop at breakpoints: make debug PKG=./raft RUN=TestMine | SEED=7 STAGE=2ab
 	@$(if $(and $(PKG),$(RUN)),,echo "say which test: make debug PKG=./raft RUN=TestMine" >&2; exit 1;) \
 		PATH="$$PATH:$$(go env GOPATH)/bin"; \
 		command -v dlv >/dev/null || { echo "install Delve: go install github.com/go-delve/delve/cmd/dlv@latest" >&2; exit 1; }; \
-		overlay=$$($(LABS) overlay --current) && \
-		dlv test $(PKG) --build-flags="-trimpath=false -overlay=$$overlay" -- -test.run '$(RUN)'
+		overlay=$$($(LABS) overlay $(code)) && \
+		dlv test $(PKG) --build-flags="-trimpath=false -overlay=$$overlay" -- -test.run '$(RUN)' $(call given,SEED,-seed)
 
 outline: labs ## add the reference's helpers as stubs: make outline STAGE=2aa
 	@$(call need,outline STAGE=2aa) $(LABS) outline $(STAGE)
@@ -78,7 +84,7 @@ catchup: labs ## the same for unfinished earlier stages: make catchup STAGE={{.S
 test: labs ## grade all stages of this workspace
 	@$(LABS) test
 
-soak: labs ## run new seeds: make soak STAGE=2aa, or STAGE=all | SEEDS=10000 MINUTES=5 SEED=1
+soak: labs ## run new seeds: make soak STAGE=2aa, or STAGE=all | SEEDS=10000 MINUTES=5 SEED=1 RUN=TestName
 	@$(call need,soak STAGE=2aa) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) \
 		$(call given,SEED,--first) $(call given,RUN,--run)
 
@@ -98,8 +104,8 @@ raftkv: modules ## build bin/raftkv, a key-value service on your Raft of 6a
 balance: labs ## simulate your scheduler of 3cb for some hours | FLAGS='--svg mine.svg'
 	@overlay=$$($(LABS) overlay) && go run -overlay="$$overlay" ./scheduler/sim $(FLAGS)
 
-overlay: labs ## print the file that an editor's debugger needs
-	@$(LABS) overlay --current
+overlay: labs ## print the file that an editor's debugger needs | STAGE=2ab
+	@$(LABS) overlay $(code)
 
 update: ## bring in new stages from a clone: make update FROM=../tinykv
 	@$(if $(FROM),,echo "say where your clone of TinyKV is: make update FROM=../tinykv" >&2; exit 1;) \

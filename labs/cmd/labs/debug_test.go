@@ -1,0 +1,114 @@
+// The ways to run a test beside make project: which code they run, and which flags they pass on.
+
+package main
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/workspace"
+)
+
+// enterWorkspace makes a new workspace of the real course the working directory.
+func enterWorkspace(t *testing.T) *learner {
+	clone, err := workspace.Find(".")
+	require.NoError(t, err)
+	l := &learner{t: t, clone: clone.Root, dir: filepath.Join(t.TempDir(), "mine")}
+	l.reference, err = clone.Reference()
+	require.NoError(t, err)
+	files, err := workspace.Files(l.reference, course.Stages(), workspace.Setup{From: "1a"})
+	require.NoError(t, err)
+	require.NoError(t, files.WriteTo(l.dir))
+	t.Chdir(l.dir)
+	return l
+}
+
+// skipFirstStage leaves 1a half written, and finishes 2aa, 2ab and 2ac with code of the learner.
+func (l *learner) skipFirstStage() {
+	l.write("1a")
+	l.unwrite("1a", "EncodeKey")
+	for _, id := range []string{"2aa", "2ab", "2ac"} {
+		l.write(id)
+		l.declare(l.stage(id).Files()[0], "// This file is mine.")
+	}
+}
+
+func TestOwnTestsRunAllFinishedStages(t *testing.T) {
+	enterWorkspace(t).skipFirstStage()
+	out, err := typed(t, overlayCommand(), "", "--current")
+	require.NoError(t, err)
+	assert.Contains(t, out, "Your code: 1a, 2aa, 2ab, 2ac.")
+}
+
+func TestPackageSelectsTheCodeOfItsTests(t *testing.T) {
+	l := enterWorkspace(t)
+	for pkg, code := range map[string]string{
+		"./raft":                   "--current",
+		"./labs/tests/raftharness": "--current",
+		"./labs/tests/2ab":         "2ab",
+		"./labs/tests/2ab/":        "2ab",
+		"./labs/tests/2ab/...":     "2ab",
+		"./labs/together":          "all",
+	} {
+		for _, verb := range []string{"unit", "debug"} {
+			assert.Contains(t, l.succeeds("make --dry-run RUN=TestX PKG="+pkg+" "+verb), "overlay "+code+")", pkg)
+		}
+	}
+}
+
+func TestGradedTestsOfSeveralStagesAreRefused(t *testing.T) {
+	assert.Contains(t, enterWorkspace(t).fails("make --dry-run unit PKG=./labs/tests/..."), "several stages")
+}
+
+func TestWorkspacePassesFlagsOn(t *testing.T) {
+	l := enterWorkspace(t)
+	for command, want := range map[string]string{
+		"debug PKG=./labs/tests/2ab RUN=TestX SEED=11":  "-seed '11'",
+		"debug PKG=./labs/tests/2ab RUN=TestX STAGE=5a": "'5a'",
+		"unit PKG=./labs/tests/2ab SEED=11":             "-seed '11'",
+		"unit PKG=./raft RACE=1":                        " -race ",
+		"watch STAGE=2ab RUN=TestX":                     "--run 'TestX'",
+		"overlay STAGE=2ab":                             "'2ab'",
+	} {
+		assert.Contains(t, l.succeeds("make --dry-run "+command), want, command)
+	}
+}
+
+func TestWorkspaceRefusesOtherFlags(t *testing.T) {
+	l := enterWorkspace(t)
+	for _, command := range []string{
+		"debug PKG=./raft RUN=TestX RACE=1", "unit PKG=./raft SEEDS=9", "watch STAGE=2ab SEED=7",
+		"soak STAGE=2ab RACE=1", "test RUN=TestX", "replay FILE=run.trace SEED=7",
+	} {
+		assert.Contains(t, l.fails("make --dry-run "+command), "takes no")
+	}
+}
+
+func TestAdviceToDebugHasTheSeed(t *testing.T) {
+	s, _ := course.ByID("2ab")
+	const command = "make project2ab RUN=TestGeneratedCalls"
+	for name, failed := range map[string]grade.TestResult{
+		"the test names its seed":   {Replay: command, TestReplays: []string{command + " SEED=11"}},
+		"a crash with a given seed": {Replay: command + " SEED=11"},
+	} {
+		failed.Test = "TestGeneratedCalls"
+		assert.Equal(t, "PKG=./labs/tests/2ab RUN=TestGeneratedCalls SEED=11", debugArguments(s, failed), name)
+	}
+}
+
+func TestAdviceToDebugARepeatedStageNamesTheCode(t *testing.T) {
+	s, _ := course.ByID("5a")
+	assert.Equal(t, "PKG=./labs/tests/2ab RUN=Test STAGE=5a", debugArguments(s, grade.TestResult{Test: "TestStage2ab"}))
+}
+
+func TestCommandThatRepeatsATestKeepsTheFlags(t *testing.T) {
+	var opts grade.Options
+	flags := runFlags{seed: 11, race: true}
+	flags.applyTo(&opts)
+	assert.Equal(t, "make project2ab RUN=TestX RACE=1 SEED=11", opts.Replay("2ab", "TestX"))
+}
