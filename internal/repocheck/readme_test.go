@@ -134,3 +134,19 @@ func TestReadmeHasTheSizeOfTheTree(t *testing.T) {
 	// tree.
 	assert.InEpsilon(t, counted, claimed, 0.15, "put the number of lines into README.md")
 }
+
+// The last rungs that are on by default are lazy-commit for puts, and leases for gets.
+func TestReadmeHasTheGainsOfItsChart(t *testing.T) {
+	t.Chdir(treeRoot)
+	chart := readFile(t, "doc/optimizations/charts/ladder-real.svg")
+	// rate returns the first figure after the label of a rung, which is the rate of real processes.
+	rate := func(ladder, rung string) float64 {
+		figure := findAll(t, `(?s)>ladder of `+ladder+`<.*?`+rung+`</text>.*?>([\d.]+)</text>`, chart)[0][1]
+		value, err := strconv.ParseFloat(figure, 64)
+		require.NoError(t, err)
+		return value
+	}
+	puts := rate("puts", "lazy-commit") / rate("puts", "Raft")
+	gets := rate("gets", "leases") / rate("gets", "Raft")
+	assert.Contains(t, readFile(t, "README.md"), fmt.Sprintf("%.0f times the puts and %.0f times the gets", puts, gets))
+}

@@ -1,5 +1,5 @@
 // Package bench compares package raft with go.etcd.io/raft/v3. It is a separate module, so that
-// users of this project don't depend on etcd's module.
+// package raft and its tests import nothing of etcd.
 //
 //	cd raft/bench && go test -bench . -count 5
 //

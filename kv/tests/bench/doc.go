@@ -55,6 +55,5 @@
 //	syncs           pebble's syncs per operation: below 1 means that several puts shared one
 //
 // Times differ from machine to machine, and clients and server share its processors here. Compare
-// columns of one run, not runs of different days. etcd is measured in the same run. This is a
-// separate module, so that users of TinyKV don't download etcd.
+// columns of one run, not runs of different days. etcd is measured in the same run.
 package bench

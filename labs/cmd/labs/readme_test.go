@@ -1,0 +1,37 @@
+// The report of a failure on the front page is a real one.
+
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/workspace"
+)
+
+// The README may wrap the lines in other places, and has "…" where it leaves something out.
+func TestReadmeShowsARealReport(t *testing.T) {
+	readme := readFile(t, "../../../README.md")
+	block := regexp.MustCompile("(?s)```text\n(.*RUN=(\\w+))\n```").FindStringSubmatch(readme)
+	require.NotNil(t, block)
+	shown, test := block[1], block[2]
+
+	l := enterWorkspace(t)
+	l.write("2ab", l.mistake("2ab", "earlier_terms_are_counted")...)
+	here, err := workspace.Find(".")
+	require.NoError(t, err)
+	var printed strings.Builder
+	opts := grade.Options{Stages: []course.Stage{l.stage("2ab")}}
+	_, err = runStages(t.Context(), &printed, here, runFlags{run: test}, opts)
+	require.NoError(t, err)
+
+	pattern := regexp.QuoteMeta(strings.Join(strings.Fields(shown), " "))
+	pattern = strings.ReplaceAll(pattern, "…", ".*")
+	assert.Regexp(t, pattern, strings.Join(strings.Fields(printed.String()), " "))
+}
