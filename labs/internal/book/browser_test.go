@@ -270,12 +270,13 @@ const inSight = `((all) => all.length > 0 && all.every((e) => {
 // screens are the windows of a laptop's browser and of a phone, in CSS pixels.
 var screens = []struct{ width, height int }{{1366, 650}, {phoneWidth, 844}}
 
-// onFrontPages opens the front page in each language and on each screen, and calls check.
+// onFrontPages opens the front page in each language and on each screen, and calls check. The
+// challenge is in English, so the Chinese page has it further down, and is opened there.
 func onFrontPages(r *reader, check func(name string)) {
-	for language, dir := range map[string]string{"en": "", "zh": "/zh"} {
+	for language, page := range map[string]string{"en": "/index.html", "zh": "/zh/index.html#" + firstChallenge} {
 		for _, screen := range screens {
 			r.Open("about:blank", screen.width, screen.height)
-			r.Open(r.url+dir+"/index.html", screen.width, screen.height)
+			r.Open(r.url+page, screen.width, screen.height)
 			check(fmt.Sprint("front-", language, "-", screen.width))
 		}
 	}
