@@ -195,9 +195,9 @@ const maxEarlyVotes = 16
 // the message in s.earlyVotes only if the sender would otherwise repeat it no sooner than after an
 // election timeout. That list has the newest [maxEarlyVotes] messages of all regions.
 func (s *Store) keepEarlyVote(msg *replica.Message) {
-	// The store that applies a split first campaigns immediately, so its requests for votes often
-	// arrive before the region exists here. A leader repeats its messages with each heartbeat, but
-	// a candidate asks only once for each election.
+	// The store that led the old region usually applies the split first, and campaigns immediately.
+	// So its requests for votes often arrive before the region exists here. A leader repeats its
+	// messages with each heartbeat, but a candidate asks only once for each election.
 	if msg.Raft.Type != raft.MsgVote && msg.Raft.Type != raft.MsgPreVote {
 		return
 	}

@@ -154,11 +154,11 @@ var seedArgument = regexp.MustCompile(` SEED=\d+`)
 // repeats an earlier stage has no source of its own, so the arguments then name all tests of the
 // earlier stage, and the code of s.
 func debugArguments(s course.Stage, failed grade.TestResult) string {
+	seed := seedArgument.FindString(strings.Join(failed.TestReplays, "\n") + failed.Replay)
 	for _, t := range s.Tests {
 		if earlier, ok := t.Repeated(course.Stages()); ok && t.Name == failed.Test {
-			return fmt.Sprintf("PKG=./%s RUN=Test STAGE=%s", earlier.TestDir, s.ID)
+			return fmt.Sprintf("PKG=./%s RUN=Test STAGE=%s%s", earlier.TestDir, s.ID, seed)
 		}
 	}
-	seed := seedArgument.FindString(strings.Join(failed.TestReplays, "\n") + failed.Replay)
 	return fmt.Sprintf("PKG=./%s RUN=%s%s", s.TestDir, failed.Test, seed)
 }

@@ -78,7 +78,7 @@ project 5 while it is slow. doc/optimizations/your-own.md shows how to add an op
 			run.WaitDelay = 10 * time.Second
 			err = run.Run()
 			if run.ProcessState.ExitCode() == 2 { // a fatal error of Go, or the memory limit
-				fmt.Fprintln(cmd.ErrOrStderr(), "The code has crashed. The reason is at the end of bin/study.log.")
+				fmt.Fprintln(cmd.ErrOrStderr(), `The code has crashed. Search bin/study.log for "fatal" or "memory".`)
 			} else if prints, _ := os.Stat(r.Prints); prints != nil && prints.Size() > 0 {
 				fmt.Fprintln(cmd.ErrOrStderr(), "What the code has printed is in bin/study.log.")
 			}

@@ -106,6 +106,12 @@ func TestAdviceToDebugARepeatedStageNamesTheCode(t *testing.T) {
 	assert.Equal(t, "PKG=./labs/tests/2ab RUN=Test STAGE=5a", debugArguments(s, grade.TestResult{Test: "TestStage2ab"}))
 }
 
+func TestAdviceToDebugARepeatedStageKeepsTheSeed(t *testing.T) {
+	s, _ := course.ByID("5a")
+	failed := grade.TestResult{Test: "TestStage2ab", Replay: "make project5a RUN=TestStage2ab SEED=11"}
+	assert.Equal(t, "PKG=./labs/tests/2ab RUN=Test STAGE=5a SEED=11", debugArguments(s, failed))
+}
+
 func TestCommandThatRepeatsATestKeepsTheFlags(t *testing.T) {
 	var opts grade.Options
 	flags := runFlags{seed: 11, race: true}
