@@ -40,10 +40,17 @@ func loseStore(c *virtualCluster) {
 	c.start(5, cfg, balance.Options{})
 	kv, _ := c.connect("10.0.2.1", client.Options{})
 
-	// Write keys and change regions until the store is lost.
+	// Each region that a split can create has a key from the start.
+	var acknowledged []string
+	for letter := 'a'; letter <= 'z'; letter++ {
+		key := string(letter)
+		require.NoError(c.t, kv.Raw().Put(c.ctx, []byte(key), []byte(key)))
+		acknowledged = append(acknowledged, key)
+	}
+
+	// Write more keys and change regions until the store is lost.
 	ctx, cancel := context.WithTimeout(c.ctx, time.Second+randomTime(random, 5*time.Second))
 	defer cancel()
-	var acknowledged []string
 	var actors sync.WaitGroup
 	writes, changes := c.newRandom(), c.newRandom()
 	actors.Go(func() {
@@ -74,7 +81,6 @@ func loseStore(c *virtualCluster) {
 
 	reading, cancel := context.WithTimeout(c.ctx, settleLimit)
 	defer cancel()
-	require.NotEmpty(c.t, acknowledged)
 	for _, key := range acknowledged {
 		value, _, err := kv.Raw().Get(reading, []byte(key))
 		require.NoError(c.t, err, "key %s, without machine %s; the health report is:\n%v", key, lost.ip, c.health())
