@@ -49,6 +49,27 @@ var regionBugs = []injectedBug{
 		},
 	},
 	{
+		name:       "a follower is destroyed instead of applying a split",
+		opts:       splits,
+		invariants: []string{"copies"},
+		// The follower takes its leader's higher Version for a proof of its own removal.
+		store: faultyStore{
+			event: func(f *faultyStore, e store.Event) eventList {
+				m, ok := e.(store.Receive)
+				if !ok || m.IsStoreHeartbeat() {
+					return eventList{e}
+				}
+				own := f.p.replica(m.RegionID).view.Region
+				if len(own.Peers) == 0 || m.Epoch.Version <= own.Epoch.Version {
+					return eventList{e}
+				}
+				own.Epoch.ConfVer++
+				own.Peers = nil
+				return eventList{store.CurrentRegion{Region: own}}
+			},
+		},
+	},
+	{
 		name:       "a destroyed peer returns",
 		opts:       Options{Bias: BiasRegions, ExtraStores: 2},
 		invariants: []string{"data-removed"},
