@@ -94,9 +94,9 @@ func printEnding(out io.Writer, here *workspace.Tree, project int) error {
 		}
 	}
 	fmt.Fprintf(out, "\nProject %d is complete. Two things end it:\n\n", project)
-	fmt.Fprintf(out, "  hunt a bug         make hunt STAGE=%d    (you get only a run that fails)\n", project)
-	fmt.Fprintf(out, "  try to break it    make soak STAGE=%s MINUTES=1    (all your code, all faults)\n",
+	fmt.Fprintf(out, "  try to break it    make soak STAGE=%s MINUTES=1   (all your code, all faults)\n",
 		course.Together.ID)
+	fmt.Fprintf(out, "  hunt a bug         make hunt STAGE=%d   (you get only a run that fails)\n", project)
 	if project == 2 {
 		fmt.Fprintln(out, "\nWe then recommend Raft once more, with your own design: make read STAGE=6a")
 	}

@@ -190,7 +190,7 @@ func TestCompleteProjectLeadsToAHuntAndASoak(t *testing.T) {
 			assert.Empty(t, ending(s.ID), "3ca is open")
 		}
 	}
-	assert.Regexp(t, `(?s)make hunt STAGE=3 .*make soak STAGE=all`, ending("3ca"))
+	assert.Regexp(t, `(?s)make soak STAGE=all .*make hunt STAGE=3 `, ending("3ca"))
 }
 
 func TestEndOfProjectTwoRecommendsOwnDesign(t *testing.T) {
