@@ -3,6 +3,7 @@
 package main
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -59,6 +60,14 @@ func TestPackageSelectsTheCodeOfItsTests(t *testing.T) {
 			assert.Contains(t, l.succeeds("make --dry-run RUN=TestX PKG="+pkg+" "+verb), "overlay "+code+")", pkg)
 		}
 	}
+}
+
+func TestStoredFlagsOfGoDoNotChangeTheSelectedCode(t *testing.T) {
+	l := enterWorkspace(t)
+	settings := filepath.Join(t.TempDir(), "env")
+	require.NoError(t, os.WriteFile(settings, []byte("GOFLAGS=-mod=vendor\n"), 0o644))
+	t.Setenv("GOENV", settings)
+	assert.Contains(t, l.succeeds("make --dry-run unit PKG=./labs/tests/2ab"), "overlay 2ab)")
 }
 
 func TestGradedTestsOfSeveralStagesAreRefused(t *testing.T) {

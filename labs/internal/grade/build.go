@@ -139,10 +139,10 @@ func missingC(ctx context.Context, opts Options) string {
 }
 
 // buildEnv returns the environment of the go command. A go.work in a parent directory and the
-// user's GOFLAGS must not matter. If the root is a symbolic link, PWD keeps the link's path,
-// because the paths in the overlay begin with it.
+// user's GOFLAGS must not matter, and an empty value would not override go env -w. If the root is
+// a symbolic link, PWD keeps the link's path, because the paths in the overlay begin with it.
 func buildEnv(opts Options) []string {
-	env := append(os.Environ(), "GOWORK=off", "GOFLAGS=", "PWD="+opts.Root)
+	env := append(os.Environ(), "GOWORK=off", "GOFLAGS=-buildvcs=false", "PWD="+opts.Root)
 	return append(env, opts.Env...)
 }
 

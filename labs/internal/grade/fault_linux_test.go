@@ -48,6 +48,18 @@ func TestWithoutAToolThereIsNoGrade(t *testing.T) {
 	assert.ErrorContains(t, gradeTwo(t), "put the go command into PATH")
 }
 
+func TestStoredFlagsOfGoDoNotReachTheGrade(t *testing.T) {
+	sharedRun(t) // writes the tree to shared.root
+	settings := t.TempDir() + "/env"
+	require.NoError(t, os.WriteFile(settings, []byte("GOFLAGS=-no-such-flag\n"), 0o644))
+	report, err := grade.Run(t.Context(), grade.Options{
+		Root: shared.root, Stages: []course.Stage{stage9a}, Only: regexp.MustCompile("^TestPasses$"),
+		Env: []string{"GOENV=" + settings},
+	})
+	require.NoError(t, err)
+	assert.Equal(t, grade.Passed, find(t, report, "TestPasses").Outcome)
+}
+
 func TestOnlyTheRaceDetectorNeedsACCompiler(t *testing.T) {
 	sharedRun(t) // writes the tree to shared.root
 	assert.NoError(t, gradeTwo(t, "CGO_ENABLED=0"))

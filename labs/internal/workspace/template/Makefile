@@ -9,7 +9,7 @@ need = $(if $(STAGE),,echo "say which stage: make $(1)" >&2; exit 1;)
 given = $(if $(filter command line,$(origin $(1))),$(2) '$($(1))')
 
 # graded names the stages whose tests are in PKG. code gives such tests the same code as make project does.
-graded = $(if $(PKG),$(shell GOWORK=off GOFLAGS= go list -e $(PKG) | sed -nE 's|.*labs/tests/([0-9][a-z]+)$$|\1|p; s|.*labs/together$$|all|p'))
+graded = $(if $(PKG),$(shell GOWORK=off GOFLAGS='$(GOFLAGS)' go list -e $(PKG) | sed -nE 's|.*labs/tests/([0-9][a-z]+)$$|\1|p; s|.*labs/together$$|all|p'))
 one_stage = $(if $(word 2,$(1)),$(error PKG has the tests of several stages: name one),$(1))
 code = $(or $(call given,STAGE),$(call one_stage,$(graded)),--current)
 
