@@ -277,6 +277,18 @@ func TestGeneratedCommandsGetTheResultsOfMongoDB(t *testing.T) {
 	streams.Wait()
 }
 
+// inStoredOrder returns the command with a hint that makes mongod scan the collection from its
+// start. MongoDB leaves open which of several matches an update or a delete picks. Without the hint
+// it may look up each branch of an $or separately.
+func inStoredOrder(command bson.D) bson.D {
+	if name := command[0].Key; name != "update" && name != "delete" {
+		return command
+	}
+	statement := command[1].Value.(bson.A)[0].(bson.D)
+	hinted := slices.Concat(statement, document("hint", document("$natural", 1)))
+	return bson.D{command[0], {Key: command[1].Key, Value: bson.A{hinted}}}
+}
+
 // compareStream sends generated commands to the front (ours) and to mongod (theirs). It compares
 // the results, and after each write also the documents of the collection.
 func compareStream(t *testing.T, ours, theirs *mongo.Database, g generator, commands int) {
@@ -293,7 +305,7 @@ func compareStream(t *testing.T, ours, theirs *mongo.Database, g generator, comm
 		command := g.command()
 		story := fmt.Sprintf("command %d: %s\non:\n%s\nreplay: go test ./mongo -run '%s$' -commands %d -seed %d",
 			i, asJSON(command), strings.Join(docs, "\n"), t.Name(), *commandCount, *seed)
-		want := result(ctx, theirs, command)
+		want := result(ctx, theirs, inStoredOrder(command))
 		got := result(ctx, ours, command)
 		require.Equal(t, want, got, story)
 		if name := command[0].Key; name == "find" || name == "count" {
