@@ -297,6 +297,23 @@ func TestFollowerThatHasLostAcknowledgedEntriesIsReplaced(t *testing.T) {
 	}
 }
 
+// The store comes back without the replica, so no follower is there to wake the leader.
+func TestHibernatingLeaderReportsAReplicaThatADiskHasForgotten(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		added := s.awaitStart(s.addStore())
+		old := added.copyDisk()
+		s.moveTo(s.follower, added)
+		s.awaitStores(noticeLimit, s.leader, s.other, added)
+		time.Sleep(10 * time.Second) // the region hibernates
+
+		added.takeDown(time.Millisecond, (*process).kill) // too short for the leader to miss the store
+		added.mu.Lock()
+		added.disk = old
+		added.mu.Unlock()
+		s.awaitProblem(cluster.DownPeer, added)
+	})
+}
+
 // A follower's store is drained, and the only store that can take its replica fails. When a fifth
 // store joins, the scheduler must give up the first move and choose that store.
 func TestMoveToAFailedStoreEndsAndAnotherIsChosen(t *testing.T) {

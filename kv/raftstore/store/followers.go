@@ -2,7 +2,8 @@
 // hibernates doesn't check its quorum, so its store does that instead. The other stores answer the
 // store's heartbeats. If a store doesn't answer for an election timeout, the leaders with a
 // follower on that store wake up. They then act like any leader that ticks: they report the
-// follower as down, and step down if they have no majority.
+// follower as down, and step down if they have no majority. The leaders also wake up if the other
+// store has restarted.
 
 package store
 
@@ -15,11 +16,24 @@ import (
 // receiveStoreMessage handles the heartbeat of another store, or its answer to ours.
 func (s *Store) receiveStoreMessage(msg *replica.Message) {
 	if msg.Raft.Type == raft.MsgHeartbeatResp {
-		s.remote(msg.From.StoreID).unanswered = 0
+		s.receiveAnswer(msg)
 		return
 	}
 	s.heardFrom(msg)
 	s.remote(msg.From.StoreID).asks = true
+}
+
+// receiveAnswer handles the answer to a heartbeat. After a restart, followers normally wake their
+// leaders themselves. But a follower that the disk has forgotten can't, and its region would
+// hibernate with one replica less than the health report says.
+func (s *Store) receiveAnswer(msg *replica.Message) {
+	remote := s.remote(msg.From.StoreID)
+	restarted := remote.answered != 0 && remote.answered != msg.Incarnation
+	remote.answered = msg.Incarnation
+	remote.unanswered = 0
+	if restarted {
+		s.wakeLeaders(msg.From.StoreID)
+	}
 }
 
 // checkFollowerStores answers heartbeats, and wakes the leaders whose followers are on a silent
@@ -53,12 +67,13 @@ func (s *Store) checkFollowerStores(w *replica.Work) {
 	}
 }
 
-// wakeLeaders wakes the leaders that have a follower on a store.
+// wakeLeaders wakes the leaders that have a follower on a store. A leader that is awake postpones
+// its hibernation, and so has the time to miss that follower.
 func (s *Store) wakeLeaders(storeID uint64) {
 	for _, p := range s.peers {
 		_, hasFollowerThere := p.Region().PeerOn(storeID)
-		isHibernatingLeader := !p.awake && p.leaderStore == s.cfg.StoreID
-		if hasFollowerThere && isHibernatingLeader {
+		mayLead := p.awake || p.leaderStore == s.cfg.StoreID // wake changes nothing for a follower that is awake
+		if hasFollowerThere && mayLead {
 			s.wake(p)
 		}
 	}

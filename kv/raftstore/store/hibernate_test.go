@@ -210,6 +210,35 @@ func TestHeartbeatOfRestartedStoreWakesItsFollowers(t *testing.T) {
 	assert.Equal(t, 3, follower.Core.Stats().AwakePeers)
 }
 
+// answerAsRestarted tells store 1 that store 2 has another incarnation.
+func answerAsRestarted(c *storetest.Cluster) {
+	c.Deliver(replica.Message{
+		From:        region.Peer{StoreID: 2},
+		To:          region.Peer{StoreID: 1},
+		Incarnation: 99,
+		Raft:        raft.Message{Type: raft.MsgHeartbeatResp},
+	})
+	c.Run()
+}
+
+func checksFollowerStores(cfg *store.Config) { cfg.CheckFollowerStores = true }
+
+func TestAnswerOfRestartedStoreWakesLeaders(t *testing.T) {
+	c, leader := idleCluster(t, storetest.Options{Regions: 3, Config: checksFollowerStores})
+	answerAsRestarted(c)
+	assert.Equal(t, 3, leader.Core.Stats().AwakePeers)
+}
+
+// For up to an election timeout, the leader still counts the follower on that store as active.
+func TestAnswerOfRestartedStorePostponesHibernation(t *testing.T) {
+	c, leader := idleCluster(t, storetest.Options{Config: checksFollowerStores})
+	leader.MustPut("a", "1")
+	c.Tick(hibernateTicks - 2)
+	answerAsRestarted(c)
+	c.Tick(hibernateTicks - 2)
+	assert.Equal(t, 1, leader.Core.Stats().AwakePeers)
+}
+
 // A follower stays awake if the leader's last append before hibernation is lost, or if the follower
 // is still busy. It then asks for votes, and its leader answers with a heartbeat.
 func TestFollowerThatMissesLastAppendDeposesNoLeader(t *testing.T) {
