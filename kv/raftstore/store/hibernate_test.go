@@ -235,8 +235,10 @@ func TestAnswerOfRestartedStorePostponesHibernation(t *testing.T) {
 	leader.MustPut("a", "1")
 	c.Tick(hibernateTicks - 2)
 	answerAsRestarted(c)
-	c.Tick(hibernateTicks - 2)
-	assert.Equal(t, 1, leader.Core.Stats().AwakePeers)
+	for tick := range hibernateTicks - 2 {
+		c.Tick(1)
+		require.Equal(t, 1, leader.Core.Stats().AwakePeers, "tick %d after the answer", tick+1)
+	}
 }
 
 // A follower stays awake if the leader's last append before hibernation is lost, or if the follower
