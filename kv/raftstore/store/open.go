@@ -199,3 +199,21 @@ func (s *Store) SnapshotFiles() []string {
 	}
 	return names
 }
+
+// hasCommitted implements replica.Config.HasCommitted.
+func (s *Store) hasCommitted(regionID uint64) (committed, known bool) {
+	sl := s.slot(regionID)
+	if sl.peer != nil {
+		return sl.peer.HardState().Commit > replica.InitialPosition.Index, true
+	}
+	if sl.pending() {
+		return false, true
+	}
+	// Only a committed entry or a recovery leads to a tombstone.
+	last, err := s.lastRegion(regionID)
+	if err != nil {
+		s.fail(err)
+	}
+	ended := sl.occupied() || last.ID == regionID
+	return ended, ended
+}
