@@ -128,6 +128,9 @@ func TestWriteStoresPairs(t *testing.T) {
 }
 
 func TestSnapshotNeedsAnOpenEngine(t *testing.T) {
+	// This test leaves an engine open, so no other test may open one later (see Harness.Reopen).
+	// As the only parallel test of the package, it runs last.
+	t.Parallel()
 	h := suite.Begin(t, enginetest.ErrorsNamed)
 	closed := h.Engine
 	h.Close()
