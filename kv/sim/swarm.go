@@ -12,6 +12,7 @@ package sim
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"tinykv/kv/raftstore/replica"
@@ -140,6 +141,7 @@ func (c *Cluster) mergeNeighbours() {
 
 // mergeInto merges a region into a neighbour. A merge needs both regions on the same stores. If a
 // store has only one of them, mergeInto adds or removes the source's peer on that store instead.
+// If the source has a learner where the target has a voter, mergeInto promotes that learner.
 func (c *Cluster) mergeInto(from, into uint64) {
 	source := c.leader(from)
 	target := c.model.Region(into).Last()
@@ -147,9 +149,14 @@ func (c *Cluster) mergeInto(from, into uint64) {
 		return
 	}
 	for _, p := range c.processes {
-		_, has := source.view.Region.PeerOn(p.id)
-		if _, needs := target.PeerOn(p.id); has != needs {
+		own, has := source.view.Region.PeerOn(p.id)
+		other, needs := target.PeerOn(p.id)
+		if has != needs {
 			c.togglePeer(source, p)
+			return
+		}
+		if source.view.Role(own.ID) == replica.Learner && slices.Contains(target.Conf.Voters, other.ID) {
+			c.changePeer(source, "add", own)
 			return
 		}
 	}

@@ -118,11 +118,15 @@ func (r *Replica) DelaySplit(newRegions []command.NewRegion) error {
 	return r.checkLastSplit()
 }
 
-// DelayMerge returns a NewRegionError if the region must not be merged into target yet. It returns
-// nil for a merge that is impossible, because Merge has the better answer to such a request.
+// DelayMerge returns a BusyError or a NewRegionError if the region must not be merged into target
+// yet. It returns nil for a merge that is impossible, because Merge has the better answer to such a
+// request. This store must have a peer of target.
 func (r *Replica) DelayMerge(target *region.Region) error {
 	if checkMerge(&r.region, target) != nil {
 		return nil
+	}
+	if err := r.checkMergeRoles(r.cfg.Peer(target.ID)); err != nil {
+		return err
 	}
 	return r.checkLastSplit()
 }

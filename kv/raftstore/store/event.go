@@ -144,7 +144,7 @@ type SplitRegion struct {
 // same stores. The answer comes when the merge has ended here: nil if Target has taken over the
 // region; region.EpochNotMatchError if it was rolled back, because Target has changed. Until then
 // the region serves nothing. Other errors: any error from package region, with BusyError if a peer
-// lacks entries (retry later); ErrBadMerge.
+// lacks entries (retry later), or is a learner where Target has a voter (promote it); ErrBadMerge.
 type MergeRegion struct {
 	ID uint64
 	RequestContext

@@ -3,6 +3,7 @@
 package store_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -12,6 +13,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/raft"
 )
 
 // newMergeCluster returns a cluster of regions 1 ["", "b") and 2 ["b", end), with one pair each,
@@ -101,6 +103,97 @@ func TestMergeIntoRegionThatIsBeingMergedIsRefused(t *testing.T) {
 	c.Heal()
 	c.Tick(2)
 	assert.Equal(t, map[uint64]string{1: `["", "b")`, 3: `["b", end)`}, ranges(leader))
+}
+
+// withLearnersInRegion1 returns a cluster in which region 1 has its only voter on store 1.
+func withLearnersInRegion1(t *testing.T) (*storetest.Cluster, *storetest.Store) {
+	c, s1 := newMergeCluster(t, storetest.Options{})
+	c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 2)))
+	c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 3)))
+	c.Tick(1)
+	return c, s1
+}
+
+// The target leaves store 1, which hears of that only from the scheduler. So only stores 2 and 3
+// could prove that the merge has failed, and their learners can't propose a rollback. The merge
+// must not begin.
+func TestSourceWithLearnersIsNotFrozenForGood(t *testing.T) {
+	c, s1 := withLearnersInRegion1(t)
+	s2 := c.Store(2)
+	c.MustSucceed(s1.TransferLeader(s2, 2))
+	c.Tick(1)
+	c.Isolate(s1)
+	c.MustSucceed(s2.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, 1), 2))
+	s1.Merge(1, 2)
+	c.Run()
+	s1.Deliver(store.CurrentRegion{Region: s2.View(2).Region})
+	c.Run()
+	require.True(t, s1.View(2).Removed)
+
+	c.Heal()
+	c.Tick(300)
+	s1.MustPut("a", "served")
+}
+
+func TestMergeWaitsUntilTheSourceHasTheTargetsVoters(t *testing.T) {
+	c, s1 := withLearnersInRegion1(t)
+	for _, id := range []uint64{2, 3} {
+		merge := s1.Merge(1, 2)
+		c.Run()
+		require.ErrorAs(t, merge.Err(), new(*region.BusyError))
+		assert.ErrorContains(t, merge.Err(), fmt.Sprintf("store %d must become a voter", id))
+		c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(1, id)))
+	}
+	c.MustSucceed(s1.Merge(1, 2))
+}
+
+func TestTargetMayHaveLearnersWhereTheSourceHasVoters(t *testing.T) {
+	c, s1 := withLearnersInRegion1(t)
+	c.MustSucceed(s1.Merge(2, 1))
+}
+
+// The fifth outage that the fault model names. The target changes, and then leaves stores 2 and 3
+// while the source is cut off. Store 3 never hears of the change, store 2 forgets it, and store 1
+// is lost. So no store can prove that the merge has failed.
+func TestFrozenSourceServesWhenItsTargetReturnsToOneOfItsStores(t *testing.T) {
+	c, s1 := newMergeCluster(t, storetest.Options{Extra: 2})
+	change := func(leader *storetest.Store, kind raft.ConfChangeType, peer region.Peer) {
+		c.MustSucceed(leader.ChangePeer(kind, peer, 2))
+		c.Tick(3)
+		tellStores(c)
+	}
+	prepare := s1.Applied(1).Index + 1
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		sourceIsCutOff := m.RegionID == 1 && s1.Applied(1).Index >= prepare
+		targetToStore3 := m.RegionID == 2 && m.To.StoreID == 3
+		snapshotToStore2 := m.Raft.Type == raft.MsgSnap && m.To.StoreID == 2
+		if sourceIsCutOff || targetToStore3 || snapshotToStore2 {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(2, 4), 2)
+	s1.Merge(1, 2)
+	c.Tick(3)
+	change(s1, raft.ConfChangeAddNode, storetest.Peer(2, 4))
+	change(s1, raft.ConfChangeRemoveNode, storetest.Peer(2, 3))
+	change(s1, raft.ConfChangeAddNode, storetest.Peer(2, 5))
+	change(s1, raft.ConfChangeRemoveNode, storetest.Peer(2, 2))
+
+	// The tombstone of a peer without data replaces the one that had the target's new epoch.
+	change(s1, raft.ConfChangeAddLearner, region.Peer{ID: 100, StoreID: 2})
+	change(s1, raft.ConfChangeRemoveNode, region.Peer{ID: 100, StoreID: 2})
+	s1.Crash(storetest.KeepAll)
+	c.Heal()
+	c.Tick(300)
+	put := leaderOfKey(c, "a").Put("aa", "refused")
+	c.Run()
+	require.ErrorContains(t, put.Err(), "being merged", "the outage is gone: update the fault model")
+
+	change(leaderOfKey(c, "b"), raft.ConfChangeAddLearner, region.Peer{ID: 101, StoreID: 2})
+	c.Tick(30)
+	leaderOfKey(c, "a").MustPut("aa", "served")
+	assert.Equal(t, "1", leaderOfKey(c, "a").Get("a"))
 }
 
 // A store that is cut off never sees the merge end. "Busy" would keep its clients there for ever.

@@ -248,6 +248,7 @@ func TestMergeReachesAllStores(t *testing.T) {
 		c, leader := newCluster(t, covered, storetest.Options{Regions: 3})
 		// This gives region 2 another epoch, and another order of its peers.
 		c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(2, 2), 2))
+		c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(2, 2), 2))
 		c.MustSucceed(leader.Merge(tt.source, tt.target))
 		leader.MustPut("bb", "3")
 		c.Tick(1)

@@ -50,6 +50,7 @@ func TestMergeNeedsWholeLogOnAllPeers(t *testing.T) {
 	for _, role := range []raft.ConfChangeType{raft.ConfChangeAddNode, raft.ConfChangeAddLearner} {
 		c, leader := newCluster(t, possible, storetest.Options{})
 		c.MustSucceed(leader.ChangePeer(role, storetest.Peer(1, 3)))
+		c.MustSucceed(leader.ChangePeer(role, storetest.Peer(2, 3), 2))
 		c.Isolate(c.Store(3))
 		leader.MustPut("a", "3")
 		mustFail[*region.BusyError](leader.Merge(1, 2))
