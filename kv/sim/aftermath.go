@@ -11,10 +11,12 @@
 package sim
 
 import (
+	"bytes"
 	"slices"
 	"time"
 
 	"tinykv/kv/region"
+	"tinykv/kv/sim/regionmodel"
 )
 
 // episode is the state of the nemesis for BiasAftermath.
@@ -22,6 +24,7 @@ type episode struct {
 	region  uint64
 	next    uint64     // a new region that takes the place of region as soon as it exists; or 0
 	source  uint64     // the neighbour that the region takes over; 0 if the region splits
+	undo    bool       // a split undoes the merge, and the lagging followers miss both
 	lagging []*process // the followers that lag
 	others  []*process // the other followers
 	changed bool       // the split or merge was requested
@@ -40,6 +43,9 @@ func (c *Cluster) aftermathFault() (pause time.Duration) {
 	case !e.changed:
 		e.changed = true
 		c.changeUnnoticed()
+	case e.undo && c.model.Region(e.source).IsMerged():
+		e.undo = false
+		c.undoMerge()
 	default:
 		e.steps--
 		c.moveOn()
@@ -101,10 +107,34 @@ func (c *Cluster) changeUnnoticed() {
 		c.splitSlowly(e.region)
 		return
 	}
+	source, target := c.model.Region(e.source).Last(), c.model.Region(e.region).Last()
+	e.undo = regionmodel.CanMerge(&source.Region, &target.Region) && c.oneIn(2)
 	for _, p := range e.lagging {
-		c.holdAWhile(p, holdMessages, e.region)
+		if e.undo {
+			c.do(Decision{Verb: VerbHold, Store: p.id, What: holdMessages, Region: e.region, For: longestHold})
+		} else {
+			c.holdAWhile(p, holdMessages, e.region)
+		}
 	}
 	c.mergeInto(e.source, e.region)
+}
+
+// undoMerge splits the region of the episode where its merge has removed a boundary. A lagging
+// store may destroy the source to make room for the new region, and then can't apply the merge.
+func (c *Cluster) undoMerge() {
+	e := &c.episode
+	leader := c.leader(e.region)
+	if leader == nil {
+		return
+	}
+	source := c.model.Region(e.source).Last().Range
+	right := region.Range{Start: source.Start}
+	if bytes.Equal(source.Start, leader.view.Region.Range.Start) { // the source was the left neighbour
+		right.Start = source.End
+	}
+	if keys := c.keyspace.in(right); len(keys) > 0 {
+		c.splitAt(leader, keys[:1])
+	}
 }
 
 // splitSlowly splits a region at one key. The messages and snapshots of the new region are late.
@@ -187,9 +217,12 @@ func (c *Cluster) randomNeighbour(regionID uint64) uint64 {
 	return live[min(max(next, 0), len(live)-1)].ID
 }
 
-// holdAWhile delays one kind of work on a store for up to 15 election timeouts. That is long enough
-// for a store to give up a peer that has no leader.
+// longestHold is 15 election timeouts. That is long enough for a store to give up a peer that has
+// no leader.
+const longestHold = 150 * tick
+
+// holdAWhile delays one kind of work on a store for up to longestHold.
 func (c *Cluster) holdAWhile(p *process, what string, regionID uint64) {
-	d := c.randomTime(choose(c, 50*tick, 150*tick))
+	d := c.randomTime(choose(c, 50*tick, longestHold))
 	c.do(Decision{Verb: VerbHold, Store: p.id, What: what, Region: regionID, For: d})
 }
