@@ -4,6 +4,7 @@ package store_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -152,13 +153,16 @@ func TestTargetMayHaveLearnersWhereTheSourceHasVoters(t *testing.T) {
 	c.MustSucceed(s1.Merge(2, 1))
 }
 
-// The fifth outage that the fault model names. The target changes, and then leaves stores 2 and 3
-// while the source is cut off. Store 3 never hears of the change, store 2 forgets it, and store 1
-// is lost. So no store can prove that the merge has failed.
-func TestFrozenSourceServesWhenItsTargetReturnsToOneOfItsStores(t *testing.T) {
-	c, s1 := newMergeCluster(t, storetest.Options{Extra: 2})
-	change := func(leader *storetest.Store, kind raft.ConfChangeType, peer region.Peer) {
-		c.MustSucceed(leader.ChangePeer(kind, peer, 2))
+// frozenWithoutTarget builds the fifth outage that the fault model names. The target changes, and
+// leaves stores 2 and 3 while the source is cut off. Store 3 never hears of the change, store 2
+// forgets it, and store 1 is down. So no store can prove that the merge has failed.
+func frozenWithoutTarget(t *testing.T) *storetest.Cluster {
+	c, s1 := newMergeCluster(t, storetest.Options{Extra: 2, Config: func(cfg *store.Config) {
+		// With the default, which is constant, the same two stores would take turns as leader.
+		cfg.Rand = rand.New(rand.NewPCG(1, cfg.StoreID))
+	}})
+	change := func(kind raft.ConfChangeType, peer region.Peer) {
+		c.MustSucceed(s1.ChangePeer(kind, peer, 2))
 		c.Tick(3)
 		tellStores(c)
 	}
@@ -175,25 +179,43 @@ func TestFrozenSourceServesWhenItsTargetReturnsToOneOfItsStores(t *testing.T) {
 	s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(2, 4), 2)
 	s1.Merge(1, 2)
 	c.Tick(3)
-	change(s1, raft.ConfChangeAddNode, storetest.Peer(2, 4))
-	change(s1, raft.ConfChangeRemoveNode, storetest.Peer(2, 3))
-	change(s1, raft.ConfChangeAddNode, storetest.Peer(2, 5))
-	change(s1, raft.ConfChangeRemoveNode, storetest.Peer(2, 2))
+	change(raft.ConfChangeAddNode, storetest.Peer(2, 4))
+	change(raft.ConfChangeRemoveNode, storetest.Peer(2, 3))
+	change(raft.ConfChangeAddNode, storetest.Peer(2, 5))
+	change(raft.ConfChangeRemoveNode, storetest.Peer(2, 2))
 
 	// The tombstone of a peer without data replaces the one that had the target's new epoch.
-	change(s1, raft.ConfChangeAddLearner, region.Peer{ID: 100, StoreID: 2})
-	change(s1, raft.ConfChangeRemoveNode, region.Peer{ID: 100, StoreID: 2})
+	change(raft.ConfChangeAddLearner, region.Peer{ID: 100, StoreID: 2})
+	change(raft.ConfChangeRemoveNode, region.Peer{ID: 100, StoreID: 2})
 	s1.Crash(storetest.KeepAll)
 	c.Heal()
 	c.Tick(300)
 	put := leaderOfKey(c, "a").Put("aa", "refused")
 	c.Run()
 	require.ErrorContains(t, put.Err(), "being merged", "the outage is gone: update the fault model")
+	return c
+}
 
-	change(leaderOfKey(c, "b"), raft.ConfChangeAddLearner, region.Peer{ID: 101, StoreID: 2})
-	c.Tick(30)
+func TestFrozenSourceServesWhenAStoreWithItsTargetReturns(t *testing.T) {
+	c := frozenWithoutTarget(t)
+	c.Store(1).Start()
+	c.Tick(60)
 	leaderOfKey(c, "a").MustPut("aa", "served")
-	assert.Equal(t, "1", leaderOfKey(c, "a").Get("a"))
+}
+
+func TestFrozenSourceServesWhenItsTargetReturnsToOneOfItsStores(t *testing.T) {
+	c := frozenWithoutTarget(t)
+	c.MustSucceed(leaderOfKey(c, "b").ChangePeer(raft.ConfChangeAddLearner, region.Peer{ID: 101, StoreID: 2}, 2))
+	c.Tick(60)
+	leaderOfKey(c, "a").MustPut("aa", "served")
+}
+
+func TestRecoveryLosesNothingOfAFrozenSourceWithoutItsTarget(t *testing.T) {
+	c := frozenWithoutTarget(t)
+	plan := recoverStores(t, c.Stores[1:]...)
+	require.Len(t, plan.Rebuild, 1)
+	assert.Equal(t, `["", "b")`, plan.Rebuild[0].Range.String())
+	assert.Equal(t, "1", c.Store(plan.Rebuild[0].StoreID).Get("a"))
 }
 
 // A store that is cut off never sees the merge end. "Busy" would keep its clients there for ever.
