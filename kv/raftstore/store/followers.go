@@ -28,8 +28,9 @@ func (s *Store) receiveStoreMessage(msg *replica.Message) {
 // hibernate with one replica less than the health report says.
 func (s *Store) receiveAnswer(msg *replica.Message) {
 	remote := s.remote(msg.From.StoreID)
-	restarted := remote.answered != 0 && remote.answered != msg.Incarnation
-	remote.answered = msg.Incarnation
+	previous := s.lastIncarnations[remote.storeID]
+	restarted := previous != 0 && previous != msg.Incarnation
+	s.lastIncarnations[remote.storeID] = msg.Incarnation
 	remote.unanswered = 0
 	if restarted {
 		s.wakeLeaders(msg.From.StoreID)

@@ -30,7 +30,8 @@ func Open(cfg Config) (*Store, error) {
 	}
 	s := &Store{
 		cfg: cfg, nextTick: cfg.TickInterval,
-		slots: slots{byRegion: map[uint64]*slot{}},
+		slots:            slots{byRegion: map[uint64]*slot{}},
+		lastIncarnations: map[uint64]uint64{},
 	}
 	if cfg.HibernateTicks > 0 {
 		s.incarnation = cfg.Rand.Uint64() | 1 // an incarnation must not be 0

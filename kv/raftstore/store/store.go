@@ -107,6 +107,8 @@ type Store struct {
 	heartbeatElapsed int           // ticks since the last heartbeats to remote stores
 	incarnation      uint64        // a random number, not 0, that tells other stores that this one has restarted
 
+	lastIncarnations map[uint64]uint64 // by store id: the incarnation in its last answer to a heartbeat
+
 	queue   []*peer          // peers whose Ready the next turn takes, oldest first
 	answers []replica.Answer // answers that need no Ready, such as refusals; the next turn sends them
 
