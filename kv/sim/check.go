@@ -43,6 +43,10 @@ func (p *process) checkSent(m *replica.Message) {
 	if p.c.model.Region(m.RegionID) == nil {
 		p.c.fail("address", "store %d sends a message of the unknown region %d", p.id, m.RegionID)
 	}
+	if m.IsSplitNotice() {
+		p.checkSplitNotice(m)
+		return
+	}
 	r := p.replica(m.RegionID)
 	r.checkNotRemoved(m.From.ID, "sends a message")
 	if m.Raft.Type == raft.MsgPreVote || m.Raft.Type == raft.MsgPreVoteResp {
@@ -51,6 +55,17 @@ func (p *process) checkSent(m *replica.Message) {
 	r.peer = m.From.ID
 	if v := r.history().RecordMessage(&m.Raft, r.durable.hard, r.durable.last.Index); v != nil {
 		r.fail(v.Invariant, "sends %s, but %s", p.c.describeMessage(m), v.Got)
+	}
+}
+
+// checkSplitNotice checks that a notice names a committed entry, because its receiver applies that
+// entry.
+func (p *process) checkSplitNotice(m *replica.Message) {
+	p.c.cover("split notice")
+	applied := p.c.model.Region(m.RegionID).At(m.Raft.Commit)
+	if applied == nil || applied.Entry.Term != m.Raft.LogTerm {
+		p.c.fail("state-machine-safety", "store %d sends %s, but no store has applied that entry",
+			p.id, p.c.describeMessage(m))
 	}
 }
 

@@ -20,6 +20,10 @@ import (
 func (c *Cluster) describeMessage(m *replica.Message) string {
 	r := m.Raft
 	r.From, r.To = m.From.StoreID, m.To.StoreID
+	if m.IsSplitNotice() {
+		return fmt.Sprintf("region %d: %d->%d the split %d/%d is committed",
+			m.RegionID, r.From, r.To, r.Commit, r.LogTerm)
+	}
 	r.Entries = make([]raft.Entry, len(m.Raft.Entries))
 	for i := range r.Entries {
 		r.Entries[i] = c.readable(&m.Raft.Entries[i])

@@ -250,7 +250,7 @@ type Hello struct {
 	FromStore uint64 `protobuf:"varint,2,opt,name=from_store,json=fromStore,proto3" json:"from_store,omitempty"`
 	// The store that the sender wants to reach. An address may be reused by another store, but an id never is.
 	ToStore uint64 `protobuf:"varint,3,opt,name=to_store,json=toStore,proto3" json:"to_store,omitempty"`
-	// The version of this protocol that the sender speaks, currently 2.
+	// The version of this protocol that the sender speaks, currently 3.
 	Version       uint32 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -419,11 +419,14 @@ func (x *RaftDone) GetMessages() uint64 {
 // and the peers are plain fields, not nested messages, which saves the receiver an allocation for each.
 //
 // A heartbeat between two stores covers all hibernating regions. It has only the type HEARTBEAT and an incarnation.
+//
+// A split notice tells a peer that its region has committed a split. It has the type HEARTBEAT_RESPONSE and no from_peer.
+// Its commit and log_term are the index and the term of the split's entry.
 type Message struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The region; 0 in a heartbeat between two stores.
 	RegionId uint64 `protobuf:"varint,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
-	// The peer that sends, on the store Hello.from_store; 0 in a heartbeat between two stores.
+	// The peer that sends, on the store Hello.from_store; 0 in a heartbeat between two stores, and in a split notice.
 	FromPeer uint64 `protobuf:"varint,2,opt,name=from_peer,json=fromPeer,proto3" json:"from_peer,omitempty"`
 	// The peer that receives; 0 in a heartbeat between two stores.
 	ToPeer uint64 `protobuf:"varint,3,opt,name=to_peer,json=toPeer,proto3" json:"to_peer,omitempty"`

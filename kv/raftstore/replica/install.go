@@ -205,6 +205,9 @@ func (r *Replica) startInstall(w *Work) {
 	if in.Header.LastSplit != nil {
 		putLastSplit(in.Records, r.id, in.Header.LastSplit)
 	}
+	if in.Header.Origin != nil {
+		putOrigin(in.Records, r.id, in.Header.Origin)
+	}
 	PutApplied(in.Records, r.id, in.Header.Position)
 	w.Installs = append(w.Installs, in)
 }

@@ -67,7 +67,13 @@ func (r *Replica) mustSplitFirst(split *snapshot.Split) (bool, error) {
 	if split == nil {
 		return false, nil
 	}
-	at := split.Position
+	return r.CommitSplit(split.Position)
+}
+
+// CommitSplit tells this peer that its region has committed a split at a position. It reports
+// whether the peer has that entry, and is going to apply it. If index and term match, so do all
+// earlier entries (Raft §5.3). The error comes from the log.
+func (r *Replica) CommitSplit(at raftlog.Position) (bool, error) {
 	if at.Index <= r.applied.Index || at.Index > r.node.LastIndex() || r.Stuck() {
 		return false, nil
 	}

@@ -13,7 +13,8 @@ import (
 // find the receiver and to detect stale senders.
 //
 // There is no Message of type MsgSnap: a snapshot is sent as a Stream. A heartbeat between two
-// stores has no region and no peers (IsStoreHeartbeat).
+// stores has no region and no peers (IsStoreHeartbeat). A split notice comes from a store, and
+// not from a peer (IsSplitNotice).
 type Message struct {
 	RegionID uint64
 	From, To region.Peer
@@ -33,6 +34,13 @@ type Message struct {
 // heartbeat. A store's heartbeat replaces the heartbeats of all hibernating regions that the store
 // leads.
 func (m *Message) IsStoreHeartbeat() bool { return m.RegionID == 0 && m.Incarnation != 0 }
+
+// IsSplitNotice reports whether the message tells a peer that its region has committed a split.
+// Raft.Commit and Raft.LogTerm are the index and the term of that entry. Raft never gets the
+// message: see origin.go in package store.
+func (m *Message) IsSplitNotice() bool {
+	return m.Raft.Type == raft.MsgHeartbeatResp && m.RegionID != 0 && m.From.ID == 0 && m.Raft.Commit != 0
+}
 
 // addRange adds Range to the messages of this peer that can create their receiver.
 func (r *Replica) addRange(messages []Message) {

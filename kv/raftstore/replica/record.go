@@ -1,6 +1,7 @@
-// What a store records about its peers: up to three keys in engine.Meta for each region.
+// What a store records about its peers: up to four keys in engine.Meta for each region.
 //
 //	'a' region id (8 bytes)   the position up to which the data store has applied the region's log
+//	'o' region id (8 bytes)   the split that has created the region, if a snapshot has named it (origin.go)
 //	'r' region id (8 bytes)   this store's peer, the region, the configuration, and whether the peer was removed
 //	's' region id (8 bytes)   the region's last split, if it was ever split (last_split.go)
 //
@@ -38,6 +39,7 @@ type Record struct {
 const (
 	recordVersion  = 2
 	appliedPrefix  = 'a'
+	originPrefix   = 'o'
 	regionPrefix   = 'r'
 	splitPrefix    = 's'
 	recordKeyBytes = 9 // the prefix and the region id

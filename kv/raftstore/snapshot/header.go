@@ -4,6 +4,7 @@
 //	cluster, region, from (id, store), to (id, store)    uvarints
 //	the region and its configuration                     see package regionbin
 //	Position.Index, Position.Term, Term                  uvarints
+//	the origin, only in version 3                        uvarints: region, index, term, Version
 //	the last split, if there is one                      uvarints: index, term, ConfVer, the ids of the new regions
 //	CRC-32C (4 bytes)
 //
@@ -35,6 +36,28 @@ type Header struct {
 	ConfState raft.ConfState   // at Position
 	Term      uint64           // From's term as leader when it sent the snapshot
 	LastSplit *Split           // the region's last split up to Position; nil if there is none
+	Origin    *Origin          // the split that has created the region; nil if the sender knows none
+}
+
+// Origin names the committed split that has created a region.
+type Origin struct {
+	RegionID uint64           // the region that was split
+	Position raftlog.Position // the entry in the log of that region
+	Version  uint64           // a peer of that region with at least this Version is past the entry
+}
+
+// Append appends the encoding of the origin to b.
+func (o *Origin) Append(b []byte) []byte {
+	return regionbin.AppendNumbers(b, o.RegionID, o.Position.Index, o.Position.Term, o.Version)
+}
+
+// DecodeOrigin decodes an Origin. The caller checks d for a failure.
+func DecodeOrigin(d *regionbin.Decoder) *Origin {
+	return &Origin{
+		RegionID: d.Number(),
+		Position: raftlog.Position{Index: d.Number(), Term: d.Number()},
+		Version:  d.Number(),
+	}
 }
 
 // Split describes a split that has taken place. A snapshot says so because its receiver may have
@@ -65,18 +88,23 @@ func DecodeSplit(d *regionbin.Decoder) *Split {
 const maxHeaderBytes = 128 << 10
 
 const (
-	headerVersion = 2
-	sumBytes      = 4
+	headerVersion        = 3
+	versionWithoutOrigin = 2
+	sumBytes             = 4
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // EncodeHeader returns the encoding of a Header in new memory. Error: ErrTooLarge.
 func EncodeHeader(h Header) ([]byte, error) {
-	b := regionbin.AppendNumbers([]byte{headerVersion}, h.ClusterID, h.RegionID, h.From.ID, h.From.StoreID,
+	b := regionbin.AppendNumbers([]byte{versionWithoutOrigin}, h.ClusterID, h.RegionID, h.From.ID, h.From.StoreID,
 		h.To.ID, h.To.StoreID)
 	b = regionbin.Append(b, h.Region, h.ConfState)
 	b = regionbin.AppendNumbers(b, h.Position.Index, h.Position.Term, h.Term)
+	if h.Origin != nil {
+		b[0] = headerVersion
+		b = h.Origin.Append(b)
+	}
 	if h.LastSplit != nil {
 		b = h.LastSplit.Append(b)
 	}
@@ -110,7 +138,7 @@ func decodeHeader(b []byte) (h Header, err error) {
 	if b[0] > headerVersion {
 		return h, fmt.Errorf("%w: %d, the newest known is %d", ErrVersion, b[0], headerVersion)
 	}
-	if b[0] != headerVersion {
+	if b[0] < versionWithoutOrigin {
 		return h, fmt.Errorf("%w: version %d", ErrCorrupt, b[0])
 	}
 	d := regionbin.NewDecoder(b[1:])
@@ -119,6 +147,9 @@ func decodeHeader(b []byte) (h Header, err error) {
 	h.Region, h.ConfState = d.Region()
 	h.Position = raftlog.Position{Index: d.Number(), Term: d.Number()}
 	h.Term = d.Number()
+	if b[0] == headerVersion {
+		h.Origin = DecodeOrigin(d)
+	}
 	if d.More() {
 		h.LastSplit = DecodeSplit(d)
 	}

@@ -44,6 +44,10 @@ func randomHeader(rng *rand.Rand) Header {
 		at := raftlog.Position{Index: number(), Term: number()}
 		h.LastSplit = &Split{Position: at, ConfVer: number(), Regions: created}
 	}
+	if rng.IntN(2) == 0 {
+		at := raftlog.Position{Index: number(), Term: number()}
+		h.Origin = &Origin{RegionID: number(), Position: at, Version: number()}
+	}
 	return h
 }
 

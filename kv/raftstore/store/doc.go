@@ -37,7 +37,7 @@
 //  3. Every request gets exactly one answer, even if its peer is removed, the store stops, or a
 //     disk fails.
 //  4. Messages from other stores are checked. A refused one has no effect except on a counter
-//     (Stats.Refused).
+//     (Stats.Refused). Its sender may still get a split notice (origin.go).
 //  5. A failed write stops the store: it writes, sends and acknowledges nothing more. It answers
 //     pending requests with errors and returns Stopped.
 //  6. Equal seeds and equal calls give equal effects. Map order never influences a decision.
@@ -67,7 +67,8 @@
 //	client         EpochNotMatchError names all new regions (nameNeighbours)
 //
 // A store that lags behind refuses messages of the new regions until it has applied the split
-// (SplitPending). So the leaders of the new regions send that store no snapshots.
+// (SplitPending). So the leaders of the new regions send that store no snapshots. A store that gets
+// a new region by a snapshot can tell the old region that the split is committed: see origin.go.
 //
 // # Merges
 //

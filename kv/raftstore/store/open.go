@@ -31,6 +31,7 @@ func Open(cfg Config) (*Store, error) {
 	s := &Store{
 		cfg: cfg, nextTick: cfg.TickInterval,
 		slots:            slots{byRegion: map[uint64]*slot{}},
+		newestSplits:     map[uint64]*snapshot.Origin{},
 		lastIncarnations: map[uint64]uint64{},
 	}
 	if cfg.HibernateTicks > 0 {
@@ -109,7 +110,12 @@ func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
 	if err != nil {
 		return err
 	}
+	origin, err := replica.ReadOrigin(data, id)
+	if err != nil {
+		return err
+	}
 	sl := &slot{regionID: id}
+	s.rememberOrigin(sl, origin)
 	if state.Owner > 0 {
 		sl.removed = state.Owner - 1 // the log names its peer, and all peers with lower ids were removed
 	}

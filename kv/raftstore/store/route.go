@@ -189,6 +189,11 @@ func (s *Store) receive(msg *replica.Message) {
 		s.receiveStoreMessage(msg)
 		return
 	}
+	if msg.IsSplitNotice() {
+		s.receiveSplitNotice(msg)
+		return
+	}
+	s.sendSplitNotice(msg)
 
 	// Either the store or the peer may refuse the message. Both refusals are handled alike.
 	p, err := s.targetPeer(msg)

@@ -29,6 +29,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/region"
 )
 
@@ -90,6 +91,8 @@ type slot struct {
 	peer     *peer  // the running peer; nil if none runs
 	removed  uint64 // peers with ids up to this one were removed from the region, and never run again
 	token    uint64 // the token of the last data sync that started before the peer was destroyed
+
+	origin *snapshot.Origin // nil unless a snapshot of the region has named it
 }
 
 // slots has the slot of every region that this store has ever known.

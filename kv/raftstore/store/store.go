@@ -13,6 +13,7 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
 	"tinykv/raft"
 )
 
@@ -95,6 +96,9 @@ type Store struct {
 	peers      []*peer           // the running peers, ascending by region
 	unsynced   []rangeChange     // changes of ranges that a crash may still undo, oldest first
 	earlyVotes []replica.Message // vote requests for regions whose split is pending, oldest first
+
+	newestSplits map[uint64]*snapshot.Origin // by the id of the region that was split: see origin.go
+	splitNotices []replica.Message           // the next turn sends them
 
 	nextTick time.Duration // when the next tick is due
 	written  uint64        // bytes proposed since limitLogs last added up the logs

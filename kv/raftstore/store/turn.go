@@ -136,10 +136,12 @@ func (s *Store) gather() []Effect {
 }
 
 // takePending adds the answers to refused requests, the files of refused snapshots, the store's
-// heartbeats, and the promises that have become durable.
+// split notices and heartbeats, and the promises that have become durable.
 func (s *Store) takePending(w *replica.Work) {
 	w.Answers, s.answers = s.answers, nil
 	w.Discards, s.turn.refused = s.turn.refused, nil
+	w.Immediate = append(w.Immediate, s.splitNotices...)
+	s.splitNotices = nil
 	s.checkFollowerStores(w)
 	s.tickRemotes(w)
 	s.releasePromises(w)
@@ -208,9 +210,11 @@ func (s *Store) takeReady(p *peer, w *replica.Work) error {
 // another region usually waits for these keys (checkDurable).
 func (s *Store) updateRegions(w *replica.Work) error {
 	for _, in := range w.Installs {
-		if sl := s.slot(in.RegionID); sl.state == uninitialized {
+		sl := s.slot(in.RegionID)
+		if sl.state == uninitialized {
 			s.setState(sl, normal)
 		}
+		s.rememberOrigin(sl, in.Header.Origin)
 	}
 	for _, keys := range w.Released {
 		s.rangeChanged(keys)
@@ -301,6 +305,7 @@ func (s *Store) background(list []Effect, w *replica.Work) []Effect {
 	}
 	list = s.startDataSync(list)
 	for _, stream := range w.Streams {
+		stream.Header.Origin = s.originOf(stream.Header.RegionID)
 		list = append(list, Stream(stream))
 		s.stats.SnapshotsSent++
 	}

@@ -215,6 +215,11 @@ func isStoreHeartbeat(m *storepb.Message) bool {
 	return isHeartbeat && namesNoPeer && m.Incarnation != 0
 }
 
+// isSplitNotice reports whether m, which has a region and no sending peer, names a committed split.
+func isSplitNotice(m *storepb.Message) bool {
+	return m.Type == storepb.MessageType_HEARTBEAT_RESPONSE && m.Commit != 0
+}
+
 // checkMessage returns an error for a message that can't be converted.
 func checkMessage(m *storepb.Message) error {
 	switch {
@@ -224,7 +229,7 @@ func checkMessage(m *storepb.Message) error {
 		return nil
 	case m.RegionId == 0:
 		return fmt.Errorf("region_id: 0")
-	case m.FromPeer == 0:
+	case m.FromPeer == 0 && !isSplitNotice(m):
 		return fmt.Errorf("from_peer: 0")
 	case m.ToPeer == 0:
 		return fmt.Errorf("to_peer: 0")

@@ -65,6 +65,12 @@ func TestConversionRoundTripsEveryMessageType(t *testing.T) {
 		Incarnation: 11,
 		Raft:        raft.Message{Type: raft.MsgHeartbeat},
 	}) // a store heartbeat
+	messages = append(messages, replica.Message{
+		RegionID: 5,
+		From:     region.Peer{StoreID: 1},
+		To:       region.Peer{ID: 12, StoreID: 2},
+		Raft:     raft.Message{Type: raft.MsgHeartbeatResp, To: 12, Commit: 8, LogTerm: 6},
+	}) // a split notice
 	for i := range messages {
 		assert.NoError(t, checkSendable(&messages[i], 1), "%v can't be sent", messages[i].Raft.Type)
 	}

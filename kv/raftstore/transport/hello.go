@@ -11,7 +11,7 @@ import (
 )
 
 // protocolVersion is the version of storepb that this release uses.
-const protocolVersion = 2
+const protocolVersion = 3
 
 // hello has the fields of storepb.Hello. The fields "from" and "to" are ids of stores.
 type hello struct {

@@ -49,7 +49,7 @@ func checkSendable(m *replica.Message, from uint64) error {
 		return fmt.Errorf("raft from: %d, but the peer is %d", m.Raft.From, m.From.ID)
 	case m.Raft.To != m.To.ID:
 		return fmt.Errorf("raft to: %d, but the peer is %d", m.Raft.To, m.To.ID)
-	case m.IsStoreHeartbeat():
+	case m.IsStoreHeartbeat(), m.IsSplitNotice():
 		return nil
 	case m.RegionID == 0 || m.From.ID == 0 || m.To.ID == 0:
 		return fmt.Errorf("region %d, from peer %d, to peer %d: none may be 0", m.RegionID, m.From.ID, m.To.ID)

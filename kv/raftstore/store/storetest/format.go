@@ -32,6 +32,9 @@ func FormatMessage(m *replica.Message) string {
 		text = fmt.Sprintf("App t%d after %d/%d %s commit %d", m.Raft.Term, m.Raft.Index, m.Raft.LogTerm,
 			FormatEntries(m.Raft.Entries), m.Raft.Commit)
 	}
+	if m.IsSplitNotice() {
+		text = fmt.Sprintf("the split %d/%d is committed", m.Raft.Commit, m.Raft.LogTerm)
+	}
 	region := ""
 	if m.RegionID != 1 {
 		region = fmt.Sprintf("region %d, ", m.RegionID)
@@ -84,7 +87,7 @@ func FormatEntry(e *raft.Entry) string {
 }
 
 // metaNames names the keys of the column family meta, by their first byte.
-var metaNames = map[byte]string{'a': "applied position", 'r': "region record", 's': "safe point"}
+var metaNames = map[byte]string{'a': "applied position", 'o': "origin", 'r': "region record", 's': "safe point"}
 
 // FormatBatch shows the operations of a batch: {a=1 delete b}.
 func FormatBatch(b *engine.Batch) string {
