@@ -18,6 +18,14 @@ func (r *Replica) OriginOf(regionID uint64) *snapshot.Origin {
 	if r.lastSplit == nil || !slices.Contains(r.lastSplit.Regions, regionID) {
 		return nil
 	}
+	return r.LastOrigin()
+}
+
+// LastOrigin returns this peer's last split as an origin; nil if the region was never split.
+func (r *Replica) LastOrigin() *snapshot.Origin {
+	if r.lastSplit == nil {
+		return nil
+	}
 	return &snapshot.Origin{RegionID: r.id, Position: r.lastSplit.Position, Version: r.region.Epoch.Version}
 }
 

@@ -1,17 +1,19 @@
-// A store that has got a new region by a snapshot tells the old region that the split is committed.
-// It may be the only survivor that knows:
+// A store that knows of a split's commit tells the leader or candidate that doesn't. Raft alone
+// would commit the entry again, but here it can't:
 //
 //	store 1   [ region 1 )[ region 2 )   has applied the split, and has failed
 //	store 2   [ region 1             )   has the split in its log, and doesn't know of the commit
 //	store 3               [ region 2 )   needs a snapshot of region 1
 //
 // Store 2 can't commit anything until store 3 has that snapshot. And store 3 refuses the snapshot,
-// because it overlaps region 2. So each snapshot of a new region names the entry of the split, which
-// is the region's origin. If a leader or a candidate of the old region has not applied that entry,
-// store 3 sends it a split notice. Store 2 then applies the split, and its next snapshot fits.
+// because it overlaps region 2. So each snapshot of a new region names the entry of the split,
+// which is the region's origin. Store 3 names that entry to store 2, in a split notice. Store 2
+// then applies the split, and its next snapshot fits.
 //
-// A store keeps an origin for good, like a tombstone. Region 2 may split or be merged away, and the
-// regions that get its keys are in the way just the same.
+// Region 2 may split or be merged away, and the regions that get its keys are in the way just the
+// same. But region 2 can do that only after a majority of the old voters' stores has had it. Each
+// of them has applied the split, or has got the origin and keeps it for good, like a tombstone.
+// Stores of both kinds send notices, so each majority has a store that does.
 
 package store
 
@@ -25,8 +27,9 @@ import (
 	"tinykv/raft"
 )
 
-// originOf returns the origin for a snapshot of a region. It can be nil if the old region has split
-// again, or has left this store. A majority of its voters has then learned of the split's commit.
+// originOf returns the origin for a snapshot of a region. It is nil if no split has created the
+// region. It can also be nil if the old region has split again, or has left this store. A majority
+// of the old voters has applied the split by then.
 func (s *Store) originOf(regionID uint64) *snapshot.Origin {
 	for _, p := range s.peers {
 		if origin := p.OriginOf(regionID); origin != nil {
@@ -36,16 +39,21 @@ func (s *Store) originOf(regionID uint64) *snapshot.Origin {
 	return s.slot(regionID).origin
 }
 
-// rememberOrigin notes the origin that has come with a snapshot of the slot's region. It may be nil.
+// rememberOrigin notes the origin that has come with a snapshot of the slot's region, if any.
 func (s *Store) rememberOrigin(sl *slot, origin *snapshot.Origin) {
 	if origin == nil {
 		return
 	}
 	sl.origin = origin
-	known := s.newestSplits[origin.RegionID]
-	if known == nil || known.Position.Index < origin.Position.Index {
-		s.newestSplits[origin.RegionID] = origin
+	s.newestSplits[origin.RegionID] = newerSplit(s.newestSplits[origin.RegionID], origin)
+}
+
+// newerSplit returns the later of two splits of one region. Either may be nil.
+func newerSplit(a, b *snapshot.Origin) *snapshot.Origin {
+	if a == nil || (b != nil && b.Position.Index > a.Position.Index) {
+		return b
 	}
+	return a
 }
 
 // sendSplitNotice answers a leader or a candidate that may not know of its region's split. Both
@@ -56,7 +64,11 @@ func (s *Store) sendSplitNotice(msg *replica.Message) {
 		return
 	}
 	split := s.newestSplits[msg.RegionID]
-	if split == nil || msg.Epoch.Version >= split.Version {
+	if p := s.peer(msg.RegionID); p != nil && p.Region().Epoch.Version > msg.Epoch.Version {
+		split = newerSplit(split, p.LastOrigin())
+	}
+	// A low Commit alone proves nothing, because a heartbeat commits only what its receiver has.
+	if split == nil || msg.Epoch.Version >= split.Version || msg.Raft.Commit >= split.Position.Index {
 		return
 	}
 	s.splitNotices = append(s.splitNotices, replica.Message{

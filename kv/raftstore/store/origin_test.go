@@ -17,15 +17,22 @@ import (
 	"tinykv/raft"
 )
 
-// hideSplit returns a network in which the deaf stores hear nothing of a region, and no follower
-// hears that the entry at the index split is committed.
-func hideSplit(regionID, split uint64, deaf ...uint64) func(*replica.Message) storetest.Delivery {
+// dropIf returns a network that loses some messages.
+func dropIf(lost func(*replica.Message) bool) func(*replica.Message) storetest.Delivery {
 	return func(m *replica.Message) storetest.Delivery {
-		if m.RegionID == regionID && (slices.Contains(deaf, m.To.StoreID) || m.Raft.Commit >= split) {
+		if lost(m) {
 			return storetest.Drop
 		}
 		return storetest.Deliver
 	}
+}
+
+// hideSplit returns a network in which the deaf stores hear nothing of a region, and no follower
+// hears that the entry at the index split is committed.
+func hideSplit(regionID, split uint64, deaf ...uint64) func(*replica.Message) storetest.Delivery {
+	return dropIf(func(m *replica.Message) bool {
+		return m.RegionID == regionID && (slices.Contains(deaf, m.To.StoreID) || m.Raft.Commit >= split)
+	})
 }
 
 // onlyTheNewRegion splits region 3, which has "z", from region 2, which has "h". The deaf stores
@@ -34,12 +41,7 @@ func onlyTheNewRegion(t *testing.T, options storetest.Options, deaf ...uint64) (
 	options.Config = tinyLogs
 	c := storetest.New(t, options)
 	s1 := c.Elect(1)
-	c.Network = func(m *replica.Message) storetest.Delivery {
-		if slices.Contains(deaf, m.To.StoreID) {
-			return storetest.Drop
-		}
-		return storetest.Deliver
-	}
+	c.Network = dropIf(func(m *replica.Message) bool { return slices.Contains(deaf, m.To.StoreID) })
 	c.MustSucceed(s1.Split(1, "g"))
 	fill(c, s1, "a")
 	s1.MustPut("h", "acknowledged")
@@ -54,7 +56,7 @@ func onlyTheNewRegion(t *testing.T, options storetest.Options, deaf ...uint64) (
 	return c, s1
 }
 
-// requireCaughtUp loses store 1. All regions must then serve, and stores 2 and 3 must have the keys.
+// requireCaughtUp loses store 1. All regions must serve, and stores 2 and 3 must have the keys.
 func requireCaughtUp(t *testing.T, c *storetest.Cluster, keys ...string) {
 	t.Helper()
 	loseStore1(t, c, keys[0])
@@ -117,6 +119,46 @@ func TestTwoOfFiveVotersHaveOnlyTheNewRegion(t *testing.T) {
 	requireCaughtUp(t, c, "h", "z")
 }
 
+// Region 3 is split from region 2, and region 4 from region 3. Store 3 gets only region 4, so it
+// knows nothing of the first split. Store 4 has applied that split, but store 2 leads next.
+func TestFollowerTellsItsLeaderOfTheSplit(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Stores: 5, Config: tinyLogs})
+	s1, s2 := c.Elect(1), c.Store(2)
+	c.Isolate(c.Store(3))
+	c.MustSucceed(s1.Split(1, "g"))
+	fill(c, s1, "c")
+	s1.MustPut("h", "acknowledged")
+	s1.MustPut("z", "acknowledged")
+
+	// Heartbeats give store 3 a voter of region 2, without data.
+	c.Network = dropIf(func(m *replica.Message) bool {
+		return m.RegionID == 2 && m.To.StoreID == 3 && m.Raft.Type != raft.MsgHeartbeat
+	})
+	c.Isolate()
+	c.Tick(60)
+
+	split := s1.Applied(2).Index + 1
+	c.Network = dropIf(func(m *replica.Message) bool {
+		tellsCommit := m.RegionID == 2 && m.To.StoreID == 2 && m.Raft.Commit >= split
+		return tellsCommit || (m.To.StoreID == 3 && m.RegionID != 4)
+	})
+	c.MustSucceed(s1.Split(2, "p"))
+	c.MustSucceed(s1.Split(3, "t"))
+	c.Tick(8)
+	require.Equal(t, "acknowledged", c.Store(3).Get("z"))
+
+	s1.Crash(storetest.KeepAll)
+	c.Store(5).Crash(storetest.KeepAll)
+	c.Network = dropIf(func(m *replica.Message) bool {
+		rival := m.From.StoreID == 4 && m.Raft.Type == raft.MsgPreVote
+		return rival || m.RegionID == 3 || m.IsSplitNotice()
+	})
+	c.Tick(60)
+	require.True(t, s2.Leads(2))
+	require.Less(t, s2.Applied(2).Index, split)
+	requireCaughtUp(t, c, "h", "z")
+}
+
 // Store 3 has missed a merge, and has destroyed its source to make room for region 3.
 func TestVoterCatchesUpIfANewRegionHasReplacedTheSource(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2})
@@ -163,11 +205,9 @@ func TestNoticeCommitsNoEntryOfAnotherTerm(t *testing.T) {
 
 func TestLeaderThatHasAppliedTheSplitGetsNoNotice(t *testing.T) {
 	c, _ := onlyTheNewRegion(t, storetest.Options{}, 3)
-	c.Heal()
-	c.Tick(60)
 	notices := 0
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.IsSplitNotice() {
+		if m.IsSplitNotice() && m.To.StoreID == 1 {
 			notices++
 		}
 		return storetest.Deliver
