@@ -335,6 +335,9 @@ func (r *raft) stepFromLeader(m *Message) error {
 func (r *raft) dispatchFromLeader(m *Message) error {
 	switch m.Type {
 	case MsgApp:
+		if stale, err := r.contradictsCommitted(m); stale || err != nil {
+			return err
+		}
 		return r.handleAppend(m)
 	case MsgHeartbeat:
 		r.handleHeartbeat(m)
@@ -342,6 +345,23 @@ func (r *raft) dispatchFromLeader(m *Message) error {
 		return r.handleSnapshot(m)
 	}
 	return nil
+}
+
+// contradictsCommitted reports whether the append m would replace a committed entry. That is
+// impossible in the paper. But learnCommit and RawNode.CommitTo commit an entry without the term of
+// the leader that has committed it. So this node may still follow an earlier leader, which lacks
+// the entry (figure 8).
+func (r *raft) contradictsCommitted(m *Message) (bool, error) {
+	last := min(m.Index+uint64(len(m.Entries)), r.log.committed)
+	if last <= m.Index {
+		return false, nil
+	}
+	// If this entry matches, so do all before it (§5.3).
+	has, err := r.log.matches(last, m.Entries[last-m.Index-1].Term)
+	if err != nil {
+		return false, fmt.Errorf("raft: term of entry %d: %w", last, err)
+	}
+	return !has, nil
 }
 
 // stepToLeader processes a follower's response. It ignores the response if this node is no longer
