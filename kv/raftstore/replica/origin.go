@@ -18,11 +18,12 @@ func (r *Replica) OriginOf(regionID uint64) *snapshot.Origin {
 	if r.lastSplit == nil || !slices.Contains(r.lastSplit.Regions, regionID) {
 		return nil
 	}
-	return r.LastOrigin()
+	return r.LastSplit()
 }
 
-// LastOrigin returns this peer's last split as an origin; nil if the region was never split.
-func (r *Replica) LastOrigin() *snapshot.Origin {
+// LastSplit returns the origin of the regions that this peer's last split has created; nil if its
+// region was never split.
+func (r *Replica) LastSplit() *snapshot.Origin {
 	if r.lastSplit == nil {
 		return nil
 	}

@@ -67,8 +67,10 @@
 //	client         EpochNotMatchError names all new regions (nameNeighbours)
 //
 // A store that lags behind refuses messages of the new regions until it has applied the split
-// (SplitPending). So the leaders of the new regions send that store no snapshots. A store that gets
-// a new region by a snapshot can tell the old region that the split is committed: see origin.go.
+// (SplitPending). So the leaders of the new regions send that store no snapshots.
+//
+// If the old region's leader fails, its successor may not know that the split is committed. The
+// stores that know send it a split notice: see origin.go.
 //
 // # Merges
 //

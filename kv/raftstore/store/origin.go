@@ -1,5 +1,5 @@
-// A store that knows of a split's commit tells the leader or candidate that doesn't. Raft alone
-// would commit the entry again, but here it can't:
+// Split notices. A leader or a candidate may not know that a split in its log is committed.
+// Normally it learns that when it commits an entry of its own, but here it can't:
 //
 //	store 1   [ region 1 )[ region 2 )   has applied the split, and has failed
 //	store 2   [ region 1             )   has the split in its log, and doesn't know of the commit
@@ -10,10 +10,11 @@
 // which is the region's origin. Store 3 names that entry to store 2, in a split notice. Store 2
 // then applies the split, and its next snapshot fits.
 //
-// Region 2 may split or be merged away, and the regions that get its keys are in the way just the
-// same. But region 2 can do that only after a majority of the old voters' stores has had it. Each
-// of them has applied the split, or has got the origin and keeps it for good, like a tombstone.
-// Stores of both kinds send notices, so each majority has a store that does.
+// Region 2 may split or be merged away, and the regions that get its keys overlap region 1 too.
+// But first region 2 must commit an entry, so a majority of region 1's stores must have it. Such a
+// store has applied the split, or has got the origin, which it keeps like a tombstone. Both kinds
+// of store send notices, so each majority of region 1 has a sender. A store forgets a split that it
+// has applied only after region 1 has changed again. By then a majority has applied the split.
 
 package store
 
@@ -65,9 +66,9 @@ func (s *Store) sendSplitNotice(msg *replica.Message) {
 	}
 	split := s.newestSplits[msg.RegionID]
 	if p := s.peer(msg.RegionID); p != nil && p.Region().Epoch.Version > msg.Epoch.Version {
-		split = newerSplit(split, p.LastOrigin())
+		split = newerSplit(split, p.LastSplit())
 	}
-	// A low Commit alone proves nothing, because a heartbeat commits only what its receiver has.
+	// The Version is needed because a heartbeat's Commit covers only what its receiver has.
 	if split == nil || msg.Epoch.Version >= split.Version || msg.Raft.Commit >= split.Position.Index {
 		return
 	}

@@ -201,17 +201,27 @@ func TestNoticeCommitsNoEntryOfAnotherTerm(t *testing.T) {
 	s1.Deliver(store.Receive{Message: notice})
 	c.Run()
 	assert.Equal(t, storetest.NoValue, s1.Get("z"))
+
+	notice.Raft.LogTerm = s1.LogState().Last.Term
+	s1.Deliver(store.Receive{Message: notice})
+	c.Run()
+	assert.Equal(t, split.Index, s1.Applied().Index, "only the term must have made the difference")
 }
 
 func TestLeaderThatHasAppliedTheSplitGetsNoNotice(t *testing.T) {
 	c, _ := onlyTheNewRegion(t, storetest.Options{}, 3)
+	// Store 3 gets no snapshot, so the leader's heartbeats to it don't show the commit.
+	c.Network = storetest.DropTypes(raft.MsgSnap)
+	c.Tick(60)
+
 	notices := 0
-	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.IsSplitNotice() && m.To.StoreID == 1 {
+	c.Network = dropIf(func(m *replica.Message) bool {
+		if m.IsSplitNotice() {
 			notices++
 		}
-		return storetest.Deliver
-	}
+		return m.Raft.Type == raft.MsgSnap
+	})
 	c.Tick(60)
+	require.NotNil(t, leaderOfKey(c, "h"))
 	assert.Zero(t, notices)
 }
