@@ -348,9 +348,9 @@ func (r *raft) dispatchFromLeader(m *Message) error {
 }
 
 // contradictsCommitted reports whether the append m would replace a committed entry. That is
-// impossible in the paper. But learnCommit and RawNode.CommitTo commit an entry without the term of
-// the leader that has committed it. So this node may still follow an earlier leader, which lacks
-// the entry (figure 8).
+// impossible in the paper. But learnCommit and RawNode.CommitTo commit an entry without entering the
+// term in which it was committed. So this node may still follow an earlier leader, which lacks the
+// entry (figure 8). A response to that leader does no harm, because a majority has left its term.
 func (r *raft) contradictsCommitted(m *Message) (bool, error) {
 	last := min(m.Index+uint64(len(m.Entries)), r.log.committed)
 	if last <= m.Index {
