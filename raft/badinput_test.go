@@ -213,8 +213,8 @@ func TestCommittedEntriesAreNotReplaced(t *testing.T) {
 	// The arguments of app are: sender, term, previous index, previous term, commit index.
 	p.step(app(2, 1, 3, 1, 1))
 
-	// Node 3 sends an entry 1 of term 2. That contradicts a committed entry, so the node drops the
-	// append.
+	// Node 3 sends an entry 1 of term 2. The append begins below the commit index, so the node only
+	// acknowledges its commit index.
 	m := app(3, 2, 0, 0, 0, entries(0, 2)...)
 	m.To = 1
 	p.step(m)

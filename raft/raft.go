@@ -335,10 +335,7 @@ func (r *raft) stepFromLeader(m *Message) error {
 func (r *raft) dispatchFromLeader(m *Message) error {
 	switch m.Type {
 	case MsgApp:
-		if stale, err := r.contradictsCommitted(m); stale || err != nil {
-			return err
-		}
-		return r.handleAppend(m)
+		return r.stepAppend(m)
 	case MsgHeartbeat:
 		r.handleHeartbeat(m)
 	case MsgSnap:
@@ -347,21 +344,28 @@ func (r *raft) dispatchFromLeader(m *Message) error {
 	return nil
 }
 
-// contradictsCommitted reports whether the append m would replace a committed entry. That is
-// impossible in the paper. But learnCommit and RawNode.CommitTo commit an entry without entering the
-// term in which it was committed. So this node may still follow an earlier leader, which lacks the
-// entry (figure 8). A response to that leader does no harm, because a majority has left its term.
-func (r *raft) contradictsCommitted(m *Message) (bool, error) {
+// stepAppend passes an append to handleAppend, unless it would replace a committed entry. That is
+// impossible in the paper. But learnCommit and RawNode.CommitTo commit an entry without entering
+// the term in which it was committed. So this node may still follow an earlier leader, which lacks
+// the entry (figure 8).
+func (r *raft) stepAppend(m *Message) error {
 	last := min(m.Index+uint64(len(m.Entries)), r.log.committed)
 	if last <= m.Index {
-		return false, nil
+		return r.handleAppend(m)
 	}
 	// If this entry matches, so do all before it (§5.3).
 	has, err := r.log.matches(last, m.Entries[last-m.Index-1].Term)
 	if err != nil {
-		return false, fmt.Errorf("raft: term of entry %d: %w", last, err)
+		return fmt.Errorf("raft: term of entry %d: %w", last, err)
 	}
-	return !has, nil
+	if has {
+		return r.handleAppend(m)
+	}
+	// An earlier leader can't commit with this answer, because a majority has left its term. The
+	// leader may also lack the entry because a disk has lost a write. After this answer its
+	// heartbeats cover the entry, so the application can notice the difference.
+	r.ackAppend(m, r.log.committed)
+	return nil
 }
 
 // stepToLeader processes a follower's response. It ignores the response if this node is no longer

@@ -82,14 +82,3 @@ func TestForwarding(t *testing.T) {
 	leaderless := newPeer(t, 1, voters(1, 2, 3))
 	assert.ErrorIs(t, leaderless.Propose(nil), raft.ErrProposalDropped)
 }
-
-// Figure 8: the leader of term 3 has committed entry 2 of term 1. This node learns of that commit,
-// but not of term 3. Then an append of the leader of term 2 arrives, which has another entry 2.
-func TestAppendThatContradictsACommittedEntryIsDropped(t *testing.T) {
-	p := newPeer(t, 1, voters(1, 2, 3, 4, 5))
-	p.step(app(2, 1, 0, 0, 1, entries(0, 1, 1)...))
-	p.CommitTo(2)
-	responses := p.step(app(5, 2, 0, 0, 1, entries(0, 1, 2, 2)...))
-	assert.Empty(t, responses, "an acknowledgement would claim that the logs agree")
-	assert.Equal(t, []uint64{1, 1}, p.terms())
-}

@@ -36,7 +36,7 @@ type Message struct {
 func (m *Message) IsStoreHeartbeat() bool { return m.RegionID == 0 && m.Incarnation != 0 }
 
 // IsSplitNotice reports whether the message tells a peer that its region has committed a split.
-// Raft.Commit and Raft.LogTerm are the index and the term of that entry. Raft never gets the
+// Its Commit and LogTerm are the index and the term of that entry. Raft never gets the
 // message: see origin.go in package store.
 func (m *Message) IsSplitNotice() bool {
 	return m.Raft.Type == raft.MsgHeartbeatResp && m.RegionID != 0 && m.From.ID == 0 && m.Raft.Commit != 0

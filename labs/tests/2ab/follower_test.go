@@ -107,6 +107,12 @@ func TestStaleAppendDoesNotTruncate(t *testing.T) {
 		responseTo(n, m)
 		hasLog(n, 1, 1, 1, 1)
 	}
+
+	// Given code (stepAppend) protects an entry whose commit the node has learned from elsewhere.
+	c.Logf("node 1: CommitTo(2)")
+	n.CommitTo(2)
+	responseTo(n, app(3, 1, 1, 0, 3))
+	hasLog(n, 1, 1, 1, 1)
 }
 
 // The log is truncated twice in a row: first with a write to the disk between the two truncations,

@@ -476,12 +476,7 @@ func (m *member) followAppend(msg *raft.Message, response raft.Message) {
 			upTo = end
 		}
 		response.Index = min(end, m.commit)
-		rules := ackRules
-		contradicts := func(e raft.Entry) bool { return e.Index <= m.commit && !m.holds(e.Index, e.Term) }
-		if slices.ContainsFunc(msg.Entries, contradicts) {
-			rules = optional // given code drops this append, unless the entry is compacted
-		}
-		m.expect(rules, response)
+		m.expect(ackRules, response)
 		m.expected[len(m.expected)-1].upTo = upTo
 	case !m.holds(msg.Index, msg.LogTerm):
 		// The node rejects the append. Its hint may leave out the entry at msg.Index, which is
