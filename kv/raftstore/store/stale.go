@@ -4,6 +4,7 @@
 package store
 
 import (
+	"bytes"
 	"slices"
 
 	"tinykv/kv/raftstore/replica"
@@ -14,7 +15,8 @@ import (
 type Scheduler interface {
 	// Region returns the region with this id; false if the scheduler knows none.
 	Region(id uint64) (region.Region, bool, error)
-	// Regions returns the regions that have keys of a range, in key order.
+	// Regions returns the regions that have keys of a range, in key order. If there are many, it
+	// may return only the first ones.
 	Regions(keys region.Range) ([]region.Region, error)
 }
 
@@ -41,6 +43,7 @@ func (c *StaleCheck) Round(views []replica.View, scheduler Scheduler, to Reporte
 	// returns -1, and the rotation begins again with the first region.
 	afterLast := func(v replica.View) bool { return v.Region.ID > c.last }
 	next := max(0, slices.IndexFunc(views, afterLast))
+	var all []region.Region // read when the first region is unknown
 	for i := range views {
 		if i != next && !views[i].Leaderless {
 			continue
@@ -57,11 +60,70 @@ func (c *StaleCheck) Round(views []replica.View, scheduler Scheduler, to Reporte
 			to.ReportRegion(current)
 			continue
 		}
-		holders, err := scheduler.Regions(r.Range)
-		if err != nil {
-			return err
+		if all == nil {
+			if all, err = allRegions(scheduler); err != nil {
+				return err
+			}
 		}
-		to.ReportUnknownRegion(r.ID, holders)
+		to.ReportUnknownRegion(r.ID, holdersOf(r, all))
 	}
 	return nil
+}
+
+// allRegions returns the regions that the scheduler knows, in key order.
+func allRegions(scheduler Scheduler) (all []region.Region, _ error) {
+	var rest region.Range
+	for {
+		page, err := scheduler.Regions(rest)
+		if err != nil || len(page) == 0 {
+			return all, err
+		}
+		all = append(all, page...)
+		rest.Start = page[len(page)-1].Range.End
+		if len(rest.Start) == 0 {
+			return all, nil
+		}
+	}
+}
+
+// holdersOf returns the regions that have keys of r. It returns none if r may still exist, because
+// the store takes the holders as proof that r was merged away.
+func holdersOf(r *region.Region, all []region.Region) (holders []region.Region) {
+	if mayHaveMovedLeft(r, all) {
+		return nil
+	}
+	for _, other := range all {
+		if other.Range.Overlaps(r.Range) {
+			holders = append(holders, other)
+		}
+	}
+	return holders
+}
+
+// mayHaveMovedLeft reports whether r may have taken over its left neighbour, and split off all its
+// old keys. The scheduler forgets a region when a new region of its split reports first. That
+// leaves a gap:
+//
+//	this store      [ region 1             )[ region 2 )
+//	the cluster     [ region 2 )[ region 4 )[ region 3 )
+//	the scheduler               [ region 4 )[ region 3 )
+//
+// All keys between the gap and the old keys have belonged to r since, so their regions have higher
+// Versions. A gap beyond an older region is not that of r.
+func mayHaveMovedLeft(r *region.Region, all []region.Region) bool {
+	start := r.Range.Start // newer regions have the keys from here to the old keys
+	for _, left := range slices.Backward(all) {
+		if bytes.Compare(left.Range.Start, start) >= 0 {
+			continue
+		}
+		gap := len(left.Range.End) > 0 && bytes.Compare(left.Range.End, start) < 0
+		if gap || left.ID == r.ID { // r may have reported during this round
+			return true
+		}
+		if left.Epoch.Version <= r.Epoch.Version {
+			return false
+		}
+		start = left.Range.Start
+	}
+	return len(start) > 0
 }
