@@ -163,7 +163,7 @@ type CurrentRegion struct{ Region region.Region }
 
 // UnknownRegion reports that the scheduler doesn't know a region (see StaleCheck). Holders are the
 // regions that have its keys now, in key order. If they prove that the region was merged into
-// another one, the store destroys its peer. There are no holders if the region may still exist.
+// another one, the store destroys its peer. StaleCheck leaves out holders that it doubts.
 type UnknownRegion struct {
 	RegionID uint64
 	Holders  []region.Region

@@ -43,7 +43,7 @@ func (c *StaleCheck) Round(views []replica.View, scheduler Scheduler, to Reporte
 	// returns -1, and the rotation begins again with the first region.
 	afterLast := func(v replica.View) bool { return v.Region.ID > c.last }
 	next := max(0, slices.IndexFunc(views, afterLast))
-	var all []region.Region // read when the first region is unknown
+	lookup := holderLookup{scheduler: scheduler}
 	for i := range views {
 		if i != next && !views[i].Leaderless {
 			continue
@@ -60,14 +60,39 @@ func (c *StaleCheck) Round(views []replica.View, scheduler Scheduler, to Reporte
 			to.ReportRegion(current)
 			continue
 		}
-		if all == nil {
-			if all, err = allRegions(scheduler); err != nil {
-				return err
-			}
+		holders, err := lookup.holdersOf(r)
+		if err != nil {
+			return err
 		}
-		to.ReportUnknownRegion(r.ID, holdersOf(r, all))
+		to.ReportUnknownRegion(r.ID, holders)
 	}
 	return nil
+}
+
+// holderLookup finds the holders of unknown regions, for one round.
+type holderLookup struct {
+	scheduler Scheduler
+	all       []region.Region // nil until it is needed, because it can take many calls
+}
+
+// holdersOf returns the regions that have keys of r. The store takes newer holders as proof that r
+// was merged away, so holdersOf returns none if r may have moved left.
+func (l *holderLookup) holdersOf(r *region.Region) ([]region.Region, error) {
+	holders, err := l.scheduler.Regions(r.Range)
+	if err != nil {
+		return nil, err
+	}
+	looksReplaced := len(holders) > 0 && holders[0].Epoch.Version > r.Epoch.Version
+	if !looksReplaced || len(r.Range.Start) == 0 {
+		return holders, nil
+	}
+	if l.all == nil {
+		l.all, err = allRegions(l.scheduler)
+	}
+	if err != nil || mayHaveMovedLeft(r, l.all) {
+		return nil, err
+	}
+	return holders, nil
 }
 
 // allRegions returns the regions that the scheduler knows, in key order.
@@ -86,20 +111,6 @@ func allRegions(scheduler Scheduler) (all []region.Region, _ error) {
 	}
 }
 
-// holdersOf returns the regions that have keys of r. It returns none if r may still exist, because
-// the store takes the holders as proof that r was merged away.
-func holdersOf(r *region.Region, all []region.Region) (holders []region.Region) {
-	if mayHaveMovedLeft(r, all) {
-		return nil
-	}
-	for _, other := range all {
-		if other.Range.Overlaps(r.Range) {
-			holders = append(holders, other)
-		}
-	}
-	return holders
-}
-
 // mayHaveMovedLeft reports whether r may have taken over its left neighbour, and split off all its
 // old keys. The scheduler forgets a region when a new region of its split reports first. That
 // leaves a gap:
@@ -109,16 +120,18 @@ func holdersOf(r *region.Region, all []region.Region) (holders []region.Region) 
 //	the scheduler               [ region 4 )[ region 3 )
 //
 // All keys between the gap and the old keys have belonged to r since, so their regions have higher
-// Versions. A gap beyond an older region is not that of r.
+// Versions. A gap beyond an older region is not that of r, unless the scheduler has missed a merge.
 func mayHaveMovedLeft(r *region.Region, all []region.Region) bool {
 	start := r.Range.Start // newer regions have the keys from here to the old keys
 	for _, left := range slices.Backward(all) {
+		if left.ID == r.ID {
+			return true // the scheduler's regions have changed during this round
+		}
 		if bytes.Compare(left.Range.Start, start) >= 0 {
 			continue
 		}
-		gap := len(left.Range.End) > 0 && bytes.Compare(left.Range.End, start) < 0
-		if gap || left.ID == r.ID { // r may have reported during this round
-			return true
+		if len(left.Range.End) > 0 && bytes.Compare(left.Range.End, start) < 0 {
+			return true // a gap
 		}
 		if left.Epoch.Version <= r.Epoch.Version {
 			return false
