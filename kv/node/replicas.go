@@ -123,8 +123,8 @@ func (l regionLookup) Region(id uint64) (region.Region, bool, error) {
 }
 
 func (l regionLookup) Regions(keys region.Range) (regions []region.Region, err error) {
-	const regionsAtOnce = 1024
-	infos, err := l.scheduler.ScanRegions(l.ctx, keys, regionsAtOnce)
+	const defaultLimit = 0 // the scheduler chooses
+	infos, err := l.scheduler.ScanRegions(l.ctx, keys, defaultLimit)
 	for _, info := range infos {
 		regions = append(regions, info.Region)
 	}

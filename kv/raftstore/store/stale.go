@@ -92,7 +92,9 @@ func (l *holderLookup) holdersOf(r *region.Region) ([]region.Region, error) {
 	if err != nil || mayHaveMovedLeft(r, l.all) {
 		return nil, err
 	}
-	return holders, nil
+	// The first answer can be newer than the list in which we have looked for a gap.
+	elsewhere := func(other region.Region) bool { return !other.Range.Overlaps(r.Range) }
+	return slices.DeleteFunc(slices.Clone(l.all), elsewhere), nil
 }
 
 // allRegions returns the regions that the scheduler knows, in key order.

@@ -42,7 +42,7 @@ func TestRegionThatMayHaveMovedLeftHasNoHolders(t *testing.T) {
 		return region.Region{ID: id, Range: keys, Epoch: region.Epoch{Version: version}}
 	}
 	ours := at(2, "m", "t", 3)
-	holder := at(3, "k", "t", 5) // the gap on its right never matters
+	holders := []region.Region{at(3, "k", "p", 5), at(5, "p", "t", 5)} // the gap on their right never matters
 	for _, tt := range []struct {
 		name string
 		left forgetfulScheduler
@@ -50,7 +50,7 @@ func TestRegionThatMayHaveMovedLeftHasNoHolders(t *testing.T) {
 	}{
 		{name: "no gap", left: forgetfulScheduler{at(1, "", "g", 6), at(4, "g", "k", 6)}, gone: true},
 		{name: "a gap beyond an older region", left: forgetfulScheduler{at(4, "g", "k", 3)}, gone: true},
-		{name: "a gap beside the holder", left: forgetfulScheduler{at(1, "", "g", 1)}},
+		{name: "a gap beside the holders", left: forgetfulScheduler{at(1, "", "g", 1)}},
 		{name: "a gap beyond a newer region", left: forgetfulScheduler{at(1, "", "c", 1), at(4, "g", "k", 6)}},
 		{name: "a gap at the first key", left: forgetfulScheduler{at(4, "g", "k", 6)}},
 		{name: "the region reports during the round", left: forgetfulScheduler{at(2, "", "k", 5)}},
@@ -58,10 +58,10 @@ func TestRegionThatMayHaveMovedLeftHasNoHolders(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var check store.StaleCheck
 			got := reportedHolders{}
-			require.NoError(t, check.Round([]replica.View{{Region: ours}}, append(tt.left, holder), got))
+			require.NoError(t, check.Round([]replica.View{{Region: ours}}, append(tt.left, holders...), got))
 			want := reportedHolders{ours.ID: nil}
 			if tt.gone {
-				want[ours.ID] = []region.Region{holder}
+				want[ours.ID] = holders
 			}
 			assert.Equal(t, want, got)
 		})
