@@ -300,8 +300,8 @@ type tally struct {
 //
 // TiDB may rewrite or reorder the conditions that it pushes down, which can add or hide a warning.
 // So such a difference goes to the arbiter, a TiDB on unistore that pushes down what ours does. It
-// is excused if the arbiter answers as our server does. So is a skipped overflow. Different rows
-// and other errors are never excused, because unistore has faults too.
+// is excused if the arbiter answers as our server does. Different rows or errors are never excused,
+// because unistore has faults too.
 func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], arbiter *sql.DB, n int) error {
 	q := generate(*querySeed, n)
 	// TiDB's workers share one list of warnings, and may keep or delete each other's by chance.
@@ -333,7 +333,7 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], arbiter *sql.DB, n int)
 		switch agrees, err := q.answersWith(t.Context(), arbiter, answers[ourSide]); {
 		case err != nil:
 			return err
-		case agrees && (onlyWarningsDiffer(answers) || skipsOverflow(answers, plans[ourSide])):
+		case agrees && onlyWarningsDiffer(answers):
 			t.Logf("TiDB with pushdown to unistore has this difference too:\n%s", report)
 		default:
 			t.Error(report)
@@ -351,27 +351,6 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], arbiter *sql.DB, n int)
 	}
 	return nil
 }
-
-// skipsOverflow reports whether only the reference has met an overflow, in a plan whose stores
-// filter rows and compute no arithmetic. The overflow is then in an expression that TiDB has kept,
-// and the stores may have removed its row before. SQL leaves the order of conditions open. Only the
-// arbiter then checks the rows.
-func skipsOverflow(answers pair[answer], ourPlan answer) bool {
-	const outOfRange = 1690
-	onlyReference := answers[referenceSide].Code == outOfRange && answers[ourSide].Code == 0
-	return onlyReference && slices.ContainsFunc(ourPlan.Rows, pushedSelection.MatchString) &&
-		slices.ContainsFunc(ourPlan.Rows, keptArithmetic.MatchString) &&
-		!slices.ContainsFunc(ourPlan.Rows, pushedArithmetic.MatchString)
-}
-
-// arithmetic has the names in EXPLAIN of the operators that can overflow.
-const arithmetic = `plus|minus|unaryminus|mul|div|intdiv|abs`
-
-var (
-	pushedSelection  = regexp.MustCompile(`Selection.*"cop\[tikv\]"`)
-	pushedArithmetic = regexp.MustCompile(`"cop\[tikv\]".*\b(` + arithmetic + `|mod|cast|sum|avg)\(`)
-	keptArithmetic   = regexp.MustCompile(`Selection.*"root".*\b(` + arithmetic + `)\(`)
-)
 
 // replayLine returns the line that says how to repeat query n in a test.
 func replayLine(t *testing.T, n int) string {
