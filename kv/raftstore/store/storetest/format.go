@@ -86,8 +86,8 @@ func FormatEntry(e *raft.Entry) string {
 	return fmt.Sprintf("%s %q", name, e.Data)
 }
 
-// metaNames names the keys of the column family meta, by their first byte.
-var metaNames = map[byte]string{'a': "applied position", 'o': "origin", 'r': "region record", 's': "safe point"}
+// metaNames names the records of a peer in the column family meta, by the first byte of their keys.
+var metaNames = map[byte]string{'a': "applied position", 'o': "origin", 'r': "region record", 's': "last split"}
 
 // FormatBatch shows the operations of a batch: {a=1 delete b}.
 func FormatBatch(b *engine.Batch) string {
@@ -98,6 +98,8 @@ func FormatBatch(b *engine.Batch) string {
 			family = op.CF.String() + "."
 		}
 		switch {
+		case op.RaisesSafePoint():
+			parts = append(parts, "safe point")
 		case op.CF == engine.Meta && len(op.Key) > 0:
 			parts = append(parts, metaNames[op.Key[0]])
 		case op.Kind == engine.OpPut:
