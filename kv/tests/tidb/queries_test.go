@@ -222,6 +222,8 @@ type generator struct {
 	// tame forbids expressions that can fail or warn. A query needs that if it may stop before it
 	// has seen all rows, because its errors and warnings would then depend on the plan.
 	tame bool
+	// risks counts the expressions drawn so far that can fail or warn.
+	risks int
 }
 
 // mergeHint matches the hint /*+ USE_INDEX_MERGE(table) */. The hint asks for a plan that TiDB
@@ -282,7 +284,7 @@ func generate(seed uint64, n int) query {
 func (g *generator) statement(from, table string) query {
 	switch kind := g.IntN(22); {
 	case kind < 6: // a filter
-		return query{text: fmt.Sprintf("SELECT %s FROM %s WHERE %s", g.list(g.anyColumn), from, g.condition(2))}
+		return query{text: fmt.Sprintf("SELECT %s FROM %s WHERE %s", g.list(g.anyColumn), from, g.filter(2))}
 	case kind < 9: // a projection of expressions
 		expression := func() string {
 			draw := pick(g.Rand, g.arithmetic, g.condition)
@@ -316,7 +318,7 @@ func (g *generator) statement(from, table string) query {
 				selected, from, where, order, direction, offset, limit),
 		}
 	case kind < 18: // an UPDATE
-		return query{writes: true, text: fmt.Sprintf("UPDATE %s SET large = 'changed' WHERE %s", from, g.condition(1))}
+		return query{writes: true, text: fmt.Sprintf("UPDATE %s SET large = 'changed' WHERE %s", from, g.filter(1))}
 	case kind < 20: // an OR that two indexes can serve together
 		g.tame = true
 		return query{text: g.eitherIndex(table)}
@@ -361,7 +363,21 @@ func (g *generator) list(item func() string) string {
 	return strings.Join(items, ", ")
 }
 
-func (g *generator) where() string { return pick(g.Rand, "", " WHERE "+g.condition(1)) }
+func (g *generator) where() string { return pick(g.Rand, "", " WHERE "+g.filter(1)) }
+
+// filter returns the condition of a WHERE clause. SQL leaves open in which order its parts are
+// evaluated, and TiDB divides them among an index, the stores and itself. So the plan decides
+// whether a part that fails or warns for some row ever sees that row. If the condition has such a
+// part, filter appends IS TRUE, which makes every plan evaluate the condition in one piece.
+func (g *generator) filter(depth int) string {
+	before := g.risks
+	condition := g.condition(depth)
+	hasParts := strings.Contains(condition, " AND ") || strings.Contains(condition, " OR ")
+	if hasParts && g.risks > before {
+		return condition + " IS TRUE"
+	}
+	return condition
+}
 
 // column returns a column that belongs to one of the families. Without arguments it returns any
 // column.
@@ -419,17 +435,22 @@ func (g *generator) aggregate() string {
 // random number n selects the form.
 func (g *generator) arithmetic(depth int) string {
 	c := g.column(number)
-	switch n := g.IntN(12); {
+	n := g.IntN(12)
+	switch {
 	case g.tame || (depth == 0 && n < 8):
 		return c.name
 	case depth == 0:
 		return pick(g.Rand, c.values...)
-	case n == 0:
+	}
+
+	g.risks++
+	switch n {
+	case 0:
 		return "-(" + g.arithmetic(depth-1) + ")"
-	case n == 1:
+	case 1:
 		return fmt.Sprintf("CAST(%s AS %s)",
 			g.column(number, text).name, pick(g.Rand, "DOUBLE", "DECIMAL(6,2)", "DECIMAL(30,5)", "SIGNED"))
-	case n == 2:
+	case 2:
 		return fmt.Sprintf(pick(g.Rand, "ABS(%s)", "IFNULL(%s, 1)", "SIGN(%s)"), c.name)
 	}
 	return "(" + g.arithmetic(g.IntN(depth)) + pick(g.Rand, " + ", " - ", " * ", " * ", " / ", " DIV ", " % ") +
@@ -471,6 +492,7 @@ func (g *generator) condition(depth int) string {
 	case n == 11 || n == 12:
 		return comparison(g.arithmetic(depth), operator, g.arithmetic(0))
 	case n == 13 && !g.tame:
+		g.risks++ // a value that is not a number is converted to one
 		return pick(g.Rand, c.name, c.name, comparison(c.name, operator, g.column(number).name))
 	}
 	return comparison(c.name, operator, constant())
