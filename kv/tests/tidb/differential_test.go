@@ -36,8 +36,7 @@ var (
 	querySeed   = flag.Uint64("seed", 1, "of the generated tables and queries")
 	queryCount  = flag.Int("queries", 0, "how many queries to generate; by default 5,000, or 600 with -short")
 	onlyQuery   = flag.Int("query", -1, "run only the generated query with this number")
-	runningPair = flag.String("servers", "",
-		"OURS,REFERENCE: compare two running TiDB servers; only the arbiter is still started")
+	runningPair = flag.String("servers", "", "OURS,REFERENCE: compare two running TiDB servers")
 )
 
 // A pair has one value for each side of a comparison: TiDB on our stores, and the reference.
@@ -232,7 +231,8 @@ func (q query) warningCodes(ctx context.Context, conn *sql.Conn) (codes []string
 // differences describes how two answers differ, in a few lines; it is empty if they don't.
 func differences(answers pair[answer]) string {
 	ours, reference := answers[ourSide], answers[referenceSide]
-	if ours.Code != reference.Code || onlyWarningsDiffer(answers) {
+	onlyWarningsDiffer := slices.Equal(ours.Rows, reference.Rows) && !slices.Equal(ours.Warnings, reference.Warnings)
+	if ours.Code != reference.Code || onlyWarningsDiffer {
 		return fmt.Sprintf("ours: error %d %q, warnings %v\nreference: error %d %q, warnings %v",
 			ours.Code, ours.message, ours.Warnings, reference.Code, reference.message, reference.Warnings)
 	}
@@ -297,12 +297,7 @@ type tally struct {
 }
 
 // compare runs query n on both servers, and counts it.
-//
-// TiDB may rewrite or reorder the conditions that it pushes down, which can add or hide a warning.
-// So such a difference goes to the arbiter, a TiDB on unistore that pushes down what ours does. It
-// is excused if the arbiter answers as our server does. Different rows or errors are never excused,
-// because unistore has faults too.
-func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], arbiter *sql.DB, n int) error {
+func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], n int) error {
 	q := generate(*querySeed, n)
 	// TiDB's workers share one list of warnings, and may keep or delete each other's by chance.
 	q.settings += ", tidb_executor_concurrency = 1"
@@ -329,15 +324,7 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], arbiter *sql.DB, n int)
 
 	d := differences(answers)
 	if d != "" {
-		report := fmt.Sprintf("%s;\n%s;\n%s\n%s", q.settings, q.text, d, replayLine(t, n))
-		switch agrees, err := q.answersWith(t.Context(), arbiter, answers[ourSide]); {
-		case err != nil:
-			return err
-		case agrees && onlyWarningsDiffer(answers):
-			t.Logf("TiDB with pushdown to unistore has this difference too:\n%s", report)
-		default:
-			t.Error(report)
-		}
+		t.Errorf("%s;\n%s;\n%s\n%s", q.settings, q.text, d, replayLine(t, n))
 	}
 
 	c.Lock()
@@ -355,27 +342,6 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], arbiter *sql.DB, n int)
 // replayLine returns the line that says how to repeat query n in a test.
 func replayLine(t *testing.T, n int) string {
 	return fmt.Sprintf("replay: go test -C kv/tests/tidb -v -run %s -seed %d -query %d", t.Name(), *querySeed, n)
-}
-
-// onlyWarningsDiffer reports whether two answers differ in their warnings, and in nothing else.
-func onlyWarningsDiffer(answers pair[answer]) bool {
-	ours, reference := answers[ourSide], answers[referenceSide]
-	sameResult := ours.Code == reference.Code && slices.Equal(ours.Rows, reference.Rows)
-	return sameResult && !slices.Equal(ours.Warnings, reference.Warnings)
-}
-
-// oneInThousand returns a thousandth of a number of queries, rounded up.
-func oneInThousand(queries int) int { return (queries + 999) / 1000 }
-
-// answersWith reports whether a server gives this answer to the query.
-func (q query) answersWith(ctx context.Context, db *sql.DB, want answer) (bool, error) {
-	conn, err := db.Conn(ctx)
-	if err != nil {
-		return false, err
-	}
-	defer conn.Close()
-	got, err := q.run(ctx, conn)
-	return differences(pair[answer]{want, got}) == "", err
 }
 
 // count counts a query by our server's answer and plan. The caller holds the lock.
@@ -423,17 +389,13 @@ func forEachQuery(t *testing.T, f func(n int) error) {
 
 func TestGeneratedQueriesAnswerAsWithoutPushdown(t *testing.T) {
 	addrs := startPair(t)
-	arbiterAddr := startUnistore(t)
-	configure(t, arbiterAddr)
-	database := createTables(t, addrs[ourSide], addrs[referenceSide], arbiterAddr)
+	database := createTables(t, addrs[ourSide], addrs[referenceSide])
 	dbs := pair[*sql.DB]{open(t, addrs[ourSide], database), open(t, addrs[referenceSide], database)}
-	arbiter := open(t, arbiterAddr, database)
 	c := &tally{steps: map[string]int{}}
-	forEachQuery(t, func(n int) error { return c.compare(t, dbs, arbiter, n) })
+	forEachQuery(t, func(n int) error { return c.compare(t, dbs, n) })
 	t.Logf("%d queries, %d differences; %d with rows, %d with warnings, %d with errors. "+
 		"The stores ran more than a scan for %d%%: %v",
 		c.ran, c.different, c.withRows, c.warned, c.failed, 100*c.pushed/c.ran, c.steps)
-	assert.LessOrEqual(t, c.different, oneInThousand(c.ran), "differences, including the excused ones")
 
 	// With enough queries, most must return rows and be pushed down, or the test shows little. All
 	// six kinds of executors in pushedStep must occur.
@@ -472,6 +434,9 @@ func (q query) accessPaths(ctx context.Context, db *sql.DB) (paths []string, _ e
 	slices.Sort(paths)
 	return paths, err
 }
+
+// oneInThousand returns a thousandth of a number of queries, rounded up.
+func oneInThousand(queries int) int { return (queries + 999) / 1000 }
 
 // TiDB plans each query without our blacklist and with it. The same server makes both plans, so
 // both come from the same statistics. A condition that stays in TiDB changes the estimated costs,
