@@ -222,7 +222,7 @@ type generator struct {
 	// tame forbids expressions that can fail or warn. A query needs that if it may stop before it
 	// has seen all rows, because its errors and warnings would then depend on the plan.
 	tame bool
-	// risks counts the expressions drawn so far that can fail or warn.
+	// risks counts the ways in which the expressions drawn so far can fail or warn.
 	risks int
 }
 
@@ -268,6 +268,11 @@ func generate(seed uint64, n int) query {
 	zone := pick(g.Rand, "UTC", "+05:30", "-08:00", "Europe/Berlin", "America/New_York")
 	mode := pick(g.Rand,
 		"", "STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO", "ERROR_FOR_DIVISION_BY_ZERO", "NO_UNSIGNED_SUBTRACTION")
+	// In strict mode a warning ends a write, as an error. If a write can fail in several ways, the
+	// order in which it meets the rows would then choose its error.
+	if q.writes && g.risks > 1 {
+		mode = strings.TrimPrefix(mode, "STRICT_ALL_TABLES,")
+	}
 	paging := pick(g.Rand, 0, 1, 1, 1, 1)
 	pageSize := pick(g.Rand, 1, 7, 128)
 	pruning := pick(g.Rand, "dynamic", "dynamic", "static")
@@ -300,6 +305,8 @@ func (g *generator) statement(from, table string) query {
 			selected = selected + ", " + canonical(a, a.name) + ", " + canonical(b, b.name)
 			groupBy = " GROUP BY " + a.name + ", " + b.name
 		}
+		// Without groups, TiDB may turn MIN or MAX into ORDER BY with LIMIT 1.
+		g.tame = groupBy == "" && (strings.Contains(selected, "MIN(") || strings.Contains(selected, "MAX("))
 		return query{
 			text: fmt.Sprintf("SELECT /*+ %sAGG_TO_COP() */ %s FROM %s%s%s", hint, selected, from, g.where(), groupBy),
 		}
@@ -365,15 +372,15 @@ func (g *generator) list(item func() string) string {
 
 func (g *generator) where() string { return pick(g.Rand, "", " WHERE "+g.filter(1)) }
 
-// filter returns the condition of a WHERE clause. SQL leaves open in which order its parts are
-// evaluated, and TiDB divides them among an index, the stores and itself. So the plan decides
-// whether a part that fails or warns for some row ever sees that row. If the condition has such a
-// part, filter appends IS TRUE, which makes every plan evaluate the condition in one piece.
+// filter returns the condition of a WHERE clause. SQL doesn't say in which order the operands of
+// AND and OR are evaluated, and TiDB divides them among an index, the stores and itself. So the
+// plan decides whether an operand that fails or warns for some row ever sees that row. If there is
+// such an operand, filter appends IS TRUE, so that the planner can't split the condition.
 func (g *generator) filter(depth int) string {
 	before := g.risks
 	condition := g.condition(depth)
-	hasParts := strings.Contains(condition, " AND ") || strings.Contains(condition, " OR ")
-	if hasParts && g.risks > before {
+	hasOperands := strings.Contains(condition, " AND ") || strings.Contains(condition, " OR ")
+	if hasOperands && g.risks > before {
 		return condition + " IS TRUE"
 	}
 	return condition
@@ -448,13 +455,19 @@ func (g *generator) arithmetic(depth int) string {
 	case 0:
 		return "-(" + g.arithmetic(depth-1) + ")"
 	case 1:
+		g.risks++ // a cast can both truncate and overflow
 		return fmt.Sprintf("CAST(%s AS %s)",
 			g.column(number, text).name, pick(g.Rand, "DOUBLE", "DECIMAL(6,2)", "DECIMAL(30,5)", "SIGNED"))
 	case 2:
 		return fmt.Sprintf(pick(g.Rand, "ABS(%s)", "IFNULL(%s, 1)", "SIGN(%s)"), c.name)
 	}
-	return "(" + g.arithmetic(g.IntN(depth)) + pick(g.Rand, " + ", " - ", " * ", " * ", " / ", " DIV ", " % ") +
-		g.arithmetic(g.IntN(depth)) + ")"
+	left := g.arithmetic(g.IntN(depth))
+	operator := pick(g.Rand, " + ", " - ", " * ", " * ", " / ", " DIV ", " % ")
+	right := g.arithmetic(g.IntN(depth))
+	if operator == " / " || operator == " DIV " {
+		g.risks++ // a division can both divide by zero and overflow
+	}
+	return "(" + left + operator + right + ")"
 }
 
 // condition returns a boolean expression in which AND, OR, NOT and the like are nested at most
@@ -492,7 +505,7 @@ func (g *generator) condition(depth int) string {
 	case n == 11 || n == 12:
 		return comparison(g.arithmetic(depth), operator, g.arithmetic(0))
 	case n == 13 && !g.tame:
-		g.risks++ // a value that is not a number is converted to one
+		g.risks++ // c may be a string, whose conversion to a number can warn
 		return pick(g.Rand, c.name, c.name, comparison(c.name, operator, g.column(number).name))
 	}
 	return comparison(c.name, operator, constant())

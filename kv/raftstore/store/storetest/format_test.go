@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// The keys of both records begin with the same byte.
+// The keys of the last split and of the safe point both begin with 's'.
 func TestStepsTellTheLastSplitFromTheSafePoint(t *testing.T) {
 	c := New(t, Options{})
 	leader := c.Elect(1)
