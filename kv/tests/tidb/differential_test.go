@@ -265,17 +265,30 @@ var pushedWork = regexp.MustCompile(
 // the name of their database.
 func createTables(t *testing.T, addrs ...string) string {
 	database := fmt.Sprint("generated_", *querySeed)
-	statements := []string{"CREATE DATABASE " + database, "USE " + database}
-	random := rand.New(rand.NewPCG(*querySeed, 0))
-	for _, table := range tables {
-		statements = append(statements, table.setup(random)...)
-	}
-	var g errgroup.Group
+	var conns []*sql.Conn // to the servers that lack the database
 	for _, addr := range addrs {
 		conn := connect(t, open(t, addr, ""))
-		if _, err := conn.ExecContext(t.Context(), "USE "+database); err == nil {
-			continue // the database exists
+		if _, err := conn.ExecContext(t.Context(), "USE "+database); err != nil {
+			conns = append(conns, conn)
 		}
+	}
+	executeOnEach(t, conns, "CREATE DATABASE "+database, "USE "+database)
+	random := rand.New(rand.NewPCG(*querySeed, 0))
+	for _, table := range tables {
+		create, fill := table.setup(random)
+		executeOnEach(t, conns, create...)
+		for _, conn := range conns {
+			awaitEmptyStatistics(t, conn, table.name)
+		}
+		executeOnEach(t, conns, fill...)
+	}
+	return database
+}
+
+// executeOnEach runs statements, which must succeed, on several connections concurrently.
+func executeOnEach(t *testing.T, conns []*sql.Conn, statements ...string) {
+	var g errgroup.Group
+	for _, conn := range conns {
 		g.Go(func() error {
 			for _, s := range statements {
 				if _, err := conn.ExecContext(t.Context(), s); err != nil {
@@ -286,7 +299,18 @@ func createTables(t *testing.T, addrs ...string) string {
 		})
 	}
 	require.NoError(t, g.Wait())
-	return database
+}
+
+// awaitEmptyStatistics waits until TiDB has made the statistics of a new table in the current
+// database. TiDB does that in a background transaction, which can deadlock with ANALYZE and with
+// LOCK STATS, because they lock the same rows in another order.
+func awaitEmptyStatistics(t *testing.T, conn *sql.Conn, table string) {
+	await(t, "TiDB has made the empty statistics of "+table, func() bool {
+		return queryOne[bool](t, conn,
+			`SELECT COUNT(*) > 0
+			FROM mysql.stats_meta JOIN information_schema.tables ON tidb_table_id = table_id
+			WHERE table_schema = DATABASE() AND table_name = ?`, table)
+	})
 }
 
 // tally counts what the queries have reached.
@@ -501,12 +525,7 @@ func TestAnalyzeCountsAsOnUnistore(t *testing.T) {
 					") CLUSTERED, KEY (s(2), d))",
 				"INSERT INTO analyzed VALUES (1, 7, 0.5, 'abc'), (2, 7, NULL, 'abd'), (3, 8, 0.5, 'x'), (4, "+
 					"9, NULL, 'x'), (5, 9, 2, NULL)")
-			await(t, "TiDB has made the table's empty statistics, which could deadlock with ANALYZE", func() bool {
-				return queryOne[bool](t, conn,
-					`SELECT COUNT(*) > 0
-					FROM mysql.stats_meta JOIN information_schema.tables ON tidb_table_id = table_id
-					WHERE table_schema = 'test' AND table_name = 'analyzed'`)
-			})
+			awaitEmptyStatistics(t, conn, "analyzed")
 			for i, options := range []string{"", " ALL COLUMNS"} {
 				version := i + 1
 				execute(t, conn, "DELETE FROM mysql.analyze_jobs",

@@ -149,8 +149,9 @@ var tables = []sqlTable{
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
-// setup returns the statements that create and fill a table, and split it into regions.
-func (table sqlTable) setup(r *rand.Rand) []string {
+// setup returns the statements that create a table, and the statements that fill the table and
+// split it into regions.
+func (table sqlTable) setup(r *rand.Rand) (create, fill []string) {
 	definition := fmt.Sprintf("id %s NOT NULL, k %s NOT NULL, large LONGBLOB", table.id, table.k)
 	for _, c := range columns {
 		definition += fmt.Sprintf(", %s %s", c.name, c.sqlType)
@@ -186,9 +187,11 @@ func (table sqlTable) setup(r *rand.Rand) []string {
 	if table.name == "format_1" {
 		format = 1
 	}
-	statements := []string{
+	create = []string{
 		fmt.Sprintf("SET sql_mode = '', time_zone = '+00:00', tidb_row_format_version = %d", format),
 		fmt.Sprintf("CREATE TABLE %s (%s) %s", table.name, definition, table.options),
+	}
+	fill = []string{
 		// Without this lock, plans would change once TiDB has counted the rows.
 		"LOCK STATS " + table.name,
 		fmt.Sprintf("INSERT INTO %s VALUES %s", table.name, strings.Join(rows, ", ")),
@@ -202,10 +205,10 @@ func (table sqlTable) setup(r *rand.Rand) []string {
 		"string_key":   "('a', 0), ('b', 0)",
 	}
 	if at, splits := splitPoints[table.name]; splits {
-		statements = append(statements, fmt.Sprintf("SPLIT TABLE %s BY %s", table.name, at),
+		fill = append(fill, fmt.Sprintf("SPLIT TABLE %s BY %s", table.name, at),
 			fmt.Sprintf("SPLIT TABLE %s INDEX x0 BY (2, 0)", table.name))
 	}
-	return statements
+	return create, fill
 }
 
 // A query is a statement with the settings of its session.
