@@ -172,6 +172,7 @@ func TestFunctionsAtTheirEdges(t *testing.T) {
 		{"MultiplyDecimal", nil, []value{decimal("1.50"), decimal("-0.10")}, "-0.1500"},
 		{"MultiplyDecimal", nil, []value{decimal(nines), decimal(nines)}, "error 1690"},
 		{"ModDecimal", nil, []value{decimal("-7.5"), decimal("2")}, "-1.5"},
+		{"ModDecimal", nil, []value{decimal("1"), decimal("0")}, "NULL, warning 1365"},
 		{"CastStringAsReal", nil, []value{str(" 1e2x ")}, "100, warning 1292"},
 		{"CastStringAsReal", nil, []value{str("1e999")}, "1.7976931348623157e+308, warning 1292"},
 		{"CastStringAsReal", nil, []value{str("")}, "0"},
@@ -181,6 +182,13 @@ func TestFunctionsAtTheirEdges(t *testing.T) {
 		env := &Env{Flags: truncationIsWarning | divisionIsWarning, Zone: berlin}
 		d, err := evaluate(env, numberOf(test.name), test.result, test.args...)
 		assert.Equal(t, test.want, outcome(env, d, err), "%s %v", test.name, test.args)
+
+		// A write in strict mode has no flags, and fails where a query only warns.
+		if _, code, warns := strings.Cut(test.want, ", warning "); warns {
+			strict := &Env{Zone: berlin}
+			d, err := evaluate(strict, numberOf(test.name), test.result, test.args...)
+			assert.Equal(t, "error "+code, outcome(strict, d, err), "%s %v in strict mode", test.name, test.args)
+		}
 	}
 }
 
