@@ -303,7 +303,8 @@ func executeOnEach(t *testing.T, conns []*sql.Conn, statements ...string) {
 
 // awaitEmptyStatistics waits until TiDB has made the statistics of a new table in the current
 // database. TiDB does that in a background transaction, which can deadlock with ANALYZE and with
-// LOCK STATS, because they lock the same rows in another order.
+// LOCK STATS, because they lock the same rows in another order. For a partitioned table, the
+// global tidb_partition_prune_mode must be dynamic, which is the default.
 func awaitEmptyStatistics(t *testing.T, conn *sql.Conn, table string) {
 	await(t, "TiDB has made the empty statistics of "+table, func() bool {
 		return queryOne[bool](t, conn,

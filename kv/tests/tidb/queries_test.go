@@ -225,7 +225,8 @@ type generator struct {
 	// tame forbids expressions that can fail or warn. A query needs that if it may stop before it
 	// has seen all rows, because its errors and warnings would then depend on the plan.
 	tame bool
-	// risks counts the ways in which the expressions drawn so far can fail or warn.
+	// risks is an upper bound on the ways in which the conditions and the arithmetic drawn so far
+	// can fail or warn.
 	risks int
 }
 
@@ -233,6 +234,9 @@ type generator struct {
 // finds only if the store evaluates comparisons, so a TiDB that pushes nothing down can't follow
 // it.
 var mergeHint = regexp.MustCompile(`/\*\+ USE_INDEX_MERGE.*?\*/`)
+
+// needsAllRows matches the aggregates other than MIN and MAX.
+var needsAllRows = regexp.MustCompile(`COUNT|SUM|AVG|BIT_XOR`)
 
 // forReference returns the query for a TiDB that pushes nothing down.
 func (q query) forReference() query {
@@ -271,8 +275,8 @@ func generate(seed uint64, n int) query {
 	zone := pick(g.Rand, "UTC", "+05:30", "-08:00", "Europe/Berlin", "America/New_York")
 	mode := pick(g.Rand,
 		"", "STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO", "ERROR_FOR_DIVISION_BY_ZERO", "NO_UNSIGNED_SUBTRACTION")
-	// In strict mode a warning ends a write, as an error. If a write can fail in several ways, the
-	// order in which it meets the rows would then choose its error.
+	// In strict mode, a write fails at its first warning. If a write can fail in several ways, its
+	// error depends on the order of rows, so such a write doesn't run in strict mode.
 	if q.writes && g.risks > 1 {
 		mode = strings.TrimPrefix(mode, "STRICT_ALL_TABLES,")
 	}
@@ -308,8 +312,8 @@ func (g *generator) statement(from, table string) query {
 			selected = selected + ", " + canonical(a, a.name) + ", " + canonical(b, b.name)
 			groupBy = " GROUP BY " + a.name + ", " + b.name
 		}
-		// Without groups, TiDB may turn MIN or MAX into ORDER BY with LIMIT 1.
-		g.tame = groupBy == "" && (strings.Contains(selected, "MIN(") || strings.Contains(selected, "MAX("))
+		// If there are no groups and only MIN and MAX, TiDB may use ORDER BY with LIMIT 1.
+		g.tame = groupBy == "" && !needsAllRows.MatchString(selected)
 		return query{
 			text: fmt.Sprintf("SELECT /*+ %sAGG_TO_COP() */ %s FROM %s%s%s", hint, selected, from, g.where(), groupBy),
 		}
