@@ -122,8 +122,8 @@ func allRegions(scheduler Scheduler) (all []region.Region, _ error) {
 //	the scheduler               [ region 4 )[ region 3 )
 //
 // All keys between the gap and the old keys have belonged to r since, so their regions have higher
-// Versions. A gap beyond an older region is not that of r, unless the list lacks a merge: the
-// scheduler has missed it, or it has happened between two pages of allRegions.
+// Versions. A gap beyond an older region is not r's gap, unless the list lacks a merge that the
+// scheduler has missed, or that happened between two pages of allRegions.
 func mayHaveMovedLeft(r *region.Region, all []region.Region) bool {
 	start := r.Range.Start // newer regions have the keys from here to the old keys
 	for _, left := range slices.Backward(all) {
