@@ -301,8 +301,12 @@ func compareStream(t *testing.T, ours, theirs *mongo.Database, g generator, comm
 	require.Empty(t, result(ctx, theirs, document("create", "c", "clusteredIndex", clustered)))
 
 	var docs []string // the collection before the next command
+	var command bson.D
 	for i := range commands {
-		command := g.command()
+		// One command in eight repeats the previous one, so that many writes change nothing.
+		if i == 0 || g.IntN(8) > 0 {
+			command = g.command()
+		}
 		story := fmt.Sprintf("command %d: %s\non:\n%s\nreplay: go test ./mongo -run '%s$' -commands %d -seed %d",
 			i, asJSON(command), strings.Join(docs, "\n"), t.Name(), *commandCount, *seed)
 		want := result(ctx, theirs, inStoredOrder(command))

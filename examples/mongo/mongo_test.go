@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"io"
+	"math"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -328,6 +329,34 @@ func TestCollectionExistsWhileItHasDocuments(t *testing.T) {
 	assert.Equal(t, []string{"ab"}, names())
 	require.NoError(t, db.Drop(t.Context()))
 	assert.Empty(t, names())
+}
+
+// The counts are those of mongod 8.3.
+func TestUpdateWithoutEffectCountsAsInMongoDB(t *testing.T) {
+	c := newCollection(t)
+	doc := document("_id", 1, "a", bson.A{nil, document("b", nil)}, "n", math.NaN(), "i", 1)
+	_, err := c.InsertOne(t.Context(), doc)
+	require.NoError(t, err)
+	for _, test := range []struct {
+		update   bson.D
+		modified int
+	}{
+		{doc, 0},
+		{doc[1:], 1}, // a replacement without _id
+		{document("$inc", document("i", 0)), 0},
+		{document("$inc", document("n", 1)), 1},
+		{document("$set", document("n", math.NaN())), 0},
+		{document("$unset", document("a.0", 1)), 1},
+		{document("$unset", document("a.2", 1)), 0},
+		{document("$unset", document("a.b", 1)), 0},
+	} {
+		command := document("update", "c", "updates", bson.A{document("q", bson.D{}, "u", test.update)})
+		var reply struct {
+			NModified int `bson:"nModified"`
+		}
+		require.NoError(t, c.Database().RunCommand(t.Context(), command).Decode(&reply))
+		assert.Equal(t, test.modified, reply.NModified, "documents modified by %v", test.update)
+	}
 }
 
 // Each command of the list is invalid, exceeds a limit, or needs a feature that the front lacks.

@@ -126,6 +126,21 @@ func (u update) apply(old bson.D, inserts bool) (bson.D, error) {
 	return withID(doc, missing{}), nil
 }
 
+// rewrites reports whether MongoDB writes doc, and counts it as modified, although u leaves doc as
+// it is. MongoDB doesn't compare the result with doc, but lets each operator judge its own effect.
+func (u update) rewrites(doc bson.D) bool {
+	if len(u.replacement) > 0 {
+		return u.replacement[0].Key != "_id" // the comparison comes before _id is put first
+	}
+	return slices.ContainsFunc(u.changes, func(c change) bool {
+		old := c.oldValue(doc)
+		number, _ := old.(float64)
+		incrementsNaN := c.op == "$inc" && math.IsNaN(number)
+		unsetsNull := c.op == "$unset" && old == nil // in an array, where the null stays
+		return incrementsNaN || unsetsNull
+	})
+}
+
 // withID returns a document with _id as its first field. The document keeps its own _id. If it has
 // none, it gets the argument id. If that is missing{}, it gets a new ObjectID.
 func withID(doc bson.D, id any) bson.D {
@@ -213,6 +228,21 @@ func withField(doc bson.D, name string, value any) bson.D {
 	}
 	doc[i].Value = value
 	return doc
+}
+
+// oldValue returns the value of doc that the change is about, or missing{}.
+func (c change) oldValue(doc bson.D) any {
+	var value any = doc
+	for _, part := range c.path {
+		array, _ := value.(bson.A)
+		if index, isIndex := arrayIndex(part); isIndex && index < len(array) {
+			value = array[index]
+		} else {
+			inner, _ := value.(bson.D)
+			value = field(inner, part)
+		}
+	}
+	return value
 }
 
 // newValue applies the operator to a field's old value. The argument and the result may be

@@ -163,7 +163,7 @@ func (r *request) update(c collection, docs []stored, f filter, u update, upsert
 		if err != nil {
 			return updated{}, err
 		}
-		if before, _ := c.encode(old.doc); !bytes.Equal(before.Value, after.Value) {
+		if before, _ := c.encode(old.doc); !bytes.Equal(before.Value, after.Value) || u.rewrites(old.doc) {
 			changed = append(changed, after)
 		}
 	}
