@@ -343,12 +343,15 @@ func TestUpdateWithoutEffectCountsAsInMongoDB(t *testing.T) {
 	}{
 		{doc, 0},
 		{doc[1:], 1}, // a replacement without _id
+		{slices.Concat(doc[1:], doc[:1]), 1},
 		{document("$inc", document("i", 0)), 0},
 		{document("$inc", document("n", 1)), 1},
 		{document("$set", document("n", math.NaN())), 0},
 		{document("$unset", document("a.0", 1)), 1},
 		{document("$unset", document("a.2", 1)), 0},
 		{document("$unset", document("a.b", 1)), 0},
+		{bson.D{}, 1}, // this update has an effect: it leaves only _id for the next one
+		{bson.D{}, 0},
 	} {
 		command := document("update", "c", "updates", bson.A{document("q", bson.D{}, "u", test.update)})
 		var reply struct {

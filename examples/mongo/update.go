@@ -126,17 +126,19 @@ func (u update) apply(old bson.D, inserts bool) (bson.D, error) {
 	return withID(doc, missing{}), nil
 }
 
-// rewrites reports whether MongoDB writes doc, and counts it as modified, although u leaves doc as
-// it is. MongoDB doesn't compare the result with doc, but lets each operator judge its own effect.
+// rewrites reports whether MongoDB writes doc, and counts it as modified, even though u changes
+// none of its bytes. The caller has checked that u changes none. MongoDB does so for a replacement
+// that isn't empty and doesn't begin with _id, for $inc on NaN, and for $unset of a null in an
+// array.
 func (u update) rewrites(doc bson.D) bool {
 	if len(u.replacement) > 0 {
-		return u.replacement[0].Key != "_id" // the comparison comes before _id is put first
+		return u.replacement[0].Key != "_id"
 	}
 	return slices.ContainsFunc(u.changes, func(c change) bool {
 		old := c.oldValue(doc)
 		number, _ := old.(float64)
 		incrementsNaN := c.op == "$inc" && math.IsNaN(number)
-		unsetsNull := c.op == "$unset" && old == nil // in an array, where the null stays
+		unsetsNull := c.op == "$unset" && old == nil // outside an array, $unset would have changed doc
 		return incrementsNaN || unsetsNull
 	})
 }
@@ -230,7 +232,7 @@ func withField(doc bson.D, name string, value any) bson.D {
 	return doc
 }
 
-// oldValue returns the value of doc that the change is about, or missing{}.
+// oldValue returns the value at c.path in doc, or missing{}.
 func (c change) oldValue(doc bson.D) any {
 	var value any = doc
 	for _, part := range c.path {
