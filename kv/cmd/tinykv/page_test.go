@@ -56,6 +56,13 @@ func playInBrowser(t *testing.T) (b *browser.Browser, open func(width, regions i
 	}
 }
 
+// click waits until the page's rows have stopped growing, and then clicks an element. A click goes
+// to coordinates, so on a slow machine it misses an element that still moves.
+func click(b *browser.Browser, selector string) {
+	b.Await(`[...document.querySelectorAll(".region")].every((r) => r.getAnimations().length === 0)`)
+	b.Click(selector)
+}
+
 func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 	t.Parallel() // it mostly waits
 	b, open := playInBrowser(t)
@@ -68,7 +75,7 @@ func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 		b.Press("s")
 		b.Await(fmt.Sprintf(`state.regions.length === %d && state.regions.every((r) => r.leader)`, regions))
 	}
-	b.Click(`.region:nth-child(2) .cell[aria-label$="follower"]`)
+	click(b, `.region:nth-child(2) .cell[aria-label$="follower"]`)
 	b.Press("t") // transfer
 	b.Await(`document.querySelector(".member.selected .role").textContent === "leader"`)
 
@@ -79,8 +86,8 @@ func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 	b.Resize(desktopWidth, windowHeight)
 
 	// Turn on the page's background writes, and select a follower of that region.
-	b.Click("#writing")
-	b.Click(`.region.selected .cell[aria-label$="follower"]`)
+	click(b, "#writing")
+	click(b, `.region.selected .cell[aria-label$="follower"]`)
 	const region = `state.regions.find((r) => r.id === selected.region)`
 	const follower = region + `.peers.find((p) => p.store === selected.store).raft`
 	b.Await(follower + `.applied > 20`)
@@ -125,11 +132,11 @@ func TestPageRunsCommandsOnTheCluster(t *testing.T) {
 		b.Eval(`document.documentElement.scrollWidth`, &pageWidth)
 		assert.Equal(t, width, pageWidth)
 
-		b.Click(`[data-key="s"]`) // split
+		click(b, `[data-key="s"]`) // split
 		b.Await(fmt.Sprintf(`state.regions.length === %d`, regions+1))
 
-		b.Click(`.cell[aria-label$="follower"]`)
-		b.Click(`[data-key="t"]`) // transfer
+		click(b, `.cell[aria-label$="follower"]`)
+		click(b, `[data-key="t"]`) // transfer
 		b.Await(`document.querySelector(".cell[tabindex='0']").ariaLabel.endsWith("leader")`)
 		b.Screenshot(fmt.Sprint("width-", width))
 	}
@@ -209,12 +216,12 @@ func TestPageShowsAReaderFinishTheTransferOfADeadClient(t *testing.T) {
 	t.Parallel() // it mostly waits
 	b, open := playInBrowser(t)
 	open(desktopWidth, 1)
-	b.Click("#transactions summary")
+	click(b, "#transactions summary")
 	// click clicks a button, and waits until the newest records of the two accounts read as given.
 	click := func(button, records string) {
 		t.Helper()
 		b.Await(fmt.Sprintf(`document.querySelector(%q).ariaDisabled !== "true" && accounts[1].shown`, button))
-		b.Click(button)
+		click(b, button)
 		b.Await(fmt.Sprintf(`accounts.map((a) => a.records.firstChild.textContent.split("\n")[0]).join(", ") === %q`,
 			records))
 	}
