@@ -15,10 +15,18 @@ import (
 // OriginOf returns the origin of a region that this peer's last split has created, and nil for any
 // other region.
 func (r *Replica) OriginOf(regionID uint64) *snapshot.Origin {
-	if r.lastSplit == nil || !slices.Contains(r.lastSplit.Regions, regionID) {
+	if !slices.Contains(r.LastSplitRegions(), regionID) {
 		return nil
 	}
 	return r.LastSplit()
+}
+
+// LastSplitRegions returns the ids of the regions that this peer's last split has created.
+func (r *Replica) LastSplitRegions() []uint64 {
+	if r.lastSplit == nil {
+		return nil
+	}
+	return r.lastSplit.Regions
 }
 
 // LastSplit returns the origin of the regions that this peer's last split has created; nil if its

@@ -119,7 +119,7 @@ func (s *Store) checkRoom(msg *replica.Message) error {
 // a region is exempt from Limits.MaxUninitialized, because the snapshots of all other peers without
 // data may wait for it (removeReplaced).
 func (s *Store) endsReplaced(keys region.Range) bool {
-	return slices.ContainsFunc(s.peers, func(p *peer) bool {
+	return slices.ContainsFunc(s.index.overlapping(keys), func(p *peer) bool {
 		return p.replaced && keys.Contains(p.Region().Range.Start)
 	})
 }
@@ -230,7 +230,7 @@ func (s *Store) unknownRegion(e *UnknownRegion) {
 		return
 	}
 	p.unknown = true
-	p.replaced = p.ReplacedBy(e.Holders) && !slices.ContainsFunc(s.peers, (*peer).canReplay)
+	p.replaced = p.ReplacedBy(e.Holders) && !slices.ContainsFunc(s.replayingPeers(), (*peer).canReplay)
 	if !p.replaced {
 		return
 	}
@@ -249,15 +249,14 @@ func (p *peer) canReplay() bool { return p.Replaying() && !p.Stuck() }
 // merges, and spare copies of its keys, stay until its snapshot is accepted. If a peer's first key
 // stays on this store, only the region with that key can end the peer.
 func (s *Store) removeReplaced(newer *region.Region) {
-	for _, p := range s.peers {
+	for _, p := range s.index.overlapping(newer.Range) {
 		if !p.replaced || slices.Contains(newer.Merged, p.RegionID()) || p.IsSpareOf(newer) {
 			continue
 		}
 		if p.staysHere && !newer.Range.Contains(p.Region().Range.Start) {
 			continue
 		}
-		isOlder := p.Region().Epoch.Version < newer.Epoch.Version
-		if isOlder && p.Overlaps(newer.Range) {
+		if p.Region().Epoch.Version < newer.Epoch.Version {
 			s.removeStale(p)
 		}
 	}

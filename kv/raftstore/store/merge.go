@@ -195,7 +195,7 @@ func (s *Store) removeMerged(p *peer, w *replica.Work) {
 // copy is a peer that a recovery has left in place, until its keys have enough replicas again.
 func (s *Store) replacedBySnapshot(r region.Region) []uint64 {
 	ids := slices.Clip(r.Merged)
-	for _, p := range s.peers {
+	for _, p := range s.index.overlapping(r.Range) {
 		if p.IsSpareOf(&r) {
 			ids = append(ids, p.RegionID())
 		}

@@ -31,6 +31,7 @@ func Open(cfg Config) (*Store, error) {
 	s := &Store{
 		cfg: cfg, nextTick: cfg.TickInterval,
 		slots:            slots{byRegion: map[uint64]*slot{}},
+		index:            peerIndex{parents: map[uint64]uint64{}},
 		newestSplits:     map[uint64]*snapshot.Origin{},
 		lastIncarnations: map[uint64]uint64{},
 	}

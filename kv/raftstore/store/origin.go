@@ -32,7 +32,7 @@ import (
 // region. It can also be nil if the old region has split again, or has left this store. A majority
 // of the old voters has applied the split by then.
 func (s *Store) originOf(regionID uint64) *snapshot.Origin {
-	for _, p := range s.peers {
+	if p := s.peer(s.index.parents[regionID]); p != nil {
 		if origin := p.OriginOf(regionID); origin != nil {
 			return origin
 		}

@@ -276,6 +276,7 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 	if err := p.ReceiveSnapshot(header, file); err != nil {
 		return err
 	}
+	s.index.update(p)
 	p.RecordMembership(header.Region.Epoch) // the peer gets the snapshot's region only in its turn
 	return nil
 }

@@ -162,7 +162,7 @@ func (s *Store) runPeer(c *replica.NewRegion) error {
 // checkWaiting returns ErrCorrupt if a region waits for its split, but no peer has entries left to
 // apply again. The split can then never come, so the region's data was lost.
 func (s *Store) checkWaiting() error {
-	if s.count(waiting) > 0 && !slices.ContainsFunc(s.peers, (*peer).Replaying) {
+	if s.count(waiting) > 0 && len(s.replayingPeers()) == 0 {
 		return fmt.Errorf(
 			"%w: region %d has a log but no data: the data directory was lost or belongs to another store",
 			ErrCorrupt, s.inState(waiting)[0].regionID)
@@ -235,8 +235,8 @@ func (p *peer) maybeStale() bool { return p.replaced || p.Leaderless() || p.Reti
 // overlappingRegion returns the id of a region whose running peer holds some of the given keys. It
 // ignores the region regionID, and the regions whose ids are in the argument merged.
 func (s *Store) overlappingRegion(regionID uint64, keys region.Range, merged ...uint64) (other uint64, found bool) {
-	for _, p := range s.peers {
-		if p.RegionID() != regionID && !slices.Contains(merged, p.RegionID()) && p.Overlaps(keys) {
+	for _, p := range s.index.overlapping(keys) {
+		if p.RegionID() != regionID && !slices.Contains(merged, p.RegionID()) {
 			return p.RegionID(), true
 		}
 	}
@@ -270,11 +270,9 @@ func (s *Store) nameNeighbours(err error, version uint64) error {
 		return err // the client knows this Version, so no split is new to it
 	}
 	current := []region.Region{first}
-	following := s.regionsFrom(first.Range.End, version)
-	for _, next := range following {
-		end := current[len(current)-1].Range.End
-		adjacent := len(end) > 0 && bytes.Equal(next.Range.Start, end)
-		if !adjacent || len(current) == maxCurrent {
+	for len(current) < maxCurrent {
+		next, found := s.rightNeighbour(current[len(current)-1].Range, version)
+		if !found {
 			break
 		}
 		current = append(current, next)
@@ -282,22 +280,25 @@ func (s *Store) nameNeighbours(err error, version uint64) error {
 	return &region.EpochNotMatchError{Current: current}
 }
 
-// regionsFrom returns the regions of this store that start at a key or after it and whose Version
-// is at least version, in the order of their keys.
-func (s *Store) regionsFrom(key []byte, version uint64) []region.Region {
-	var found []region.Region
-	add := func(r region.Region) {
-		initialized := len(r.Peers) > 0
-		if initialized && r.Epoch.Version >= version && bytes.Compare(r.Range.Start, key) >= 0 {
-			found = append(found, r)
+// rightNeighbour returns the region of this store that starts where keys end, if its Version is at
+// least version.
+func (s *Store) rightNeighbour(keys region.Range, version uint64) (region.Region, bool) {
+	if len(keys.End) == 0 {
+		return region.Region{}, false
+	}
+	follows := func(r region.Region) bool {
+		return r.Epoch.Version >= version && bytes.Equal(r.Range.Start, keys.End)
+	}
+	nextKey := region.Range{Start: keys.End, End: append(slices.Clip(keys.End), 0)}
+	for _, p := range s.index.overlapping(nextKey) {
+		if follows(p.Region()) {
+			return p.Region(), true
 		}
 	}
-	for _, p := range s.peers {
-		add(p.Region())
-	}
 	for i := range s.turn.created {
-		add(s.turn.created[i].Record.Region)
+		if r := s.turn.created[i].Record.Region; follows(r) {
+			return r, true
+		}
 	}
-	slices.SortFunc(found, func(a, b region.Region) int { return bytes.Compare(a.Range.Start, b.Range.Start) })
-	return found
+	return region.Region{}, false
 }

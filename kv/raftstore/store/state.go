@@ -174,9 +174,16 @@ type rangeChange struct {
 	token uint64 // the token of the last data sync that started before the change; the next sync covers the change
 }
 
+// maxUnsynced is the number of range changes at which the store syncs its data, because isDurable
+// looks at each change.
+const maxUnsynced = 1024
+
 // rangeChanged records a change of the current turn.
 func (s *Store) rangeChanged(keys region.Range) {
 	s.unsynced = append(s.unsynced, rangeChange{keys, s.syncing.token})
+	if len(s.unsynced) >= maxUnsynced {
+		s.wantSyncAfter(s.syncing.token)
+	}
 }
 
 // changesSynced handles the end of the sync of the data with this token: all changes from before

@@ -94,6 +94,8 @@ type Store struct {
 
 	slots      slots             // the state of each region
 	peers      []*peer           // the running peers, ascending by region
+	index      peerIndex         // the running peers, by their keys
+	replaying  []*peer           // the peers that may still apply entries again: see replayingPeers
 	unsynced   []rangeChange     // changes of ranges that a crash may still undo, oldest first
 	earlyVotes []replica.Message // vote requests for regions whose split is pending, oldest first
 
@@ -129,6 +131,7 @@ type Store struct {
 // peer is a replica with the loop's own state about it.
 type peer struct {
 	*replica.Replica
+	regionID    uint64
 	queued      bool   // in Store.queue
 	syncWanted  bool   // in dataSync.waiting or dataSync.covered
 	applyWanted bool   // in asyncApply.waiting
@@ -140,13 +143,22 @@ type peer struct {
 	awake       bool   // in Store.awake
 	position    int    // its index in Store.awake
 	leaderStore uint64 // the id of its leader's store; valid only while it hibernates
-	stats       *Stats // the store's counters
+
+	stats *Stats      // the store's counters
+	index *peerIndex  // the store's index
+	entry *indexEntry // its entry in peerIndex.disjoint, or nil
 }
 
 // Tick implements Replica.Tick, and counts the tick.
 func (p *peer) Tick(at time.Duration) {
 	p.stats.PeerTicks++
 	p.Replica.Tick(at)
+}
+
+// Ready implements Replica.Ready, and keeps the store's index up to date.
+func (p *peer) Ready(w *replica.Work) error {
+	defer p.index.update(p)
+	return p.Replica.Ready(w)
 }
 
 // enqueue adds a peer to the queue: the next turn takes its Ready.
@@ -181,13 +193,14 @@ func (s *Store) add(r *replica.Replica) *peer {
 		state = normal
 	}
 	s.setState(sl, state)
-	p := &peer{Replica: r, stats: &s.stats}
+	p := &peer{Replica: r, regionID: r.RegionID(), stats: &s.stats, index: &s.index}
 	sl.peer = p
 	sl.removed = max(sl.removed, r.Peer().ID-1)
-	i, _ := slices.BinarySearchFunc(s.peers, r.RegionID(), func(p *peer, id uint64) int {
-		return cmp.Compare(p.RegionID(), id)
-	})
-	s.peers = slices.Insert(s.peers, i, p)
+	s.peers = slices.Insert(s.peers, s.positionOf(p), p)
+	s.index.update(p)
+	if p.Replaying() {
+		s.replaying = append(s.replaying, p)
+	}
 	s.setAwake(p, true)
 	s.enqueue(p)
 	return p
@@ -198,10 +211,27 @@ func (s *Store) add(r *replica.Replica) *peer {
 func (s *Store) remove(p *peer) {
 	s.wake(p) // takes a hibernating peer out of the counters in s.remotes
 	s.setAwake(p, false)
+	s.index.remove(p)
+	i := s.positionOf(p)
+	s.peers = slices.Delete(s.peers, i, i+1)
 	isRemoved := func(other *peer) bool { return other == p }
-	s.peers = slices.DeleteFunc(s.peers, isRemoved)
+	s.replaying = slices.DeleteFunc(s.replayingPeers(), isRemoved)
 	s.queue = slices.DeleteFunc(s.queue, isRemoved)
 	s.turn.processed = slices.DeleteFunc(s.turn.processed, isRemoved)
+}
+
+// positionOf returns the index in s.peers that a peer has, or will have.
+func (s *Store) positionOf(p *peer) int {
+	i, _ := slices.BinarySearchFunc(s.peers, p.regionID, func(other *peer, id uint64) int {
+		return cmp.Compare(other.regionID, id)
+	})
+	return i
+}
+
+// replayingPeers returns the peers that are applying entries again after a restart.
+func (s *Store) replayingPeers() []*peer {
+	s.replaying = slices.DeleteFunc(s.replaying, func(p *peer) bool { return !p.Replaying() })
+	return s.replaying
 }
 
 // Handle processes an event. Its consequences are effects of the next Turn. Handle may be called
