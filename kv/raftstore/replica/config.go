@@ -53,6 +53,10 @@ type Config struct {
 	// committed an entry. known is false if this store has no trace of the region.
 	HasCommitted func(regionID uint64) (committed, known bool)
 
+	// IsDown reports whether another store has responded to nothing for DownElections election
+	// timeouts. When that store responds again, the leaders with a member there must be woken.
+	IsDown func(storeID uint64) bool
+
 	// Outgoing bounds the snapshots that the store sends at the same time.
 	Outgoing *OutgoingSnapshots
 }

@@ -12,12 +12,13 @@ package replica
 import (
 	"slices"
 
+	"tinykv/kv/region"
 	"tinykv/raft"
 )
 
-// downElections is the number of election timeouts without a message after which a follower is
+// DownElections is the number of election timeouts without a message after which a follower is
 // down.
-const downElections = 5
+const DownElections = 5
 
 // followers is what a leader knows about the other peers. The slices hold peer ids. Published views
 // share the slices down and pending, so code must replace these slices and never change their
@@ -40,8 +41,8 @@ func (r *Replica) tickFollowers() {
 	}
 	f.ticks++
 
-	// Every downElections election timeouts, the peers that have not responded become down.
-	due := f.ticks%(downElections*r.cfg.Raft.ElectionTicks) == 0
+	// Every DownElections election timeouts, the peers that have not responded become down.
+	due := f.ticks%(DownElections*r.cfg.Raft.ElectionTicks) == 0
 	if due {
 		f.down = nil
 		for _, p := range r.region.Peers {
@@ -69,7 +70,35 @@ func (r *Replica) tickFollowers() {
 
 // AllRespond reports whether this peer leads, and has lately heard from all other peers.
 func (r *Replica) AllRespond() bool {
-	return r.followers.ticks >= downElections*r.cfg.Raft.ElectionTicks && len(r.followers.down) == 0
+	return r.followers.ticks >= DownElections*r.cfg.Raft.ElectionTicks && len(r.followers.down) == 0
+}
+
+// isExcused reports whether this leader may hibernate without the member with this id. That is so
+// if the member's whole store is down, and the voters on the other stores are a majority. This
+// store wakes the leader when the member's store returns.
+func (r *Replica) isExcused(id uint64) bool {
+	isDown := func(id uint64) bool {
+		return slices.ContainsFunc(r.region.Peers, func(p region.Peer) bool {
+			return p.ID == id && r.cfg.IsDown(p.StoreID)
+		})
+	}
+	if !isDown(id) {
+		return false
+	}
+	up := slices.DeleteFunc(slices.Clone(r.conf.Voters), isDown)
+	return 2*len(up) > len(r.conf.Voters)
+}
+
+// reportDownStores adds the members whose stores are down to r.followers.down. A leader that
+// hibernates gets no tick that could do it.
+func (r *Replica) reportDownStores() {
+	f := &r.followers
+	for _, p := range r.region.Peers {
+		if r.cfg.IsDown(p.StoreID) && !slices.Contains(f.down, p.ID) {
+			f.down = append(slices.Clip(f.down), p.ID) // Clip makes append copy the shared slice
+			f.responded = slices.DeleteFunc(f.responded, func(id uint64) bool { return id == p.ID })
+		}
+	}
 }
 
 // update computes f.pending and f.caughtUp. The last argument is the index after which the leader's

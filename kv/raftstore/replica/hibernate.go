@@ -8,6 +8,8 @@
 //	any peer      gets a request, or another message
 //	                ──► it wakes up (Wake)
 //
+// The leader need not wait for a member whose whole store is down (isExcused).
+//
 // The incarnation is a random number that a store chooses each time it starts.
 //
 // It does no harm if the last append is lost. The follower then goes on ticking, misses the
@@ -78,7 +80,8 @@ func (r *Replica) Touch() { r.idle.ticks = 0 }
 // The region must have been idle for that many ticks and up to now ([idleness]), and the peer must
 // have no work left ([Replica.isSettled]). Nothing may be outstanding that only a tick would
 // repeat, end or start: replication to a silent or lagging member, a member that is reported as
-// down or pending, a transfer, or a compaction.
+// down or pending, a transfer, or a compaction. The leader need not wait for a member whose store
+// is down, if [Replica.isExcused] allows that.
 func (r *Replica) CanHibernate() bool {
 	idleLongEnough := r.cfg.HibernateTicks != 0 && r.idle.ticks >= r.cfg.HibernateTicks
 	if !idleLongEnough || !r.node.IsLeader() || !r.isSettled() {
@@ -91,12 +94,14 @@ func (r *Replica) CanHibernate() bool {
 	for i := range status.Progress {
 		p := &status.Progress[i]
 		caughtUp := p.Active && p.Match == status.LastIndex
-		if p.ID != r.peer.ID && !caughtUp {
+		if p.ID != r.peer.ID && !caughtUp && !r.isExcused(p.ID) {
 			return false
 		}
 	}
-	if len(r.followers.down)+len(r.followers.pending) > 0 { // only ticks take members off these lists
-		return false
+	for _, id := range slices.Concat(r.followers.down, r.followers.pending) {
+		if !r.isExcused(id) { // only ticks take members off these lists
+			return false
+		}
 	}
 	needsCompaction := r.logTooLong() && r.compactionIndex() > 0 // only a tick starts a compaction
 	return status.Transferee == raft.None && !needsCompaction
@@ -114,6 +119,7 @@ func (r *Replica) isSettled() bool {
 // ticks until Wake. incarnation is the incarnation of the leader's store.
 func (r *Replica) Hibernate(incarnation uint64) {
 	r.idle.incarnation = incarnation
+	r.reportDownStores()
 	r.node.BroadcastCommit()
 }
 

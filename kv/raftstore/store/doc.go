@@ -37,7 +37,7 @@
 //  3. Every request gets exactly one answer, even if its peer is removed, the store stops, or a
 //     disk fails.
 //  4. Messages from other stores are checked. A refused one has no effect except on a counter
-//     (Stats.Refused). Its sender may still get a split notice (origin.go).
+//     (Stats.Refused). Its sender may still get a split notice (origin.go), and count as alive.
 //  5. A failed write stops the store: it writes, sends and acknowledges nothing more. It answers
 //     pending requests with errors and returns Stopped.
 //  6. Equal seeds and equal calls give equal effects. Map order never influences a decision.
@@ -123,8 +123,9 @@
 // messages. The next request or message wakes a peer. Two stores exchange one heartbeat for all
 // regions that hibernate (hibernate.go). These rules hold:
 //
-//   - A region hibernates only if all its members respond and have the whole log. A member that
-//     can't be reached keeps the region awake.
+//   - A region hibernates only if all its members respond and have the whole log. The exception is
+//     a minority whose stores are down. The region wakes up when such a store returns
+//     (followers.go).
 //   - Raft is safe without ticks: ticks only decide when a peer campaigns or steps down. The lease
 //     is the exception. It ends by the clock, also for a leader that hibernates, and the first read
 //     afterwards asks a quorum.

@@ -1,9 +1,14 @@
 // How a store checks the stores of its followers (Config.CheckFollowerStores). A leader that
-// hibernates doesn't check its quorum, so its store does that instead. The other stores answer the
-// store's heartbeats. If a store doesn't answer for an election timeout, the leaders with a
-// follower on that store wake up. They then act like any leader that ticks: they report the
-// follower as down, and step down if they have no majority. The leaders also wake up if the other
-// store has restarted.
+// hibernates doesn't check its quorum, so its store watches the responses of the other stores, to
+// its own heartbeats and to the messages of all its leaders.
+//
+//	the other store                         the leaders with a follower there
+//	is silent for an election timeout       wake up, and step down if they have no majority
+//	is down: silent for five timeouts       report the follower as down, and hibernate without it
+//	responds again, or has restarted        wake up, and bring the follower up to date
+//
+// The store keeps sending its heartbeats to a store that is down, so it notices the return.
+// CockroachDB quiesces a range with a replica on a dead node in the same way.
 
 package store
 
@@ -27,25 +32,66 @@ func (s *Store) receiveStoreMessage(msg *replica.Message) {
 // leaders themselves. But a follower that the disk has forgotten can't, and its region would
 // hibernate with one replica less than the health report says.
 func (s *Store) receiveAnswer(msg *replica.Message) {
-	remote := s.remote(msg.From.StoreID)
-	previous := s.lastIncarnations[remote.storeID]
+	from := msg.From.StoreID
+	previous := s.lastIncarnations[from]
 	restarted := previous != 0 && previous != msg.Incarnation
-	s.lastIncarnations[remote.storeID] = msg.Incarnation
-	remote.unanswered = 0
+	s.lastIncarnations[from] = msg.Incarnation
 	if restarted {
-		s.wakeLeaders(msg.From.StoreID)
+		s.wakeLeaders(from)
 	}
 }
 
-// checkFollowerStores answers heartbeats, and wakes the leaders whose followers are on a silent
-// store. If several ticks have passed since the last call, they count as one tick: this store was
-// slow itself, and the answers may be waiting in its queue.
+// noteResponse records a message that proves that its sender hears this store. A rejection is no
+// such proof, because a learner that hears nothing sends rejections to wake its region.
+func (s *Store) noteResponse(msg *replica.Message) {
+	responds := msg.Raft.Type == raft.MsgHeartbeatResp || msg.Raft.Type == raft.MsgAppResp
+	if !responds || msg.Raft.Reject {
+		return
+	}
+	from := msg.From.StoreID
+	isBack := s.unanswered(from) > s.cfg.Raft.ElectionTicks
+	s.lastResponses[from] = s.followerChecks
+	if isBack && s.remote(from).followers > 0 {
+		s.wakeLeaders(from)
+	}
+}
+
+// unanswered returns the ticks since the last response of a store, or since Open. It is always 0
+// without Config.CheckFollowerStores.
+func (s *Store) unanswered(storeID uint64) int { return s.followerChecks - s.lastResponses[storeID] }
+
+// downTicks returns the number of ticks without a response after which a store is down.
+func (s *Store) downTicks() int { return replica.DownElections * s.cfg.Raft.ElectionTicks }
+
+// isDown implements replica.Config.IsDown.
+func (s *Store) isDown(storeID uint64) bool {
+	return storeID != s.cfg.StoreID && s.unanswered(storeID) >= s.downTicks()
+}
+
+// checkFollowerStores answers heartbeats, and wakes the leaders whose followers are on a store that
+// has just become silent or down. If several ticks have passed since the last call, they count as
+// one tick: this store was slow itself, and the answers may be waiting in its queue.
 func (s *Store) checkFollowerStores(w *replica.Work) {
 	if !s.cfg.CheckFollowerStores {
 		return
 	}
-	ticked := s.followersAt != s.nextTick
+	s.answerHeartbeats(w)
+	if s.followersAt == s.nextTick {
+		return
+	}
 	s.followersAt = s.nextTick
+	s.followerChecks++
+	for _, remote := range s.remotes {
+		ticks := s.unanswered(remote.storeID)
+		isNews := ticks == s.cfg.Raft.ElectionTicks+1 || ticks == s.downTicks()
+		if isNews && remote.followers > 0 {
+			s.wakeLeaders(remote.storeID)
+		}
+	}
+}
+
+// answerHeartbeats answers the stores that have sent a heartbeat since the last turn.
+func (s *Store) answerHeartbeats(w *replica.Work) {
 	for i := range s.remotes {
 		remote := &s.remotes[i]
 		if remote.asks {
@@ -56,14 +102,6 @@ func (s *Store) checkFollowerStores(w *replica.Work) {
 				Incarnation: s.incarnation | 1, // it must not be 0, even if this store never hibernates
 				Raft:        raft.Message{Type: raft.MsgHeartbeatResp},
 			})
-		}
-		if remote.followers == 0 {
-			remote.unanswered = 0
-		} else if ticked {
-			remote.unanswered++
-		}
-		if remote.unanswered > s.cfg.Raft.ElectionTicks {
-			s.wakeLeaders(remote.storeID)
 		}
 	}
 }

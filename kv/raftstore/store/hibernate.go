@@ -33,8 +33,7 @@ type remoteStore struct {
 	silent      int    // ticks since its last heartbeat, or the last append of one of these leaders
 
 	// Only for followers.go.
-	asks       bool // it has sent a heartbeat, and gets an answer in the next turn
-	unanswered int  // ticks since its last answer, while it has followers
+	asks bool // it has sent a heartbeat, and gets an answer in the next turn
 }
 
 // remote returns the remote store with this id, which it adds if necessary.

@@ -34,6 +34,7 @@ func Open(cfg Config) (*Store, error) {
 		index:            peerIndex{parents: map[uint64]uint64{}},
 		newestSplits:     map[uint64]*snapshot.Origin{},
 		lastIncarnations: map[uint64]uint64{},
+		lastResponses:    map[uint64]int{},
 	}
 	if cfg.HibernateTicks > 0 {
 		s.incarnation = cfg.Rand.Uint64() | 1 // an incarnation must not be 0
@@ -54,6 +55,7 @@ func Open(cfg Config) (*Store, error) {
 	}
 	s.shared.Superseded = s.superseded
 	s.shared.HasCommitted = s.hasCommitted
+	s.shared.IsDown = s.isDown
 	s.shared.Peer = func(id uint64) *replica.Replica {
 		if p := s.peer(id); p != nil {
 			return p.Replica

@@ -185,6 +185,7 @@ func (s *Store) cancel(e *Cancel) {
 // receive passes a message to its peer, which it may create.
 func (s *Store) receive(msg *replica.Message) {
 	s.stats.MessagesReceived++
+	s.noteResponse(msg)
 	if msg.IsStoreHeartbeat() && msg.To.StoreID == s.cfg.StoreID {
 		s.receiveStoreMessage(msg)
 		return

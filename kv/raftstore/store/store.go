@@ -114,6 +114,8 @@ type Store struct {
 	incarnation      uint64        // a random number, not 0, that tells other stores that this one has restarted
 
 	lastIncarnations map[uint64]uint64 // by store id: the incarnation in its last answer to a heartbeat
+	lastResponses    map[uint64]int    // by store id: the value of followerChecks at its last response
+	followerChecks   int               // the ticks that checkFollowerStores has counted
 
 	queue   []*peer          // peers whose Ready the next turn takes, oldest first
 	answers []replica.Answer // answers that need no Ready, such as refusals; the next turn sends them
