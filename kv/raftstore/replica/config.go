@@ -103,6 +103,11 @@ type Limits struct {
 	// no new peer. Default: 65536.
 	MaxPeers int
 
+	// MaxAwake is the number of peers with ticks from which a store wakes further peers only a few
+	// at a time, and lets idle regions hibernate sooner. Requests and messages wake their peers
+	// regardless. It has no effect without hibernation. Default: 2000.
+	MaxAwake int
+
 	// MaxUninitialized bounds the peers that wait for their first snapshot. A single message for an
 	// unknown region creates such a peer. A region that can end an outdated peer of the store is
 	// exempt. Default: 1024.
@@ -121,6 +126,7 @@ func (l Limits) WithDefaults() Limits {
 	set(&l.MaxWrites, 64<<10)
 	set(&l.MaxApplyQueueBytes, 4<<20)
 	set(&l.MaxPeers, 64<<10)
+	set(&l.MaxAwake, 2000)
 	set(&l.MaxUninitialized, 1<<10)
 	return l
 }

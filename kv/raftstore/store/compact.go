@@ -68,10 +68,10 @@ func (s *Store) limitLogs() {
 		switch {
 		case p.CompactableBytes() <= average/2:
 		case !p.CompactionPending():
-			s.wake(p)
+			s.wakeSoon(p)
 			p.RequestCompaction()
 		case givesUp:
-			s.wake(p)
+			s.wakeSoon(p)
 			p.ForceCompaction()
 		}
 	}

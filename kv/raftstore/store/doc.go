@@ -134,6 +134,8 @@
 //     follower wakes up immediately.
 //   - A peer that wakes up alone deposes no leader: it asks for pre-votes first, and the others
 //     know that the leader's store is up.
+//   - If an event concerns many regions, they wake up a few at a time (pace.go). A request doesn't
+//     wait for that.
 //   - Log compaction and syncs of the data need no ticks once they have begun. A region with a
 //     large log wakes up for a compaction when the logs of its leader's store are too large
 //     together (compact.go).

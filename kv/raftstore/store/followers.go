@@ -113,7 +113,7 @@ func (s *Store) wakeLeaders(storeID uint64) {
 		_, hasFollowerThere := p.Region().PeerOn(storeID)
 		mayLead := p.awake || p.leaderStore == s.cfg.StoreID // wake changes nothing for a follower that is awake
 		if hasFollowerThere && mayLead {
-			s.wake(p)
+			s.wakeSoon(p)
 		}
 	}
 }

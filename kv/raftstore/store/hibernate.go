@@ -101,10 +101,14 @@ func (s *Store) wake(p *peer) {
 	if p.awake {
 		return
 	}
+	s.leaveBacklog(p)
 	silent := 0 // ticks since the last message from the leader's store; 0 if p is the leader
-	if p.leaderStore == s.cfg.StoreID {
+	switch p.leaderStore {
+	case s.cfg.StoreID:
 		s.countFollowers(p, -1)
-	} else {
+	case noLeader:
+		silent = maxTicks(&s.cfg.Raft)
+	default:
 		remote := s.remote(p.leaderStore)
 		remote.leaders--
 		silent = remote.silent
@@ -118,7 +122,7 @@ func (s *Store) wake(p *peer) {
 func (s *Store) wakeFollowers(storeID uint64) {
 	for _, p := range s.peers {
 		if !p.awake && p.leaderStore == storeID {
-			s.wake(p)
+			s.wakeSoon(p)
 		}
 	}
 }
@@ -129,7 +133,7 @@ func (s *Store) wakeFollowers(storeID uint64) {
 // If the sender has restarted, the hibernating peers whose leaders were on that store wake up, and
 // no others. The silence before msg counts towards their election timeouts.
 //
-// See [Store.remote] and [Store.wake].
+// See [Store.remote] and [Store.wakeSoon].
 func (s *Store) heardFrom(msg *replica.Message) {
 	remote := s.remote(msg.From.StoreID)
 	if remote.leaders > 0 && remote.incarnation != msg.Incarnation {
@@ -148,7 +152,7 @@ func (s *Store) heardFrom(msg *replica.Message) {
 // store ids and s.incarnation. When a store has been silent for ElectionTicks, the peers whose
 // leaders are on that store wake up.
 //
-// See [remoteStore] and [Store.wake].
+// See [remoteStore] and [Store.wakeSoon].
 func (s *Store) tickRemotes(w *replica.Work) {
 	if s.remotesAt == s.nextTick {
 		return

@@ -191,9 +191,12 @@ func (s *Store) opened(r *replica.Replica, err error) error {
 		return fmt.Errorf("%w: region %d belongs to store %d, this is store %d: start it with the id it had before",
 			ErrCorrupt, r.RegionID(), r.Peer().StoreID, s.cfg.StoreID)
 	}
+	crowded := s.isCrowded()
 	p := s.add(r)
 	if r.IsOnlyVoter() {
 		p.Campaign() // no other peer can lead
+	} else if crowded {
+		s.postpone(p)
 	}
 	return nil
 }

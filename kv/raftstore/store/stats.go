@@ -25,6 +25,7 @@ type Stats struct {
 
 	PeerTicks uint64 // ticks given to peers; hibernating peers get none
 
-	Peers      int // the peers that run on this store at the moment
-	AwakePeers int // the peers that don't hibernate
+	Peers        int // the peers that run on this store at the moment
+	AwakePeers   int // the peers that get ticks
+	BacklogPeers int // the peers that need ticks, and wait until fewer are awake
 }

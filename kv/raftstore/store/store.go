@@ -4,6 +4,7 @@ package store
 
 import (
 	"cmp"
+	"container/list"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -113,6 +114,9 @@ type Store struct {
 	heartbeatElapsed int           // ticks since the last heartbeats to remote stores
 	incarnation      uint64        // a random number, not 0, that tells other stores that this one has restarted
 
+	backlog list.List     // each *peer that waits to wake up, oldest first: see pace.go
+	pacedAt time.Duration // the value of nextTick when pace last acted
+
 	lastIncarnations map[uint64]uint64 // by store id: the incarnation in its last answer to a heartbeat
 	lastResponses    map[uint64]int    // by store id: the value of followerChecks at its last response
 	followerChecks   int               // the ticks that checkFollowerStores has counted
@@ -142,9 +146,10 @@ type peer struct {
 	staysHere   bool   // if replaced: the region that has its first key now has a member on this store
 	mergedSeen  uint64 // the Version that its region had at the last check by removeMerged
 
-	awake       bool   // in Store.awake
-	position    int    // its index in Store.awake
-	leaderStore uint64 // the id of its leader's store; valid only while it hibernates
+	awake       bool          // in Store.awake
+	position    int           // its index in Store.awake
+	leaderStore uint64        // the id of its leader's store; valid only while it hibernates
+	inBacklog   *list.Element // its place in Store.backlog, or nil
 
 	stats *Stats      // the store's counters
 	index *peerIndex  // the store's index
@@ -276,5 +281,6 @@ func (s *Store) ended() bool { return s.err != nil || s.stopping }
 func (s *Store) Stats() Stats {
 	s.stats.Peers = len(s.peers)
 	s.stats.AwakePeers = len(s.awake)
+	s.stats.BacklogPeers = s.backlog.Len()
 	return s.stats
 }

@@ -1,0 +1,95 @@
+// Paced waking. A restart, or the loss or the return of another store, concerns all regions at
+// once. If they all woke up, their heartbeats would delay each other beyond the election timeout.
+// The elections that follow would keep the regions awake, so the overload would outlast its cause
+// (Bronson and others, "Metastable Failures in Distributed Systems", HotOS 2021).
+//
+// So beyond Limits.MaxAwake, the peers that the store itself wakes wait in a backlog:
+//
+//	            wakeSoon            a few at each tick
+//	hibernates ─────────► backlog ──────────────────────► awake ──► hibernates
+//	                         ▲                              │
+//	                         └────── finds no leader ───────┘
+//
+// A request or a message still wakes its peer immediately, so the regions that clients use go
+// first. The backlog only delays ticks, and Raft is safe without ticks.
+
+package store
+
+const (
+	// At each tick, the backlog releases the peers for which there is room, but at most
+	// MaxAwake/fastestPace, so that no turn gets long. It releases at least MaxAwake/slowestPace,
+	// so that no peer waits for ever while clients keep many regions awake.
+	fastestPace = 10
+	slowestPace = 100
+
+	// noLeader is the leaderStore of a peer that waits in the backlog without a leader.
+	noLeader = 0
+)
+
+// wakeSoon is wake for an event that concerns many regions. If too many peers are awake already, p
+// wakes up at a later tick. A follower stops relying on its leader's store immediately.
+func (s *Store) wakeSoon(p *peer) {
+	switch {
+	case p.awake || !s.isCrowded():
+		s.wake(p)
+	case p.leaderStore == s.cfg.StoreID:
+		s.joinBacklog(p) // the leader still hibernates, so its followers still get the store's heartbeats
+	default:
+		s.wake(p)
+		s.postpone(p)
+	}
+}
+
+// isCrowded reports whether more peers need ticks than should get them. Without hibernation all
+// peers get ticks, because none would ever make room.
+func (s *Store) isCrowded() bool {
+	isFull := len(s.awake) >= s.shared.Limits.MaxAwake
+	return s.cfg.HibernateTicks > 0 && (isFull || s.backlog.Len() > 0)
+}
+
+// postpone moves a peer that is awake, and has no leader, to the end of the backlog.
+func (s *Store) postpone(p *peer) {
+	p.leaderStore = noLeader
+	s.setAwake(p, false)
+	s.joinBacklog(p)
+}
+
+func (s *Store) joinBacklog(p *peer) {
+	if p.inBacklog == nil {
+		p.inBacklog = s.backlog.PushBack(p)
+	}
+}
+
+func (s *Store) leaveBacklog(p *peer) {
+	if p.inBacklog != nil {
+		s.backlog.Remove(p.inBacklog)
+		p.inBacklog = nil
+	}
+}
+
+// pace makes room in a crowded store, and wakes the next peers of the backlog. It acts once in a
+// tick, and several late ticks count as one. So a store that is short of CPU time goes slower.
+func (s *Store) pace() {
+	if s.pacedAt == s.nextTick || !s.isCrowded() {
+		return
+	}
+	s.pacedAt = s.nextTick
+
+	// Go backwards, because postpone moves the last peer into the gap.
+	for i := len(s.awake) - 1; i >= 0; i-- {
+		p := s.awake[i]
+		p.HastenHibernation()
+		if p.FindsNoLeader() {
+			s.postpone(p)
+		}
+	}
+
+	limit := s.shared.Limits.MaxAwake
+	room := min(limit-len(s.awake), limit/fastestPace)
+	released := max(room, limit/slowestPace, 1)
+	for range min(released, s.backlog.Len()) {
+		p := s.backlog.Front().Value.(*peer)
+		s.leaveBacklog(p)
+		s.wake(p)
+	}
+}
