@@ -1,5 +1,5 @@
 // Balancer: how patrols start operators, and how the steps of operators become orders. doc.go
-// explains these words, and lists the invariants B1 to B5.
+// explains these words, and lists the invariants B1 to B6.
 
 package balance
 
@@ -19,6 +19,12 @@ const (
 	disconnectedAfter = 20 * time.Second
 	// patrolRegions is how many regions one patrol looks at.
 	patrolRegions = 1000
+	// A patrol starts no leadership transfer while maxTransfersTo transfers to the same store are
+	// under way, or maxTransfersFrom from the same store. Each transfer wakes a region and holds an
+	// election. The second limit is higher, so that one target that hangs can't keep the leaders on
+	// a bad disk. PD has leader-schedule-limit.
+	maxTransfersTo   = 32
+	maxTransfersFrom = 2 * maxTransfersTo
 	// handsOff is how long a region is left alone after a change by an administrator, or after an
 	// election that the balancer has not ordered. An administrator's change is meant to last. After
 	// an election, the store of the old leader may be dead, and not yet count as disconnected.
@@ -145,7 +151,7 @@ func (b *Balancer) Patrol(c *cluster.Cluster, now int64) (started []Operator) {
 		}
 		if !b.isBusy(r.Region.ID) {
 			o := b.choose(c, all, r, now)
-			started = b.start(started, all, r, o, now)
+			started = b.start(started, all, r, all.limitTransfers(r, o), now)
 		}
 	}
 	started = append(started, b.patrolHot(c, all, now)...)
@@ -158,7 +164,8 @@ func (b *Balancer) patrolHot(c *cluster.Cluster, all *stores, now int64) (starte
 		b.nextHot %= len(all.hot)
 		r, _ := c.RegionByID(all.hot[b.nextHot].ID)
 		if !b.isBusy(r.Region.ID) && b.isSettled(&r, now) {
-			started = b.start(started, all, &r, all.spreadHeat(&r), now)
+			o := all.spreadHeat(&r)
+			started = b.start(started, all, &r, all.limitTransfers(&r, o), now)
 		}
 		b.nextHot++
 	}

@@ -48,8 +48,8 @@ func (all *stores) followPolicy(r *cluster.RegionInfo) *Operator {
 	leader := all.get(r.Leader.StoreID)
 	to := leader
 	for _, s := range all.successors(r) {
-		// The number of leaders only breaks a tie between followers.
-		winsTie := to != leader && s.policy == to.policy && s.leaders < to.leaders
+		// The load only breaks a tie between followers.
+		winsTie := to != leader && s.policy == to.policy && s.takesLeaderBefore(to)
 		if s.policy > to.policy || winsTie {
 			to = s
 		}
@@ -64,6 +64,17 @@ func (all *stores) followPolicy(r *cluster.RegionInfo) *Operator {
 	default:
 		return transfer(r, "grant a leader", to)
 	}
+}
+
+// takesLeaderBefore reports whether s is a better target for a transfer than another store with the
+// same policy: only s can take a leader now, or s leads fewer regions.
+func (s *store) takesLeaderBefore(other *store) bool {
+	isFree := s.transfersTo < maxTransfersTo
+	otherIsFree := other.transfersTo < maxTransfersTo
+	if isFree != otherIsFree {
+		return isFree
+	}
+	return s.leaders < other.leaders
 }
 
 // successors returns the stores that can take over the leadership of a region now, without a

@@ -29,6 +29,8 @@ type store struct {
 	heat     cluster.Heat // the traffic of its hot regions
 	policy   cluster.LeaderPolicy
 
+	transfersTo, transfersFrom int // the leadership transfers that are under way
+
 	responds bool // it has sent a heartbeat recently
 	lost     bool // its replicas must leave
 	accepts  bool // it may get new replicas
@@ -180,6 +182,10 @@ func (all *stores) fullestFirst(regions []cluster.RegionInfo) []*cluster.RegionI
 func (all *stores) plan(r *cluster.RegionInfo, steps []Step) {
 	leader := all.get(r.Leader.StoreID)
 	heat := all.heat[r.Region.ID]
+	if len(steps) > 0 && steps[0].Kind == TransferLeader {
+		leader.transfersFrom++
+		all.get(steps[0].Store).transfersTo++
+	}
 	for _, step := range steps {
 		if step.Kind == AddLearner || step.Kind == Remove {
 			all.candidates = nil // a load changes, so the candidates must be found again
@@ -207,6 +213,19 @@ func (all *stores) plan(r *cluster.RegionInfo, steps []Step) {
 			leader = s
 		}
 	}
+}
+
+// limitTransfers returns o, or nil if o begins with a leadership transfer that must wait for a
+// later patrol (B6). o may be nil.
+func (all *stores) limitTransfers(r *cluster.RegionInfo, o *Operator) *Operator {
+	if o == nil || len(o.Steps) == 0 || o.Steps[0].Kind != TransferLeader {
+		return o
+	}
+	from, to := all.get(r.Leader.StoreID), all.get(o.Steps[0].Store)
+	if from.transfersFrom >= maxTransfersFrom || to.transfersTo >= maxTransfersTo {
+		return nil
+	}
+	return o
 }
 
 // cost is what a replica of a region adds to the load of a store.
