@@ -10,13 +10,11 @@ package node
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	kvclient "tinykv/kv/client"
-	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/server"
 	"tinykv/proto/kvrpcpb"
 )
@@ -40,18 +38,11 @@ const (
 func (n *Node) advanceSafePoint(ctx context.Context, s storage) {
 	warnings := &repeatedWarning{log: n.cfg.Logger}
 	for every(ctx, min(n.cfg.GCLifeTime, maxGCInterval)) {
-		if leadsFirstRegion(s) {
+		if s.LeadsFirstRegion() {
 			err := n.advanceSafePointOnce(ctx)
 			warnings.warn(ctx, "cannot advance the GC safe point, will try again", err)
 		}
 	}
-}
-
-// leadsFirstRegion reports whether the store leads the region that begins at the empty key.
-func leadsFirstRegion(s storage) bool {
-	return slices.ContainsFunc(s.Views(), func(v replica.View) bool {
-		return v.Leads() && len(v.Region.Range.Start) == 0
-	})
 }
 
 // advanceSafePointOnce asks for a safe point that is Config.GCLifeTime in the past, unless TiDB

@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"net/http"
 	"slices"
 	"strings"
@@ -110,7 +111,7 @@ func (h *selfHealth) read() (own client.Health, disk diskProbe) {
 func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 	n.addCheck(func() *client.Problem { return n.checkDisk(s) })
 	n.addCheck(n.checkDamage)
-	n.addCheck(func() *client.Problem { return checkRetired(s.Views()) })
+	n.addCheck(func() *client.Problem { return checkRetired(s.EachView) })
 	n.addCheck(checkWaitingRegions(s))
 	n.addCheck(whileCounting(n.limit.Refused, client.Problem{
 		Kind:   cluster.TooManyConnections,
@@ -294,18 +295,18 @@ const maxRetiredReported = 64
 // retiredReplicas returns up to maxRetiredReported replicas that have retired because their state
 // contradicts their leader. It leaves out the spare copies of data that the removal of failed
 // stores keeps (package recovery): they count as retired, too, but are no problem.
-func retiredReplicas(views []replica.View) (retired []*replica.View) {
-	for i := range views {
-		why := views[i].Retired
+func retiredReplicas(views iter.Seq[*replica.View]) (retired []*replica.View) {
+	for v := range views {
+		why := v.Retired
 		contradicts := why != nil && why != replica.ErrSpare
 		if contradicts && len(retired) < maxRetiredReported {
-			retired = append(retired, &views[i])
+			retired = append(retired, v)
 		}
 	}
 	return retired
 }
 
-func checkRetired(views []replica.View) *client.Problem {
+func checkRetired(views iter.Seq[*replica.View]) *client.Problem {
 	retired := retiredReplicas(views)
 	if len(retired) == 0 {
 		return nil

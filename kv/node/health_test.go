@@ -708,6 +708,6 @@ func TestSchedulerFromAnOldCopySkipsTheIDsInUse(t *testing.T) {
 		time.Sleep(noticeLimit)
 		id, err := s.kv.Scheduler().AllocID(s.ctx)
 		require.NoError(s.t, err)
-		assert.Greater(s.t, id, highestID(s.leader.store().Views()))
+		assert.Greater(s.t, id, highestID(s.leader.store().EachView))
 	})
 }

@@ -5,6 +5,7 @@ package node
 import (
 	"context"
 	"errors"
+	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -154,14 +155,17 @@ func hasNews(stats, last *client.StoreStats) bool {
 func (n *Node) storeStats(s storage) client.StoreStats {
 	problems, _ := n.self.read()
 	disk := n.space.last.Load()
-	views := s.Views()
+	var regions uint32
+	for range s.EachView {
+		regions++
+	}
 	var retired []uint64
-	for _, v := range retiredReplicas(views) {
+	for _, v := range retiredReplicas(s.EachView) {
 		retired = append(retired, v.Peer.ID)
 	}
 	stats := client.StoreStats{
 		StoreID:     n.StoreID(),
-		RegionCount: uint32(len(views)),
+		RegionCount: regions,
 		Capacity:    disk.Capacity,
 		Available:   disk.Available,
 		UsedSize:    disk.UsedSize,
@@ -171,7 +175,7 @@ func (n *Node) storeStats(s storage) client.StoreStats {
 			MaxRegionBytes: n.cfg.RegionMaxSize,
 			MaxRegionKeys:  n.cfg.RegionMaxKeys,
 			Retired:        retired,
-			HighestID:      max(n.StoreID(), highestID(views)),
+			HighestID:      max(n.StoreID(), highestID(s.EachView)),
 		},
 	}
 	stats.Busy = stats.DiskTrouble() == cluster.DiskFails
@@ -218,21 +222,33 @@ func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage, tick
 	onOrder := func(o client.Order) {
 		orders.Go(func() { execute(o) })
 	}
-	h := &heartbeats{registration: m, storage: s, stream: m.scheduler.Heartbeats(m.log, onOrder), tick: tick}
+	h := &heartbeats{
+		registration: m,
+		storage:      s,
+		stream:       m.scheduler.Heartbeats(m.log, onOrder),
+		tick:         tick,
+		regions:      map[uint64]regionHeartbeat{},
+	}
 	defer h.stream.Close()
 
 	ticker := time.NewTicker(heartbeatInterval / 10)
 	defer ticker.Stop()
 	failures := m.failures.Load()
+	checkAll := true // once a second; in between, only the regions that have changed are checked
 	for {
 		if current := m.failures.Load(); current != failures {
 			// The scheduler may have lost everything, so report all regions again.
 			failures = current
-			h.regions = nil
+			checkAll = true
+			clear(h.regions)
 			h.loaded = time.Time{}
 		}
 		changed := s.Changed()
-		if err := h.send(ctx, s.Views()); err != nil {
+		views := slices.Values(h.takeChanges())
+		if checkAll {
+			views = s.EachView
+		}
+		if err := h.send(ctx, views); err != nil {
 			m.failures.Add(1)
 			changed = nil // wait for the ticker
 		}
@@ -240,14 +256,16 @@ func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage, tick
 		case <-ctx.Done():
 			return
 		case <-changed:
+			checkAll = false
 		case <-ticker.C:
+			checkAll = true
 		}
 	}
 }
 
 // send reports the regions that this store leads and that are due. It also keeps the addresses of
 // the other stores up to date.
-func (h *heartbeats) send(ctx context.Context, views []replica.View) error {
+func (h *heartbeats) send(ctx context.Context, views iter.Seq[*replica.View]) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
 	if time.Since(h.loaded) >= heartbeatInterval {
@@ -263,39 +281,49 @@ func (h *heartbeats) send(ctx context.Context, views []replica.View) error {
 		}
 	}
 
-	known := make(map[uint64]regionHeartbeat, len(h.regions))
-	for i := range views {
-		if !views[i].Leads() {
-			continue
-		}
-		sent, err := h.sendRegion(ctx, &views[i])
-		if err != nil {
+	for v := range views {
+		if err := h.sendRegion(ctx, v); err != nil {
 			return err
 		}
-		known[views[i].Region.ID] = sent
 	}
-	h.regions = known
 	return nil
 }
 
+// takeChanges returns the views of the regions that have changed since the last call. It forgets
+// the heartbeats of the regions that this store no longer leads.
+func (h *heartbeats) takeChanges() (changed []*replica.View) {
+	for _, id := range h.storage.TakeChanges() {
+		v := h.storage.View(id)
+		if v == nil || !v.Leads() {
+			delete(h.regions, id)
+		}
+		if v != nil {
+			changed = append(changed, v)
+		}
+	}
+	return changed
+}
+
 // noteStores adds the stores of the views' regions to h.stores, and reports whether any is new.
-func (h *heartbeats) noteStores(views []replica.View) bool {
+func (h *heartbeats) noteStores(views iter.Seq[*replica.View]) bool {
 	before := len(h.stores)
-	for i := range views {
-		for _, p := range views[i].Region.Peers {
+	for v := range views {
+		for _, p := range v.Region.Peers {
 			h.stores[p.StoreID] = true
 		}
 	}
 	return len(h.stores) > before
 }
 
-// sendRegion reports a region, unless the last heartbeat is recent and nothing has changed. It
-// returns the last heartbeat of the region.
-func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) (regionHeartbeat, error) {
+// sendRegion reports a region that this store leads, unless the last heartbeat is recent and
+// nothing has changed.
+func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) error {
+	if !v.ShouldReport() {
+		return nil
+	}
 	last := h.regions[v.Region.ID]
-	upToDate := last.describes(v) && time.Now().Before(last.nextDue)
-	if !v.ShouldReport() || upToDate {
-		return last, nil
+	if last.describes(v) && time.Now().Before(last.nextDue) {
+		return nil
 	}
 	size, _ := h.storage.regionSize(v.Region) // a damaged file must not silence the other regions
 	err := h.stream.Send(ctx, client.RegionInfo{
@@ -314,11 +342,12 @@ func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) (regionHea
 	if v.Term != last.term {
 		pause = min(pause, secondHeartbeatTicks*h.tick)
 	}
-	return regionHeartbeat{
+	h.regions[v.Region.ID] = regionHeartbeat{
 		term:    v.Term,
 		epoch:   v.Region.Epoch,
 		pending: v.Pending,
 		down:    v.Down,
 		nextDue: time.Now().Add(pause),
-	}, err
+	}
+	return err
 }

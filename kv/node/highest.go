@@ -6,6 +6,7 @@ package node
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"time"
 
@@ -15,10 +16,10 @@ import (
 )
 
 // highestID returns the highest id of a store, a region or a peer in the views.
-func highestID(views []replica.View) (id uint64) {
-	for i := range views {
-		id = max(id, views[i].Region.ID, views[i].Peer.ID)
-		for _, p := range views[i].Region.Peers {
+func highestID(views iter.Seq[*replica.View]) (id uint64) {
+	for v := range views {
+		id = max(id, v.Region.ID, v.Peer.ID)
+		for _, p := range v.Region.Peers {
 			id = max(id, p.ID, p.StoreID)
 		}
 	}

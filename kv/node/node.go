@@ -134,11 +134,17 @@ type storage interface {
 	Contexts() []*kvrpcpb.Context
 	// Views returns what the store knows of its peers.
 	Views() []replica.View
+	// EachView yields the same without copies.
+	EachView(yield func(*replica.View) bool)
 	// View returns what the store knows of its peer of one region, or nil.
 	View(regionID uint64) *replica.View
 	// Changed returns a channel that is closed when a leader, an epoch or the list of regions
 	// changes.
 	Changed() <-chan struct{}
+	// TakeChanges returns the ids of the regions with such changes since the last call.
+	TakeChanges() []uint64
+	// LeadsFirstRegion reports whether the store leads the region that begins at the empty key.
+	LeadsFirstRegion() bool
 	// DiskWait returns for how long the store's oldest write or sync has been running.
 	DiskWait() time.Duration
 	// TakeSyncTime returns how long the last sync of its log took; 0 if none ended since the last
@@ -369,7 +375,7 @@ func (n *Node) warnWithoutDetector(
 func followFirstRegion(ctx context.Context, s storage, detector *deadlock.Detector) {
 	for ctx.Err() == nil {
 		changed := s.Changed()
-		detector.SetActive(leadsFirstRegion(s))
+		detector.SetActive(s.LeadsFirstRegion())
 		select {
 		case <-changed:
 		case <-ctx.Done():

@@ -183,7 +183,7 @@ func (n *Node) reportStopped(ctx context.Context, replicas []recovery.Replica) {
 	}
 	stats := client.StoreStats{StoreID: n.StoreID()}
 	for _, r := range replicas {
-		stats.HighestID = max(stats.HighestID, highestID([]replica.View{{Region: r.Region}}))
+		stats.HighestID = max(stats.HighestID, highestID(slices.Values([]*replica.View{{Region: r.Region}})))
 	}
 	_, _ = m.sendStore(limited, stats) // the caller tries again
 }

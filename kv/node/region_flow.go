@@ -102,9 +102,8 @@ func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, 
 	sampling := map[uint64]func() []raftstore.Access{} // by region; the function ends the sampling
 	begun := time.Now()
 	for every(ctx, length) {
-		views := s.Views()
 		now := time.Now()
-		ended := s.endWindows(views, now.Sub(begun))
+		ended := s.endWindows(now.Sub(begun))
 		busy := ended.busy(minQPS)
 		begun = now
 
@@ -115,14 +114,14 @@ func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, 
 		}
 		clear(sampling)
 
-		for i := range views {
-			id := views[i].Region.ID
-			if !busy[id] || awaitedRegion(&views[i], views) != 0 {
+		for v := range s.EachView {
+			id := v.Region.ID
+			if !busy[id] || awaitedRegion(s, v) != 0 {
 				continue
 			}
 			// A region that has just become busy has no sample yet, so it doesn't split in this
 			// round.
-			err := s.splitByLoad(ctx, &views[i], samples[id])
+			err := s.splitByLoad(ctx, v, samples[id])
 			warnings.warn(ctx, "cannot split a busy region, will try again", err, "region", id)
 			sampling[id] = s.SampleKeys(id)
 		}
@@ -131,11 +130,11 @@ func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, 
 
 // endWindows ends the current window of each region that this store leads, publishes the windows
 // for regionFlow, and returns them.
-func (s *replicatedStore) endWindows(views []replica.View, length time.Duration) windows {
+func (s *replicatedStore) endWindows(length time.Duration) windows {
 	last := *s.windows.Load()
 	next := make(windows, len(last))
-	for i := range views {
-		if v := &views[i]; v.Leads() {
+	for v := range s.EachView {
+		if v.Leads() {
 			next[v.Region.ID] = last[v.Region.ID].next(v, s.Traffic(v.Region.ID), length)
 		}
 	}

@@ -5,11 +5,9 @@ package node
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"iter"
 	"maps"
-	"sort"
 	"sync"
 
 	"tinykv/kv/engine"
@@ -85,13 +83,15 @@ func (s *regionSizes) set(r region.Region, m measuredSize) {
 // reviseEstimates syncs the engine and repeats each estimate that was made without a sync. The
 // engine can only guess which ranges the pairs in its memtables belong to, so it may miss most
 // of a region that was just written.
-func (s *regionSizes) reviseEstimates(views []replica.View) error {
+func (s *regionSizes) reviseEstimates(views iter.Seq[*replica.View]) error {
 	var regions []region.Region
 	var written []regionSize // written[i] has the counters of regions[i] before the sync
 	s.mu.Lock()
-	for i := range views {
-		r := views[i].Region
-		if m := s.regions[r.ID]; m.estimated && !m.revised {
+	for v := range views {
+		r := v.Region
+		m := s.regions[r.ID]
+		isExact := m.size.keys < sampleKeys
+		if m.estimated && !m.revised && !isExact {
 			regions = append(regions, r)
 			written = append(written, s.writtenTo(r.ID))
 		}
@@ -125,11 +125,11 @@ func (s *regionSizes) forget(regionID uint64) {
 // forgetOthers forgets the regions that have left this store, and the regions that another store
 // leads, because this store doesn't count their writes. It keeps a region without a leader: the
 // parts of a split have no leader at first.
-func (s *regionSizes) forgetOthers(views []replica.View) {
+func (s *regionSizes) forgetOthers(viewOf func(regionID uint64) *replica.View) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.regions, func(id uint64, _ measuredSize) bool {
-		v := findView(views, id)
+		v := viewOf(id)
 		if v == nil {
 			return true
 		}
@@ -137,20 +137,16 @@ func (s *regionSizes) forgetOthers(views []replica.View) {
 	})
 }
 
-// findView returns the view of a region, or nil. The views are in the order of the region ids.
-func findView(views []replica.View, id uint64) *replica.View {
-	i, found := sort.Find(len(views), func(i int) int { return cmp.Compare(id, views[i].Region.ID) })
-	if !found {
-		return nil
-	}
-	return &views[i]
-}
-
 // sampleKeys is how many pairs are sampled to estimate the average size of a pair.
 const sampleKeys = 256
 
-// estimateSize returns the approximate size of a range, without reading much of it.
+// estimateSize returns the approximate size of a range, without reading much of it. The size of a
+// range with fewer than sampleKeys pairs is exact, and each other range gets at least that many.
 func estimateSize(db engine.Engine, keys region.Range) (size regionSize, err error) {
+	sample, err := sampleSize(db, keys)
+	if err != nil || sample.keys < sampleKeys {
+		return sample, err
+	}
 	for _, cf := range engine.ClientCFs {
 		n, err := db.ApproximateSize(cf, keys.Start, keys.End)
 		if err != nil {
@@ -158,25 +154,26 @@ func estimateSize(db engine.Engine, keys region.Range) (size regionSize, err err
 		}
 		size.bytes += n
 	}
-
 	// The engine estimates only bytes. Derive the number of keys from the sizes of the first pairs.
+	size.bytes = max(size.bytes, sample.bytes)
+	size.keys = size.bytes * sample.keys / sample.bytes
+	return size, nil
+}
+
+// sampleSize returns the size of the first sampleKeys pairs of a range.
+func sampleSize(db engine.Engine, keys region.Range) (sample regionSize, err error) {
 	snap, err := db.Snapshot()
 	if err != nil {
-		return size, err
+		return sample, err
 	}
 	defer snap.Close()
-	var sample regionSize
 	for p := range allPairs(context.Background(), snap, keys, &err) {
 		sample = sample.plus(regionSize{bytes: uint64(p.size), keys: 1})
 		if sample.keys == sampleKeys {
 			break
 		}
 	}
-	if sample.keys < sampleKeys {
-		return sample, err // the sample is the whole range
-	}
-	size.keys = size.bytes * sample.keys / max(1, sample.bytes)
-	return size, err
+	return sample, err
 }
 
 // pairIterator is an iterator over a column family.

@@ -56,7 +56,7 @@ func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
 // executeOnce executes an order. It ignores an outdated order: this store doesn't lead the region
 // any more, or the region's epoch has changed.
 func (s *replicatedStore) executeOnce(ctx context.Context, o client.Order) error {
-	v := findView(s.Views(), o.RegionID)
+	v := s.View(o.RegionID)
 	if v == nil || !v.Leads() || v.Region.Epoch != o.Epoch {
 		return nil // the scheduler learns of the change from a heartbeat
 	}

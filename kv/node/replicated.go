@@ -254,9 +254,9 @@ const (
 func (n *Node) logLeaders(ctx context.Context, s *raftstore.RaftStore) {
 	leaders := map[uint64]uint64{} // region -> store
 	for {
-		wake := s.Changed() // before Views, so that no change after it is missed
+		wake := s.Changed() // before EachView, so that no change after it is missed
 		changes := 0
-		for _, v := range s.Views() {
+		for v := range s.EachView {
 			if old, known := leaders[v.Region.ID]; known && old == v.Leader.StoreID {
 				continue
 			}

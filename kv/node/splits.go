@@ -68,19 +68,18 @@ func (s *replicatedStore) splitLargeRegions(ctx context.Context, limits splitLim
 	ticker := time.NewTicker(splitInterval)
 	defer ticker.Stop()
 	for checks := 1; ; checks++ {
-		views := s.Views()
-		s.sizes.forgetOthers(views)
+		s.sizes.forgetOthers(s.View)
 		if checks%reviseChecks == 0 {
-			err := s.sizes.reviseEstimates(views)
+			err := s.sizes.reviseEstimates(s.EachView)
 			warnings.warn(ctx, "cannot estimate the sizes of regions, will try again", err)
 		}
-		for i := range views {
+		for v := range s.EachView {
 			// The split of a region that waits would delay the splits of all others.
-			if !views[i].Leads() || awaitedRegion(&views[i], views) != 0 {
+			if !v.Leads() || awaitedRegion(s, v) != 0 {
 				continue
 			}
-			err := s.splitIfLarge(ctx, &views[i], limits)
-			warnings.warn(ctx, "cannot split a large region, will try again", err, "region", views[i].Region.ID)
+			err := s.splitIfLarge(ctx, v, limits)
+			warnings.warn(ctx, "cannot split a large region, will try again", err, "region", v.Region.ID)
 		}
 		select {
 		case <-ctx.Done():

@@ -120,7 +120,7 @@ func TestRevisedEstimateIncludesMemoryTables(t *testing.T) {
 	require.NoError(t, err)
 	require.Less(t, first.bytes, uint64(pairs*valueBytes/2), "the first estimate misses the memtable")
 
-	require.NoError(t, sizes.reviseEstimates([]replica.View{{Region: r}}))
+	require.NoError(t, sizes.reviseEstimates(slices.Values([]*replica.View{{Region: r}})))
 	revised, err := sizes.of(r)
 	require.NoError(t, err)
 	assert.InEpsilon(t, pairs*valueBytes, revised.bytes, 0.1)

@@ -134,6 +134,15 @@ func (*standaloneStore) execute(context.Context, client.Order) error { return ni
 // Views implements storage: there is one region, and it never changes.
 func (s *standaloneStore) Views() []replica.View { return []replica.View{s.view} }
 
+// EachView implements storage.
+func (s *standaloneStore) EachView(yield func(*replica.View) bool) { yield(&s.view) }
+
+// TakeChanges implements storage.
+func (*standaloneStore) TakeChanges() []uint64 { return nil }
+
+// LeadsFirstRegion implements storage.
+func (*standaloneStore) LeadsFirstRegion() bool { return true }
+
 // View implements storage.
 func (s *standaloneStore) View(uint64) *replica.View { return &s.view }
 

@@ -21,11 +21,10 @@ const longWait = 10 * time.Second
 func checkWaitingRegions(s storage) check {
 	var since map[uint64]time.Time // by the id of the new region
 	return func() (problem *client.Problem) {
-		views := s.Views()
 		earlier := since
 		since = map[uint64]time.Time{}
-		for i := range views {
-			created := awaitedRegion(&views[i], views)
+		for v := range s.EachView {
+			created := awaitedRegion(s, v)
 			if created == 0 {
 				continue
 			}
@@ -38,7 +37,7 @@ func checkWaitingRegions(s storage) check {
 				problem = &client.Problem{
 					Kind: cluster.WaitingRegion,
 					What: fmt.Sprintf("region %d can't split, merge or change its members until this store has "+
-						"a committed entry of region %d, which was split from it", views[i].Region.ID, created),
+						"a committed entry of region %d, which was split from it", v.Region.ID, created),
 					Remedy: "start the stores of the new region, make room on their disks, and wait for its snapshot",
 				}
 			}
@@ -49,12 +48,12 @@ func checkWaitingRegions(s storage) check {
 
 // awaitedRegion returns the id of a new region that the leader v waits for, or 0. A new region
 // without a peer on this store doesn't count, because v then passes its leadership on.
-func awaitedRegion(v *replica.View, views []replica.View) uint64 {
+func awaitedRegion(s storage, v *replica.View) uint64 {
 	if !v.Leads() {
 		return 0
 	}
 	for _, id := range v.SplitOff {
-		if created := findView(views, id); created != nil && created.Committed <= replica.InitialPosition.Index {
+		if created := s.View(id); created != nil && created.Committed <= replica.InitialPosition.Index {
 			return id
 		}
 	}

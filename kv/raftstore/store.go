@@ -227,9 +227,21 @@ func (s *RaftStore) Unreachable(_ context.Context, storeID uint64) {
 // report queues an event that is not a request. A store that has stopped ignores it.
 func (s *RaftStore) report(e store.Event) { _ = s.queue.add(queued{event: e}) }
 
-// Views returns the newest view of each region, in the order of the region ids. The caller must not
-// change them.
-func (s *RaftStore) Views() []replica.View { return s.views.all() }
+// Views returns a copy of the newest view of each region, in the order of the region ids. The
+// caller must not change what the views point to.
+func (s *RaftStore) Views() []replica.View { return s.views.copies() }
+
+// EachView yields the same views as Views without copying them, for callers that run often. The
+// caller must not change them.
+func (s *RaftStore) EachView(yield func(*replica.View) bool) { s.views.all(yield) }
+
+// Stats returns the counters of the state machine. They are up to statsInterval old.
+func (s *RaftStore) Stats() store.Stats {
+	if stats := s.metrics.core.Load(); stats != nil {
+		return *stats
+	}
+	return store.Stats{}
+}
 
 // View returns the newest view of one region, or nil. The caller must not change it.
 func (s *RaftStore) View(regionID uint64) *replica.View { return s.views.of(regionID) }
@@ -269,8 +281,8 @@ func (s *RaftStore) transferLeaders(ctx context.Context) {
 	for {
 		changed := s.Changed()
 		transferring := false
-		for _, v := range s.Views() {
-			to, ok := successor(v)
+		for v := range s.EachView {
+			to, ok := successor(*v)
 			if !ok {
 				continue
 			}

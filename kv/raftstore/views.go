@@ -5,6 +5,7 @@ package raftstore
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,18 +20,16 @@ type views struct {
 	regions sync.Map                      // region id -> *cell
 	changed atomic.Pointer[chan struct{}] // see RaftStore.Changed
 
-	version atomic.Uint64 // grows after each publish
-	sorted  atomic.Pointer[sortedViews]
-}
+	first atomic.Uint64 // the id of the last region that this store has led at the empty key
 
-// sortedViews caches the result of views.all until a view changes.
-type sortedViews struct {
-	version uint64
-	views   []replica.View
+	mu      sync.Mutex      // guards the fields below
+	sorted  []*cell         // in the order of the region ids, and immutable; nil after a region has come or gone
+	changes map[uint64]bool // see RaftStore.TakeChanges
 }
 
 // cell is what is known of one region.
 type cell struct {
+	id      uint64
 	view    atomic.Pointer[replica.View]
 	changed atomic.Pointer[chan struct{}] // see RegionChanged
 	meter   meter
@@ -76,7 +75,7 @@ func (s *RaftStore) reportUse(regionID uint64) {
 }
 
 func newViews() *views {
-	v := &views{}
+	v := &views{changes: map[uint64]bool{}}
 	c := make(chan struct{})
 	v.changed.Store(&c)
 	return v
@@ -105,13 +104,40 @@ func (v *views) publish(published []replica.View) {
 	changed := false
 	for i := range published {
 		view := published[i] // a copy, because the loop reuses the list
-		announce := v.replace(&view)
-		changed = changed || announce
+		if announce := v.replace(&view); announce {
+			v.noteChange(&view)
+			changed = true
+		}
 	}
-	v.version.Add(1) // first, so that the callers woken below get the new views from views.all
 	if changed {
 		notify(&v.changed)
 	}
+}
+
+// noteChange records a change that RaftStore.Changed announces.
+func (v *views) noteChange(view *replica.View) {
+	if view.Leads() && len(view.Region.Range.Start) == 0 {
+		v.first.Store(view.Region.ID)
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.changes[view.Region.ID] = true
+}
+
+// TakeChanges returns, in ascending order, the ids of the regions for which Changed has announced a
+// change since the last call. So it can serve only one caller.
+func (s *RaftStore) TakeChanges() []uint64 {
+	s.views.mu.Lock()
+	changes := s.views.changes
+	s.views.changes = map[uint64]bool{}
+	s.views.mu.Unlock()
+	return slices.Sorted(maps.Keys(changes))
+}
+
+// LeadsFirstRegion reports whether this store leads the region that begins at the empty key.
+func (s *RaftStore) LeadsFirstRegion() bool {
+	view := s.views.of(s.views.first.Load())
+	return view != nil && view.Leads()
 }
 
 // replace makes view the newest view of its region. It reports whether the change is one that
@@ -120,15 +146,17 @@ func (v *views) replace(view *replica.View) bool {
 	c := v.cell(view.Region.ID)
 	if view.Removed {
 		v.regions.Delete(view.Region.ID)
+		v.forgetOrder()
 		if c != nil {
 			close(*c.changed.Load())
 		}
 		return true
 	}
 	if c == nil {
-		c = &cell{}
+		c = &cell{id: view.Region.ID}
 		c.changed.Store(new(make(chan struct{})))
 		v.regions.Store(view.Region.ID, c)
+		v.forgetOrder()
 	}
 	old := c.view.Swap(view)
 	if old == nil || old.Leader != view.Leader || old.Region.Epoch != view.Region.Epoch {
@@ -140,34 +168,47 @@ func (v *views) replace(view *replica.View) bool {
 		len(old.Down) != len(view.Down)
 }
 
-// all returns the newest views in the order of the region ids. Callers share them and must not
-// change them.
-func (v *views) all() []replica.View {
-	version := v.version.Load()
-	if last := v.sorted.Load(); last != nil && last.version == version {
-		return last.views
-	}
-
-	// A view is large, so sort pointers, and copy each view only once.
-	var newest []*replica.View
-	v.regions.Range(func(_, c any) bool {
-		if view := c.(*cell).view.Load(); view != nil {
-			newest = append(newest, view)
+// all yields the newest views in the order of the region ids.
+func (v *views) all(yield func(*replica.View) bool) {
+	for _, c := range v.cells() {
+		if view := c.view.Load(); view != nil && !yield(view) {
+			return
 		}
-		return true
-	})
-	slices.SortFunc(newest, func(a, b *replica.View) int { return cmp.Compare(a.Region.ID, b.Region.ID) })
-	all := make([]replica.View, len(newest))
-	for i, view := range newest {
-		all[i] = *view
 	}
-	v.sorted.Store(&sortedViews{version, all})
-	return all
+}
+
+// copies returns copies of the views that the method all yields.
+func (v *views) copies() []replica.View {
+	copies := make([]replica.View, 0, len(v.cells()))
+	for view := range v.all {
+		copies = append(copies, *view)
+	}
+	return copies
+}
+
+// cells returns v.sorted, which it computes if necessary.
+func (v *views) cells() []*cell {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.sorted == nil {
+		for _, c := range v.regions.Range {
+			v.sorted = append(v.sorted, c.(*cell))
+		}
+		slices.SortFunc(v.sorted, func(a, b *cell) int { return cmp.Compare(a.id, b.id) })
+	}
+	return v.sorted
+}
+
+// forgetOrder must be called after a cell was added or deleted.
+func (v *views) forgetOrder() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.sorted = nil
 }
 
 // forgetLeaders removes all leaders and leases: the store has stopped.
 func (v *views) forgetLeaders() {
-	all := slices.Clone(v.all())
+	all := v.copies()
 	for i := range all {
 		all[i].Leader = region.Peer{}
 		all[i].LeaseUntil = 0
