@@ -14,6 +14,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -27,14 +28,27 @@ import (
 // probes. It is also the timeout of a probe.
 const probeInterval = 500 * time.Millisecond
 
+var errReplaced = errors.New("the store has not answered, and the region has another leader or epoch now")
+
 // sendToLeader sends a request with transport.send. It gives up after the request's timeout, or
 // when another peer has replaced at.Peer as the leader.
 func (c *Client) sendToLeader(ctx context.Context, at regionLocation, addr string, req request) (Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, req.timeout(ctx))
+	attempt, cancel := context.WithTimeout(ctx, req.timeout(ctx))
 	defer cancel()
-	watcher := time.AfterFunc(probeInterval, func() { c.cancelIfReplaced(ctx, cancel, at) })
+	watcher := time.AfterFunc(probeInterval, func() { c.cancelIfReplaced(attempt, cancel, at) })
 	defer watcher.Stop()
-	return c.stores.send(ctx, addr, req)
+	res, err := c.stores.send(attempt, addr, req)
+
+	// The caller has cancelled nothing, so "context canceled" would mislead it.
+	gaveUp := err != nil && attempt.Err() == context.Canceled && ctx.Err() == nil
+	switch {
+	case !gaveUp:
+		return res, err
+	case errors.As(err, new(unsent)):
+		return nil, unsent{errReplaced}
+	default:
+		return nil, errReplaced
+	}
 }
 
 // cancelIfReplaced probes the region until ctx ends. It calls cancel if at.Peer has been replaced.

@@ -98,7 +98,9 @@ func TestWriteLeavesAHangingStoreThatAnswersProbes(t *testing.T) {
 		c := cluster.client(t, client.Options{Interceptor: delaying("RawPut", time.Hour)})
 		time.AfterFunc(time.Second, func() { cluster.transfer("a", 3) })
 		begun := time.Now()
-		assert.ErrorIs(t, c.Raw().Put(t.Context(), []byte("a"), nil), client.ErrUndetermined)
+		err := c.Raw().Put(t.Context(), []byte("a"), nil)
+		assert.ErrorIs(t, err, client.ErrUndetermined)
+		assert.ErrorContains(t, err, "the region has another leader")
 		assert.Equal(t, 5*time.Second, time.Since(begun)) // attemptTimeout, and not DefaultTimeout
 	})
 }
