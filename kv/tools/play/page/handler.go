@@ -128,7 +128,8 @@ type watcher struct {
 func (w *watcher) poll(ctx context.Context) (m message, changed bool) {
 	w.askScheduler(ctx)
 	stores := w.cfg.Cluster.List(ctx)
-	m.State = newState(w.api, stores, w.regions)
+	m.State = newState(w.api, stores, w.regions[:min(len(w.regions), maxRegions)])
+	m.State.MoreRegions = len(w.regions) > maxRegions
 	m.State.Problems = problemsOf(shell.ExplainFaults(shell.HealthOf(ctx, w.cfg.Health), Processes(stores)))
 	m.State.markDrained(w.stores)
 	m.State.remember(w.last)
@@ -153,7 +154,7 @@ func (w *watcher) askScheduler(ctx context.Context) {
 	if w.api == "" {
 		w.api, _ = w.cfg.Scheduler.API(ctx) // after an error it is still ""
 	}
-	if regions, err := w.cfg.Scheduler.ScanRegions(ctx, region.Range{}, maxRegions); err == nil {
+	if regions, err := w.cfg.Scheduler.ScanRegions(ctx, region.Range{}, maxRegions+1); err == nil {
 		w.regions = regions
 	}
 	if stores, err := w.cfg.Scheduler.Stores(ctx); err == nil {

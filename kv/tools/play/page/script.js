@@ -58,12 +58,15 @@ function size(bytes) {
 
 // drawSummary says which stores are in trouble, and what that means for clients. The scheduler's health report follows.
 function drawSummary() {
-  const { stores, regions, problems } = state;
+  const { stores, regions, moreRegions, problems } = state;
   const faults = Object.entries(Object.groupBy(stores.filter(trouble), trouble))
     .map(([what, some]) => `${some.length > 1 ? "stores" : "store"} ${some.map((s) => s.id).join(", ")} ${what}`);
   const idle = regions.filter((r) => !r.leader).length;
-  const service = idle ? `${idle} of ${count(regions.length, "region")} out of service`
-    : !faults.length ? `${count(regions.length, "region")}, ${problems.length ? count(problems.length, "problem") : "all healthy"}`
+  const shown = `${moreRegions ? "the first " : ""}${count(regions.length, "region")}`;
+  const total = moreRegions ? `more than ${regions.length} regions` : shown;
+  const service = idle ? `${idle} of ${shown} out of service`
+    : !faults.length ? `${total}, ${problems.length ? count(problems.length, "problem") : "all healthy"}`
+    : moreRegions ? `${shown} still have a leader`
     : regions.length > 1 ? "every region still has a leader" : "the region still has a leader";
   setText($("summary"), faults.length ? `${faults.join(", ")}; ${service}` : `${count(stores.length, "store")}, ${service}`);
   $("summary").classList.toggle("broken", idle + faults.length + problems.length > 0);

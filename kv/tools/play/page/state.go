@@ -25,6 +25,8 @@ type State struct {
 	Stores   []Store   `json:"stores"`   // by id
 	Regions  []Region  `json:"regions"`  // in key order
 	Problems []Problem `json:"problems"` // the stores' faults, and the problems that the scheduler sees
+
+	MoreRegions bool `json:"moreRegions"` // the cluster has further regions, which the page doesn't show
 }
 
 // Problem is a line of the health report. Subject has the result of the method
