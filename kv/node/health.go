@@ -262,6 +262,20 @@ func (n *Node) checkDisk(s storage) *client.Problem {
 	return nil
 }
 
+// checkBacklog returns a problem while regions wait to wake up: see pace.go in package store.
+func (s *replicatedStore) checkBacklog() *client.Problem {
+	stats := s.Stats()
+	if stats.BacklogPeers == 0 {
+		return nil
+	}
+	return &client.Problem{
+		Kind: cluster.Overloaded,
+		What: fmt.Sprintf("too many regions need work at once: %d are awake, and %d wait",
+			stats.AwakePeers, stats.BacklogPeers),
+		Remedy: "wait: regions with requests go first; if it lasts while all stores run, add CPUs or stores",
+	}
+}
+
 // checkDamage returns a problem if a read has found a corrupt file of the engine.
 func (n *Node) checkDamage() *client.Problem {
 	e, ok := n.registration.data.(*pebble.Engine)

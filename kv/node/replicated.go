@@ -150,6 +150,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	s.windows.Store(&windows{})
 	s.sizes = &regionSizes{traffic: s.Traffic, data: data, regions: map[uint64]measuredSize{}}
 	n.registry.MustRegister(metrics, transportMetrics{s.transport}, disks)
+	n.addCheck(s.checkBacklog)
 	n.startRegionTasks(s, watched)
 	return s, nil
 }

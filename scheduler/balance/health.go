@@ -182,8 +182,7 @@ func (v *healthView) checkRegion(r *cluster.RegionInfo) {
 		return
 	case !v.IsLed(v.c, r, v.now):
 		add(cluster.NoLeader, critical, "no working leader has reported for "+cluster.FormatDuration(disconnectedAfter),
-			"a majority of the replicas must reach each other, and their leader must reach the scheduler: "+
-				"check the network")
+			v.remedyForNoLeader(r))
 		return
 	case r.Reported == 0 && r.Term == 0:
 		add(cluster.Unreported, warning, "no leader has reported to this scheduler yet", "wait for the next heartbeat")
@@ -216,6 +215,24 @@ func (v *healthView) checkRegion(r *cluster.RegionInfo) {
 		add(cluster.MissPeer, warning, what,
 			"too few stores can take a replica: add stores, repair them, or lower max-replicas")
 	}
+}
+
+// awaitOverload is the remedy for a region's problem that an overloaded store explains.
+const awaitOverload = "wait for the overloaded stores"
+
+// remedyForNoLeader returns the remedy for a region whose stores work, but that has no leader.
+func (v *healthView) remedyForNoLeader(r *cluster.RegionInfo) string {
+	if slices.ContainsFunc(r.Region.Peers, v.isOverloaded) {
+		return awaitOverload
+	}
+	return "a majority of the replicas must reach each other, and their leader must reach the scheduler: " +
+		"check the network"
+}
+
+// isOverloaded reports whether the store of a peer has recently reported an overload.
+func (v *healthView) isOverloaded(p region.Peer) bool {
+	info, _ := v.c.Store(p.StoreID) // an unknown store has no problems
+	return v.all.get(p.StoreID).responds && info.Stats.Problems.Has(cluster.Overloaded)
 }
 
 // failingVoters returns the store ids of the voters that can't take part in a majority, as text and
@@ -256,6 +273,8 @@ func (v *healthView) checkPeer(r *cluster.RegionInfo, p region.Peer) {
 	}
 	switch {
 	case !votes: // a learner may be behind; if it takes too long, checkOperator reports that
+	case slices.Contains(r.Down, p.ID) && v.isOverloaded(p):
+		add(cluster.DownPeer, critical, "doesn't respond to the leader", awaitOverload)
 	case slices.Contains(r.Down, p.ID):
 		promise := fmt.Sprintf("after %s the scheduler replaces the replica", cluster.FormatDuration(v.opts.DownAfter))
 		add(cluster.DownPeer, critical, "doesn't respond to the leader",
