@@ -78,6 +78,8 @@ func vector(name, help, label string) *prometheus.CounterVec {
 var (
 	regionsDesc = prometheus.NewDesc("tikv_raftstore_region_count",
 		"Peers on this store: region (all), leader.", []string{"type"}, nil)
+	wakingDesc = prometheus.NewDesc(prefix+"active_peers",
+		"Peers that don't hibernate: awake, or in the backlog of a crowded store.", []string{"type"}, nil)
 	termDesc    = prometheus.NewDesc(prefix+"region_term", "Raft term of a peer.", []string{"region"}, nil)
 	appliedDesc = prometheus.NewDesc(prefix+"region_applied_index",
 		"Index of the last applied log entry of a peer.", []string{"region"}, nil)
@@ -103,7 +105,7 @@ func (m *Metrics) Describe(c chan<- *prometheus.Desc) {
 	for _, each := range m.collectors() {
 		each.Describe(c)
 	}
-	descs := []*prometheus.Desc{regionsDesc, termDesc, appliedDesc, lastDesc, leadsDesc, refusedDesc, coreDesc}
+	descs := []*prometheus.Desc{regionsDesc, wakingDesc, termDesc, appliedDesc, lastDesc, leadsDesc, refusedDesc, coreDesc}
 	for _, d := range descs {
 		c <- d
 	}
@@ -127,6 +129,8 @@ func collectStats(c chan<- prometheus.Metric, stats *store.Stats) {
 		c <- prometheus.MustNewConstMetric(refusedDesc, prometheus.CounterValue, float64(n),
 			replica.Reason(reason).String())
 	}
+	c <- gauge(wakingDesc, float64(stats.AwakePeers), "awake")
+	c <- gauge(wakingDesc, float64(stats.BacklogPeers), "backlog")
 	work := map[string]uint64{
 		"events":          stats.Events,
 		"proposals":       stats.Proposals,
