@@ -32,12 +32,13 @@
 //	cd kv/tests/bench && go test -bench 'Bank|Counter' -rounds 3
 //	cd kv/tests/bench && go test -bench Endurance
 //
-// BenchmarkPutRegions spreads puts over up to 1,000 regions. BenchmarkIdleRegions measures what
-// 1,000 regions cost without requests. BenchmarkRestartAfterWrites restarts them after large
-// writes.
+// BenchmarkPutRegions spreads puts over up to 1,000 regions. BenchmarkRestartAfterWrites restarts
+// them after large writes. BenchmarkIdleRegions takes up to 30,000 regions under light load through
+// evictions, lost stores and restarts.
 //
 //	cd kv/tests/bench && go test -bench 'PutRegions/././100' -rounds 5
-//	cd kv/tests/bench && go test -bench 'IdleRegions|RestartAfterWrites'
+//	cd kv/tests/bench && go test -bench RestartAfterWrites
+//	cd kv/tests/bench && go test -bench IdleRegions -regions 10000
 //
 // BenchmarkScaleOut grows a cluster under load from three to nine stores, and reports how evenly
 // they share the work. It is the only benchmark whose regions split by load.

@@ -39,6 +39,20 @@ func freeAddrs(b *testing.B, n int) (addrs []string) {
 	return addrs
 }
 
+// takePeakMiB returns the peak of a process's resident memory since the last call, from /proc.
+func takePeakMiB(b *testing.B, pid int) float64 {
+	b.Helper()
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	require.NoError(b, err)
+	_, rest, _ := strings.Cut(string(status), "VmHWM:")
+	var kib float64
+	_, err = fmt.Sscan(rest, &kib)
+	require.NoError(b, err)
+	const resetPeak = "5" // see proc_pid_clear_refs(5)
+	require.NoError(b, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte(resetPeak), 0))
+	return kib / 1024
+}
+
 // clockTick is the unit of CPU time in /proc; it has this value on every Linux.
 const clockTick = 10 * time.Millisecond
 

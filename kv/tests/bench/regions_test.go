@@ -1,15 +1,13 @@
-// Many regions: their cost while idle, the time to restart a cluster, and their effect on puts.
+// Many regions: the time to restart a cluster, and their effect on puts.
 
 package bench
 
 import (
 	"context"
 	"fmt"
-	"io"
 	"math"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -24,18 +22,21 @@ const (
 	manyRegions   = 1000
 	settleTime    = 15 * time.Second // time for idle regions to hibernate and for earlier work to finish
 	hibernateTime = 4 * time.Second  // time for idle regions to hibernate
-	idleTime      = time.Minute      // how long the CPU time of idle stores is measured
 )
 
-// split divides the keys into a number of equally large regions. The keys are 64-bit numbers in
-// hexadecimal (see key).
+// split divides the keys into a number of equally large regions.
 func split(b *testing.B, c *play.Cluster, regions int) {
 	b.Helper()
-	var keys [][]byte
+	splitAt(b, c, boundaries(regions)...)
+}
+
+// boundaries returns the split keys for a number of equally large regions. The keys are 64-bit
+// numbers in hexadecimal (see key).
+func boundaries(regions int) (keys [][]byte) {
 	for i := 1; i < regions; i++ {
 		keys = append(keys, fmt.Appendf(nil, "%016x", uint64(i)*(math.MaxUint64/uint64(regions))))
 	}
-	splitAt(b, c, keys...)
+	return keys
 }
 
 // splitAt makes each key the start of a region.
@@ -47,72 +48,6 @@ func splitAt(b *testing.B, c *play.Cluster, keys ...[]byte) {
 		_, percentDone, err = cl.Scheduler().SplitRegions(ctx, keys)
 		require.NoError(b, err)
 	}
-}
-
-// heapOf returns what the stores of a cluster have on their heaps after a garbage collection, in
-// KiB.
-func heapOf(b *testing.B, c *play.Cluster) (total float64) {
-	b.Helper()
-	ctx, cl := newClient(b, c, unaryCalls)
-	infos, err := cl.Scheduler().Stores(ctx)
-	require.NoError(b, err)
-	get := func(addr, path string) string {
-		resp, err := http.Get("http://" + addr + path)
-		require.NoError(b, err)
-		defer resp.Body.Close()
-		data, err := io.ReadAll(resp.Body)
-		require.NoError(b, err)
-		return string(data)
-	}
-	for _, info := range infos {
-		get(info.Store.StatusAddress, "/debug/pprof/heap?gc=1") // runs a garbage collection
-		metrics := get(info.Store.StatusAddress, "/metrics")
-		_, rest, found := strings.Cut(metrics, "\ngo_memstats_heap_alloc_bytes ")
-		require.True(b, found)
-		n, err := strconv.ParseFloat(strings.Fields(rest)[0], 64)
-		require.NoError(b, err)
-		total += n / 1024
-	}
-	return total
-}
-
-// BenchmarkIdleRegions measures three idle stores with one region, and three with a thousand. It
-// measures both at the same time, because the cost of waking a process varies a lot on a shared
-// machine. Then it measures the time from a restart of all stores to the first answer.
-func BenchmarkIdleRegions(b *testing.B) {
-	small := startCluster(b, "lease")
-	stores(b, small, unaryCalls).load(b)
-	time.Sleep(settleTime)
-	// Both schedulers run in this process, so the first one is measured before the second starts.
-	ownBefore := ownCPU()
-	time.Sleep(idleTime / 2)
-	smallScheduler := 100 * (ownCPU() - ownBefore).Seconds() / (idleTime / 2).Seconds()
-
-	c := startCluster(b, "lease")
-	s := stores(b, c, unaryCalls)
-	s.load(b)
-	split(b, c, manyRegions)
-	smallPIDs, pids := pidsOf(small), pidsOf(c)
-	time.Sleep(settleTime)
-
-	smallBefore := cpuOf(b, smallPIDs)
-	manyBefore := cpuOf(b, pids)
-	ownBefore = ownCPU()
-	begun := time.Now()
-	time.Sleep(idleTime)
-	percent := func(used time.Duration) float64 { return 100 * used.Seconds() / time.Since(begun).Seconds() }
-	b.ReportMetric(percent(cpuOf(b, smallPIDs)-smallBefore), "core-%-of-one-region")
-	b.ReportMetric(percent(cpuOf(b, pids)-manyBefore), fmt.Sprintf("core-%%-of-%d", manyRegions))
-	b.ReportMetric(smallScheduler, "scheduler-core-%-of-one-region")
-	b.ReportMetric(percent(ownCPU()-ownBefore)-smallScheduler, fmt.Sprintf("scheduler-core-%%-of-%d", manyRegions))
-	extraHeap := heapOf(b, c) - heapOf(b, small)
-	b.ReportMetric(extraHeap/(3*manyRegions), "KiB/replica") // each region has three replicas
-
-	ready, firstRead := restart(b, c, s)
-	b.ReportMetric(ready.Seconds(), "s-until-ready")
-	b.ReportMetric(firstRead.Seconds(), "s-until-first-read")
-	b.ReportMetric(cpuOf(b, pidsOf(c)).Seconds(), "core-s-until-first-read")
-	b.ReportMetric(0, "ns/op")
 }
 
 // restart kills all stores and starts them again. It returns the times until all are ready, and
@@ -181,8 +116,16 @@ func (l layout) String() string { return fmt.Sprintf("%d-%s", l.regions, l.leade
 func grantLeaders(b *testing.B, c *play.Cluster) {
 	b.Helper()
 	body := fmt.Sprintf(`{"name": "grant-leader-scheduler", "store_id": %d}`, c.Stores()[0])
-	resp, err := http.Post("http://"+c.SchedulerAddr()+"/pd/api/v1/schedulers",
-		"application/json", strings.NewReader(body))
+	callScheduler(b, c, http.MethodPost, "/schedulers", body)
+}
+
+// callScheduler sends a request to the scheduler's HTTP API.
+func callScheduler(b *testing.B, c *play.Cluster, method, path, body string) {
+	b.Helper()
+	url := "http://" + c.SchedulerAddr() + "/pd/api/v1" + path
+	req, err := http.NewRequestWithContext(b.Context(), method, url, strings.NewReader(body))
+	require.NoError(b, err)
+	resp, err := http.DefaultClient.Do(req)
 	require.NoError(b, err)
 	require.NoError(b, resp.Body.Close())
 	require.Equal(b, http.StatusOK, resp.StatusCode)
