@@ -40,7 +40,8 @@
 //	B4  a new replica is added before the old one is removed. The exception is a broken replica that only its own
 //	    store can replace (repair.go)
 //	B5  the same events lead to the same decisions
-//	B6  a patrol starts no leadership transfer while 32 to the same store are under way, or 64 from the same store
+//	B6  a patrol starts no leadership transfer while 32 to the same store are under way, or 64 from the same store.
+//	    An overloaded store gets no leaders for the sake of balance
 //
 // Operators need not be durable. An operator that ends early, for example because the scheduler
 // restarts, may leave a learner behind. A later patrol promotes that learner. The region then has a

@@ -230,10 +230,7 @@ func (v *healthView) remedyForNoLeader(r *cluster.RegionInfo) string {
 }
 
 // isOverloaded reports whether the store of a peer has recently reported an overload.
-func (v *healthView) isOverloaded(p region.Peer) bool {
-	info, _ := v.c.Store(p.StoreID) // an unknown store has no problems
-	return v.all.get(p.StoreID).responds && info.Stats.Problems.Has(cluster.Overloaded)
-}
+func (v *healthView) isOverloaded(p region.Peer) bool { return v.all.get(p.StoreID).overloaded }
 
 // failingVoters returns the store ids of the voters that can't take part in a majority, as text and
 // in ascending order. A voter whose store is silent towards the scheduler still counts as working

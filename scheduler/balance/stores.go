@@ -36,6 +36,7 @@ type store struct {
 	accepts  bool // it may get new replicas
 
 	outOfSpace bool // its replicas must leave, but they keep working until then
+	overloaded bool // it reports more work than it can do
 }
 
 // load says how full a store is: 0 is empty, and 1 is full.
@@ -78,6 +79,7 @@ func (b *Balancer) survey(c *cluster.Cluster, now int64) *stores {
 		all.hasPolicy = all.hasPolicy || s.policy != cluster.BalanceLeaders
 		all.byID[s.id] = s
 		s.outOfSpace = s.responds && info.Stats.IsOutOfSpace()
+		s.overloaded = s.responds && info.Stats.Problems.Has(cluster.Overloaded)
 		works := isUp && s.responds
 		canTakeMore := !info.Stats.IsLowOnSpace() && !info.Stats.Busy
 		learnerFailedRecently := b.avoided[s.id] != 0
@@ -223,6 +225,10 @@ func (all *stores) limitTransfers(r *cluster.RegionInfo, o *Operator) *Operator 
 	}
 	from, to := all.get(r.Leader.StoreID), all.get(o.Steps[0].Store)
 	if from.transfersFrom >= maxTransfersFrom || to.transfersTo >= maxTransfersTo {
+		return nil
+	}
+	onlyBalances := len(o.Steps) == 1 && to.policy == from.policy
+	if onlyBalances && to.overloaded {
 		return nil
 	}
 	return o
