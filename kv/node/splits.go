@@ -55,6 +55,9 @@ func (s *replicatedStore) SplitRegion(
 	parts := replica.SplitRegion(old, created)
 	s.registration.log.Info("region split", "region", old.ID, "new_regions", len(created))
 	// Report the split at once, because the caller may ask the scheduler for the new regions next.
+	// A caller that has given up needs the report too, because it will try again.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callLimit)
+	defer cancel()
 	if err := s.registration.scheduler.ReportBatchSplit(ctx, parts); err != nil {
 		s.registration.log.Warn("cannot report a split to the scheduler, heartbeats will", "region", old.ID, "err", err)
 	}
