@@ -105,7 +105,7 @@ type Limits struct {
 
 	// MaxAwake is the number of peers with ticks from which a store wakes further peers only a few
 	// at a time, and lets idle regions hibernate sooner. Requests and messages wake their peers
-	// regardless. It has no effect without hibernation. Default: 2000.
+	// regardless. It has no effect without hibernation. Default: 1024.
 	MaxAwake int
 
 	// MaxUninitialized bounds the peers that wait for their first snapshot. A single message for an
@@ -126,7 +126,7 @@ func (l Limits) WithDefaults() Limits {
 	set(&l.MaxWrites, 64<<10)
 	set(&l.MaxApplyQueueBytes, 4<<20)
 	set(&l.MaxPeers, 64<<10)
-	set(&l.MaxAwake, 2000)
+	set(&l.MaxAwake, 1<<10)
 	set(&l.MaxUninitialized, 1<<10)
 	return l
 }

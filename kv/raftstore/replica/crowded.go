@@ -2,17 +2,30 @@
 
 package replica
 
+import (
+	"slices"
+	"time"
+)
+
 // fruitlessElections is the number of election timeouts after which a peer without a leader lets
 // other peers go first. That is time for at least one campaign and its responses.
 const fruitlessElections = 3
 
 // HastenHibernation is called once in each tick of a crowded store. A leader that has been idle for
-// an election timeout then counts as idle for Config.HibernateTicks. A shorter time would not
-// reveal a member that has stopped responding.
+// half an election timeout then counts as idle for Config.HibernateTicks. That is too short for
+// raft to miss a member, so each member must have sent a message in that time, or be excused.
 func (r *Replica) HastenHibernation() {
-	if r.node.IsLeader() && r.idle.ticks >= r.cfg.Raft.ElectionTicks {
-		r.idle.ticks = max(r.idle.ticks, r.cfg.HibernateTicks)
+	if !r.node.IsLeader() || 2*r.idle.ticks < r.cfg.Raft.ElectionTicks {
+		return
 	}
+	idleSince := r.tickedAt - time.Duration(r.idle.ticks)*r.cfg.TickInterval
+	for _, p := range r.region.Peers {
+		heard := slices.ContainsFunc(r.contacts, func(c contact) bool { return c.peerID == p.ID && c.at > idleSince })
+		if p != r.peer && !heard && !r.isExcused(p.ID) {
+			return
+		}
+	}
+	r.idle.ticks = max(r.idle.ticks, r.cfg.HibernateTicks)
 }
 
 // FindsNoLeader reports whether this peer has neither heard from a leader nor had a request for

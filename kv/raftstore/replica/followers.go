@@ -73,6 +73,9 @@ func (r *Replica) AllRespond() bool {
 	return r.followers.ticks >= DownElections*r.cfg.Raft.ElectionTicks && len(r.followers.down) == 0
 }
 
+// HasDownPeers reports whether this leader reports a member as down.
+func (r *Replica) HasDownPeers() bool { return len(r.followers.down) > 0 }
+
 // isExcused reports whether this leader may hibernate without the member with this id. That is so
 // if the member's whole store is down, and the voters on the other stores are a majority. This
 // store wakes the leader when the member's store returns.

@@ -37,36 +37,42 @@ func (s *Store) receiveAnswer(msg *replica.Message) {
 	restarted := previous != 0 && previous != msg.Incarnation
 	s.lastIncarnations[from] = msg.Incarnation
 	if restarted {
-		s.wakeLeaders(from)
+		s.wakeLeaders(from, s.wakeSoon)
 	}
 }
 
-// noteResponse records a message that proves that its sender hears this store. A rejection is no
-// such proof, because a learner that hears nothing sends rejections to wake its region.
+// noteResponse records a message that proves that its sender hears this store. A rejected append is
+// no such proof, because a learner that hears nothing sends rejections to wake its region.
 func (s *Store) noteResponse(msg *replica.Message) {
-	responds := msg.Raft.Type == raft.MsgHeartbeatResp || msg.Raft.Type == raft.MsgAppResp
-	if !responds || msg.Raft.Reject {
+	acknowledges := msg.Raft.Type == raft.MsgAppResp && !msg.Raft.Reject
+	if !acknowledges && msg.Raft.Type != raft.MsgHeartbeatResp {
 		return
 	}
 	from := msg.From.StoreID
-	isBack := s.unanswered(from) > s.cfg.Raft.ElectionTicks
-	s.lastResponses[from] = s.followerChecks
-	if isBack && s.remote(from).followers > 0 {
-		s.wakeLeaders(from)
+	if s.isDown(from) && s.remote(from).followers > 0 {
+		s.wakeLeaders(from, func(p *peer) {
+			if p.HasDownPeers() {
+				s.wakeSoon(p)
+			}
+		})
 	}
+	s.lastResponses[from] = s.followerChecks
 }
 
 // unanswered returns the ticks since the last response of a store, or since Open. It is always 0
-// without Config.CheckFollowerStores.
-func (s *Store) unanswered(storeID uint64) int { return s.followerChecks - s.lastResponses[storeID] }
+// for this store, and without Config.CheckFollowerStores.
+func (s *Store) unanswered(storeID uint64) int {
+	if storeID == s.cfg.StoreID {
+		return 0
+	}
+	return s.followerChecks - s.lastResponses[storeID]
+}
 
 // downTicks returns the number of ticks without a response after which a store is down.
 func (s *Store) downTicks() int { return replica.DownElections * s.cfg.Raft.ElectionTicks }
 
 // isDown implements replica.Config.IsDown.
-func (s *Store) isDown(storeID uint64) bool {
-	return storeID != s.cfg.StoreID && s.unanswered(storeID) >= s.downTicks()
-}
+func (s *Store) isDown(storeID uint64) bool { return s.unanswered(storeID) >= s.downTicks() }
 
 // checkFollowerStores answers heartbeats, and wakes the leaders whose followers are on a store that
 // has just become silent or down. If several ticks have passed since the last call, they count as
@@ -85,7 +91,7 @@ func (s *Store) checkFollowerStores(w *replica.Work) {
 		ticks := s.unanswered(remote.storeID)
 		isNews := ticks == s.cfg.Raft.ElectionTicks+1 || ticks == s.downTicks()
 		if isNews && remote.followers > 0 {
-			s.wakeLeaders(remote.storeID)
+			s.wakeLeaders(remote.storeID, s.wakeForSilence)
 		}
 	}
 }
@@ -106,14 +112,14 @@ func (s *Store) answerHeartbeats(w *replica.Work) {
 	}
 }
 
-// wakeLeaders wakes the leaders that have a follower on a store. A leader that is awake postpones
-// its hibernation, and so has the time to miss that follower.
-func (s *Store) wakeLeaders(storeID uint64) {
+// wakeLeaders calls wake for the leaders that have a follower on a store. A leader that is awake
+// postpones its hibernation, and so has the time to miss that follower.
+func (s *Store) wakeLeaders(storeID uint64, wake func(*peer)) {
 	for _, p := range s.peers {
 		_, hasFollowerThere := p.Region().PeerOn(storeID)
 		mayLead := p.awake || p.leaderStore == s.cfg.StoreID // wake changes nothing for a follower that is awake
 		if hasFollowerThere && mayLead {
-			s.wakeSoon(p)
+			wake(p)
 		}
 	}
 }

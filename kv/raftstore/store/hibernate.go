@@ -118,11 +118,11 @@ func (s *Store) wake(p *peer) {
 	s.setAwake(p, true)
 }
 
-// wakeFollowers wakes all hibernating peers whose leaders were on the given store.
-func (s *Store) wakeFollowers(storeID uint64) {
+// wakeFollowers calls wake for all hibernating peers whose leaders were on the given store.
+func (s *Store) wakeFollowers(storeID uint64, wake func(*peer)) {
 	for _, p := range s.peers {
 		if !p.awake && p.leaderStore == storeID {
-			s.wakeSoon(p)
+			wake(p)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func (s *Store) wakeFollowers(storeID uint64) {
 func (s *Store) heardFrom(msg *replica.Message) {
 	remote := s.remote(msg.From.StoreID)
 	if remote.leaders > 0 && remote.incarnation != msg.Incarnation {
-		s.wakeFollowers(remote.storeID)
+		s.wakeFollowers(remote.storeID, s.wakeSoon)
 	}
 	// This comes last, because waking a peer reads how long its leader has been silent.
 	remote.silent = 0
@@ -152,7 +152,7 @@ func (s *Store) heardFrom(msg *replica.Message) {
 // store ids and s.incarnation. When a store has been silent for ElectionTicks, the peers whose
 // leaders are on that store wake up.
 //
-// See [remoteStore] and [Store.wakeSoon].
+// See [remoteStore] and [Store.wakeForSilence].
 func (s *Store) tickRemotes(w *replica.Work) {
 	if s.remotesAt == s.nextTick {
 		return
@@ -176,7 +176,7 @@ func (s *Store) tickRemotes(w *replica.Work) {
 		if remote.leaders > 0 {
 			remote.silent++
 			if remote.silent >= s.cfg.Raft.ElectionTicks {
-				s.wakeFollowers(remote.storeID)
+				s.wakeFollowers(remote.storeID, s.wakeForSilence)
 			}
 		}
 	}

@@ -15,12 +15,18 @@
 
 package store
 
+import (
+	"slices"
+
+	"tinykv/kv/region"
+)
+
 const (
 	// At each tick, the backlog releases the peers for which there is room, but at most
 	// MaxAwake/fastestPace, so that no turn gets long. It releases at least MaxAwake/slowestPace,
 	// so that no peer waits for ever while clients keep many regions awake.
 	fastestPace = 10
-	slowestPace = 100
+	slowestPace = 40
 
 	// noLeader is the leaderStore of a peer that waits in the backlog without a leader.
 	noLeader = 0
@@ -34,10 +40,32 @@ func (s *Store) wakeSoon(p *peer) {
 		s.wake(p)
 	case p.leaderStore == s.cfg.StoreID:
 		s.joinBacklog(p) // the leader still hibernates, so its followers still get the store's heartbeats
+		p.mustWake = true
 	default:
 		s.wake(p)
 		s.postpone(p)
 	}
+}
+
+// wakeForSilence is wakeSoon for a peer that shares its region with a silent store. If that store
+// is back before it is the peer's turn, the peer goes on hibernating. So a store that was only slow
+// doesn't get an election in each region as further work.
+func (s *Store) wakeForSilence(p *peer) {
+	if p.awake || !s.isCrowded() {
+		s.wake(p)
+		return
+	}
+	s.joinBacklog(p)
+}
+
+// missesStore reports whether a hibernating peer relies on a store that is silent.
+func (s *Store) missesStore(p *peer) bool {
+	if p.leaderStore != s.cfg.StoreID {
+		return s.remote(p.leaderStore).silent >= s.cfg.Raft.ElectionTicks
+	}
+	return slices.ContainsFunc(p.Region().Peers, func(member region.Peer) bool {
+		return s.unanswered(member.StoreID) > s.cfg.Raft.ElectionTicks
+	})
 }
 
 // isCrowded reports whether more peers need ticks than should get them. Without hibernation all
@@ -52,6 +80,7 @@ func (s *Store) postpone(p *peer) {
 	p.leaderStore = noLeader
 	s.setAwake(p, false)
 	s.joinBacklog(p)
+	p.mustWake = true
 }
 
 func (s *Store) joinBacklog(p *peer) {
@@ -64,6 +93,7 @@ func (s *Store) leaveBacklog(p *peer) {
 	if p.inBacklog != nil {
 		s.backlog.Remove(p.inBacklog)
 		p.inBacklog = nil
+		p.mustWake = false
 	}
 }
 
@@ -86,10 +116,13 @@ func (s *Store) pace() {
 
 	limit := s.shared.Limits.MaxAwake
 	room := min(limit-len(s.awake), limit/fastestPace)
-	released := max(room, limit/slowestPace, 1)
-	for range min(released, s.backlog.Len()) {
+	room = max(room, limit/slowestPace, 1)
+	for room > 0 && s.backlog.Len() > 0 {
 		p := s.backlog.Front().Value.(*peer)
+		if p.mustWake || s.missesStore(p) {
+			s.wake(p)
+			room--
+		}
 		s.leaveBacklog(p)
-		s.wake(p)
 	}
 }

@@ -150,6 +150,7 @@ type peer struct {
 	position    int           // its index in Store.awake
 	leaderStore uint64        // the id of its leader's store; valid only while it hibernates
 	inBacklog   *list.Element // its place in Store.backlog, or nil
+	mustWake    bool          // it is in the backlog for another reason than the silence of a store
 
 	stats *Stats      // the store's counters
 	index *peerIndex  // the store's index
