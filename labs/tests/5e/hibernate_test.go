@@ -156,6 +156,17 @@ func TestLeaderWaitsForSilentMember(t *testing.T) {
 	c, leader := elected(t, members, 1)
 	c.Isolate(c.Store(3))
 	checkAwake(leader, 3*hibernateTicks, "store 3 doesn't respond")
+
+	// A store that is down excuses only its own member.
+	c = storetest.New(t, storetest.Options{Rule: members, Stores: 5, Config: func(cfg *store.Config) {
+		cfg.HibernateTicks = hibernateTicks
+		cfg.CheckFollowerStores = true
+	}})
+	leader = c.Elect(1)
+	c.Isolate(c.Store(2))
+	c.Network = dropTo(3, raft.MsgApp)
+	leader.MustPut("k", "v")
+	checkAwake(leader, 2*replica.DownElections*electionTicks, "store 2 is down, but store 3 is up and lacks an entry")
 }
 
 func TestLeaderWaitsForLaggingLearner(t *testing.T) {
