@@ -105,7 +105,9 @@ func (m *Metrics) Describe(c chan<- *prometheus.Desc) {
 	for _, each := range m.collectors() {
 		each.Describe(c)
 	}
-	descs := []*prometheus.Desc{regionsDesc, wakingDesc, termDesc, appliedDesc, lastDesc, leadsDesc, refusedDesc, coreDesc}
+	descs := []*prometheus.Desc{
+		regionsDesc, wakingDesc, termDesc, appliedDesc, lastDesc, leadsDesc, refusedDesc, coreDesc,
+	}
 	for _, d := range descs {
 		c <- d
 	}

@@ -37,6 +37,9 @@ func (p *process) checkSent(m *replica.Message) {
 		p.c.fail("fail-stop", "store %d sends %s after its disk has failed", p.id, p.c.describeMessage(m))
 	}
 	if m.IsStoreHeartbeat() {
+		if p.Core.Stats().BacklogPeers > 0 {
+			p.c.cover("waking is paced")
+		}
 		p.c.cover("regions hibernate")
 		return
 	}
@@ -48,6 +51,9 @@ func (p *process) checkSent(m *replica.Message) {
 		return
 	}
 	r := p.replica(m.RegionID)
+	if m.Incarnation != 0 && len(r.view.Down) > 0 {
+		p.c.cover("region hibernates without a member")
+	}
 	r.checkNotRemoved(m.From.ID, "sends a message")
 	if m.Raft.Type == raft.MsgPreVote || m.Raft.Type == raft.MsgPreVoteResp {
 		return // it promises nothing, so its sender may have no log yet

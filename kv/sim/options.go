@@ -36,6 +36,9 @@ type Options struct {
 
 	AsyncApply, AsyncLogWrites Switch // see store.Config
 
+	// Crowded sets Limits.MaxAwake to a few peers, so that the stores pace their waking.
+	Crowded Switch
+
 	// OtherLog returns an empty disk with another implementation of the raft log. Half of the seeds
 	// use it; nil: none does.
 	OtherLog func() simstore.LogDisk
@@ -57,7 +60,7 @@ type Switch uint8
 const (
 	Off Switch = iota
 	On
-	BySeed // four consecutive seeds have all combinations of the two switches
+	BySeed // eight consecutive seeds have all combinations of the three switches
 )
 
 // switches returns which of the two optimizations the stores use.

@@ -69,7 +69,7 @@ var scenarios = []sim.Scenario{
 		Name: "many regions",
 		Options: sim.Options{Bias: sim.BiasRegions, Stores: 4, ExtraStores: 1, Regions: 8, MaxRegions: 50, Clients: 8,
 			Raft: raft.Config{ReadMode: raft.ReadLease}},
-		MustCover: []string{"region created", "call ended by a split"},
+		MustCover: []string{"region created", "call ended by a split", "waking is paced"},
 	},
 	{Name: "merges", Options: sim.Options{
 		Bias:       sim.BiasRegions,
@@ -143,7 +143,8 @@ var scenarios = []sim.Scenario{
 			FollowerReaders: 1, Ticks: 600, LivenessTicks: 600},
 		Seeds: 12,
 		MustCover: []string{"messages held", "streams held", "installs held", "syncs held",
-			"peer destroyed", "merge committed", "split", "snapshot installed", "other log"},
+			"peer destroyed", "merge committed", "split", "snapshot installed", "other log",
+			"region hibernates without a member"},
 	},
 	{Name: "aftermath", Options: aftermath(3, raft.ReadQuorum), Seeds: 12, MustCover: aftermathPoints},
 	{Name: "aftermath and leases", Options: aftermath(3, raft.ReadLease), Seeds: 12, MustCover: aftermathPoints},
@@ -181,6 +182,7 @@ func TestSeeds(t *testing.T) {
 			s.Seeds = cmp.Or(s.Seeds, 6)
 			s.Options.AsyncApply = sim.BySeed
 			s.Options.AsyncLogWrites = sim.BySeed
+			s.Options.Crowded = sim.BySeed
 			s.Options.OtherLog = newSegmentDisk
 			if testing.Short() {
 				s.Seeds = 2

@@ -97,3 +97,13 @@ func TestHealthSaysHowToUndoADrainThatCannotFinish(t *testing.T) {
 	s.Drain(2)
 	assert.Contains(t, healthAfter(s, time.Second).String(), "add a store, or run tinykv shell undrain 2")
 }
+
+func TestHealthBlamesAnOverloadAndNotTheNetwork(t *testing.T) {
+	s := oneRegion(t, 0)
+	s.Now += time.Minute.Milliseconds()
+	s.ReportStores()
+	reportProblem(s, 1, cluster.Overloaded)
+	health := s.Balancer.Health(s.View, s.Now)
+	require.True(t, health.Has(cluster.NoLeader), health)
+	assert.NotContains(t, health.String(), "network")
+}

@@ -59,7 +59,7 @@ func TestIdleRegionsCostOneHeartbeatPerStore(t *testing.T) {
 		sizes[1] = 1000
 	}
 	for _, regions := range sizes {
-		c, _ := idleCluster(t, storetest.Options{Stores: 2, Regions: regions})
+		c, _ := idleCluster(t, storetest.Options{Stores: 2, Regions: regions, Config: neverCrowded})
 		messages, ticks := cost(c)
 		c.Tick(100)
 		messagesAfter, ticksAfter := cost(c)

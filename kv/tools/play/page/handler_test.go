@@ -140,3 +140,13 @@ func TestEventsSendTheStateAndThenItsChanges(t *testing.T) {
 	assert.Equal(t, uint64(2), second.State.Regions[0].Leader)
 	assert.Equal(t, []string{"region 7: leader moves from store 1 to store 2"}, second.Events)
 }
+
+func TestStateSaysWhetherThereAreMoreRegionsThanItShows(t *testing.T) {
+	for _, regions := range []int{maxRegions, maxRegions + 1} {
+		c := &testCluster{regions: make([]scheduler.RegionInfo, regions)}
+		w := watcher{cfg: Config{Cluster: c, Scheduler: c, Health: c.Health}}
+		m, _ := w.poll(t.Context())
+		assert.Equal(t, maxRegions, len(m.State.Regions))
+		assert.Equal(t, regions > maxRegions, m.State.MoreRegions, "%d regions", regions)
+	}
+}

@@ -1,0 +1,153 @@
+// Paced waking: a fault that concerns all regions wakes a few at a time, and forgets none.
+
+package store_test
+
+import (
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/raft"
+)
+
+const (
+	pacedRegions = 300
+	maxAwake     = 40
+	lastPacedKey = "z00300"
+)
+
+// neverCrowded lets all peers tick from the start, as Cluster.Elect expects.
+func neverCrowded(cfg *store.Config) { cfg.Limits.MaxAwake = math.MaxInt }
+
+// pacedCluster returns a cluster that has far more regions than may be awake. They hibernate, and
+// store 1 leads them.
+func pacedCluster(t *testing.T) *storetest.Cluster {
+	c := storetest.New(t, storetest.Options{Regions: pacedRegions, Quiet: true, Config: func(cfg *store.Config) {
+		hibernates(cfg)
+		checksFollowerStores(cfg)
+		cfg.Limits.MaxAwake = maxAwake
+	}})
+	tickPaced(t, c)
+	for id := uint64(1); id <= pacedRegions; id++ {
+		for _, s := range c.Stores[1:] {
+			if s.Leads(id) {
+				c.MustSucceed(s.TransferLeader(c.Store(1), id))
+			}
+		}
+	}
+	c.Tick(outageTicks)
+	require.Equal(t, pacedRegions, ledBy(c.Store(1)))
+	require.Zero(t, awakePeers(c.Stores...))
+	return c
+}
+
+// tickPaced ticks until each peer has had its turn, and checks that few are awake at any time. Each
+// of the three stores wakes peers on the others too.
+func tickPaced(t *testing.T, c *storetest.Cluster) {
+	t.Helper()
+	for tick := range 2 * pacedRegions {
+		c.Tick(1)
+		for _, s := range c.Stores {
+			if s.Running() {
+				require.LessOrEqual(t, awakePeers(s), 3*maxAwake, "store %d at tick %d", s.ID, tick)
+			}
+		}
+	}
+}
+
+func ledBy(stores ...*storetest.Store) (n int) {
+	for _, s := range stores {
+		for id := range s.Views {
+			if s.Leads(id) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+func TestFailoverElectsAllLeadersAFewAtATime(t *testing.T) {
+	c := pacedCluster(t)
+	c.Store(1).Crash(storetest.LoseUnsynced)
+	tickPaced(t, c)
+	assert.Equal(t, pacedRegions, ledBy(c.Stores[1:]...))
+	assert.Zero(t, awakePeers(c.Stores[1:]...))
+}
+
+func TestRegionWithARequestSkipsTheBacklog(t *testing.T) {
+	c := pacedCluster(t)
+	c.Store(1).Crash(storetest.LoseUnsynced)
+	c.Tick(20)
+	c.Store(2).Put(lastPacedKey, "v")
+	c.Tick(2)
+	assert.True(t, c.Store(2).Leads(pacedRegions))
+	assert.Greater(t, c.Store(2).Core.Stats().BacklogPeers, pacedRegions/2)
+}
+
+func TestReturningStoreCatchesUpInEveryRegion(t *testing.T) {
+	c := pacedCluster(t)
+	leader, absent := c.Store(1), c.Store(3)
+	absent.Crash(storetest.LoseUnsynced)
+	putEverywhere(leader)
+	c.Tick(outageTicks)
+	absent.Start()
+	tickPaced(t, c)
+	assert.Equal(t, leader.Pairs(), absent.Pairs())
+	assert.Zero(t, awakePeers(c.Stores...))
+}
+
+func TestPeersWithoutAMajorityTakeTurns(t *testing.T) {
+	c := pacedCluster(t)
+	c.Store(2).Crash(storetest.LoseUnsynced)
+	c.Store(3).Crash(storetest.LoseUnsynced)
+	tickPaced(t, c)
+	require.Zero(t, ledBy(c.Store(1)))
+
+	c.Sent = nil
+	tickPaced(t, c)
+	campaigned := map[uint64]bool{}
+	for _, m := range c.SentBy(c.Store(1), raft.MsgPreVote) {
+		campaigned[m.RegionID] = true
+	}
+	assert.Equal(t, pacedRegions, len(campaigned))
+}
+
+func TestBacklogMovesWhileClientsKeepTheStoreCrowded(t *testing.T) {
+	c := pacedCluster(t)
+	leader := c.Store(1)
+	c.Store(3).Crash(storetest.LoseUnsynced)
+	for range pacedRegions {
+		for id := range uint64(2 * maxAwake) {
+			leader.Deliver(store.Used{RegionID: id + 1})
+		}
+		c.Tick(1)
+	}
+	assert.NotEmpty(t, leader.View(pacedRegions).Down)
+}
+
+func TestBriefSilenceOfAStoreCostsFewElections(t *testing.T) {
+	c := pacedCluster(t)
+	c.Isolate(c.Store(1))
+	c.Tick(20)
+	c.Heal()
+	c.Tick(3)
+	for _, s := range c.Stores {
+		assert.Zero(t, s.Core.Stats().BacklogPeers, "store %d", s.ID)
+	}
+	tickPaced(t, c)
+	assert.Equal(t, pacedRegions, ledBy(c.Stores...))
+	assert.LessOrEqual(t, ledBy(c.Stores[1:]...), 2*maxAwake)
+}
+
+// The store is never silent for long, but it no longer leads.
+func TestQuickRestartOfTheLeadersStoreLeavesNoRegionWithoutALeader(t *testing.T) {
+	c := pacedCluster(t)
+	c.Store(1).Restart(storetest.LoseUnsynced)
+	tickPaced(t, c)
+	assert.Equal(t, pacedRegions, ledBy(c.Stores...))
+	assert.Zero(t, awakePeers(c.Stores...))
+}

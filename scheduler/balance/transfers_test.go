@@ -1,0 +1,69 @@
+// The limits of leadership transfers (B6).
+
+package balance_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/scheduler/balance"
+	"tinykv/scheduler/balance/balancetest"
+	"tinykv/scheduler/cluster"
+)
+
+// ledByFirstStore returns three stores, of which store 1 leads all 3,000 regions.
+func ledByFirstStore(t *testing.T) simulation {
+	s := balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
+	s.AddRegions(3000, replicasPerRegion)
+	for _, r := range s.Regions() {
+		r.Leader, _ = r.Region.PeerOn(1)
+		r.Term++
+		s.Report(r)
+	}
+	return simulation{s}
+}
+
+// reportProblem lets a store send a heartbeat with a problem.
+func reportProblem(s *balancetest.Simulation, storeID uint64, kind cluster.Kind) {
+	info, err := s.View.Store(storeID)
+	s.Must("look up a store", err)
+	info.Stats.Problems = cluster.Health{{Kind: kind, What: kind.String()}}
+	s.Must("report a store", s.View.StoreHeartbeat(info.Stats, s.Now))
+}
+
+func TestTransfersUnderWayAreBounded(t *testing.T) {
+	s := ledByFirstStore(t)
+	for range 10 {
+		s.Balancer.Patrol(s.View, s.Now)
+	}
+	assert.Equal(t, 64, len(s.Balancer.Operators()))
+}
+
+// No transfer to store 3 ever ends, and the scheduler has not noticed yet that the store is dead.
+func TestTargetThatHangsKeepsNoLeadersOnABadDisk(t *testing.T) {
+	s := ledByFirstStore(t)
+	reportProblem(s.Simulation, 1, cluster.SlowDisk)
+	for range 100 {
+		for _, o := range s.Balancer.Patrol(s.View, s.Now) {
+			if o.Steps[0].Store == 2 {
+				r, _ := s.View.RegionByID(o.RegionID)
+				r.Leader, _ = r.Region.PeerOn(2)
+				r.Term++
+				s.Report(r)
+				s.Balancer.Order(s.View, o.RegionID, s.Now)
+			}
+		}
+	}
+	assert.Equal(t, 32, s.load(1).Leaders, "only the transfers to store 3 are left")
+}
+
+func TestOverloadedStoreGetsLeadersOnlyFromABadDisk(t *testing.T) {
+	s := ledByFirstStore(t)
+	reportProblem(s.Simulation, 2, cluster.Overloaded)
+	reportProblem(s.Simulation, 3, cluster.Overloaded)
+	require.Empty(t, s.Balancer.Patrol(s.View, s.Now))
+	reportProblem(s.Simulation, 1, cluster.SlowDisk)
+	assert.NotEmpty(t, s.Balancer.Patrol(s.View, s.Now))
+}
