@@ -48,7 +48,7 @@ type (
 )
 
 // BatchCommands sends one response for each request of each frame, with the request's id, as soon
-// as it is ready and in any order. It returns:
+// as it is ready and in any order. For the one exception, see lostResponse. It returns:
 //   - nil after the client has closed its side, and all responses are sent.
 //   - Unavailable with regionpb.StreamDrained when the store stops. It first sends the responses to
 //     all requests that it has begun.
@@ -200,6 +200,9 @@ func (b *batchSession) run(p pendingRequest) {
 	defer func() { <-b.inFlight }()
 	resp, held := b.server.dispatch(p.limit.ctx, p.command)
 	p.limit.release()
+	if resp == nil {
+		return // the client must run into its timeout: see lostResponse
+	}
 	b.responses <- pendingResponse{p.id, resp, held}
 }
 

@@ -22,8 +22,9 @@ type (
 )
 
 // dispatch runs one request of a frame. The response has the type that belongs to the request. The
-// error of a failed request is in the response, unless withholdsResponse applies. A large response
-// comes with a reservation of memory, which the caller releases when it is sent (see serve).
+// error of a failed request is in the response, unless withholdsResponse applies: see lostResponse.
+// A large response comes with a reservation of memory, which the caller releases when it is sent
+// (see serve).
 func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, *reservation) {
 	resp := &batchResponse{}
 	if c.field == nil {
@@ -39,11 +40,23 @@ func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, 
 		resp.ProtoReflect().Set(field, protoreflect.ValueOfMessage(answer.ProtoReflect()))
 		return resp, held
 	case withholdsResponse(c.message, err):
-		return resp, nil // TiKV's client takes a response without a command for a lost one
+		return lostResponse(c.message), nil
 	case field != nil:
 		setError(resp.ProtoReflect().Mutable(field).Message(), err, c.message)
 	}
 	return resp, nil
+}
+
+// lostResponse returns what the client of req takes for a lost response. If the result is nil, the
+// stream must send nothing.
+//
+// A response without a command spares TiKV's client the wait for its timeout. But until February
+// 2020 that client crashed on such a response. Those versions send no execution limit.
+func lostResponse(req proto.Message) *batchResponse {
+	if contextOf(req).GetMaxExecutionDurationMs() == 0 {
+		return nil
+	}
+	return &batchResponse{}
 }
 
 // leftOut are the names of TiKV's commands that tikvpb doesn't have, by field number.

@@ -15,7 +15,7 @@
 //
 // There is one exception to the table. If an error leaves open whether a transaction is committed,
 // TiKV's client gets no response: see withholdsResponse. A unary call then ends with the status
-// Unavailable, and a request on a stream gets a response without a command.
+// Unavailable, and a request on a stream gets a response without a command, or none at all.
 
 package server
 

@@ -4,6 +4,8 @@ package server
 
 import (
 	"bytes"
+	"cmp"
+	"io"
 	"log/slog"
 	"testing"
 
@@ -22,6 +24,9 @@ import (
 
 // ourClient returns the context with which package client sends a prewrite or a commit.
 func ourClient() *kvrpcpb.Context { return &kvrpcpb.Context{RequestSource: regionpb.KnowsUndetermined} }
+
+// tikvClient returns the context with which TiKV's current Go client sends them.
+func tikvClient() *kvrpcpb.Context { return &kvrpcpb.Context{MaxExecutionDurationMs: 60_000} }
 
 func commitOf(startTS, commitTS uint64, key string) *kvrpcpb.CommitRequest {
 	return &kvrpcpb.CommitRequest{StartVersion: startTS, CommitVersion: commitTS, Keys: [][]byte{[]byte(key)}}
@@ -63,7 +68,7 @@ func TestFailedCommitGetsNoResponseIfACopyMayHaveSucceeded(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			srv := newTestServer(t, failingStorage{test.err}, Options{})
 			req := commitOf(10, 15, "a")
-			req.Context = test.context
+			req.Context = cmp.Or(test.context, tikvClient())
 			_, err := srv.kv.KvCommit(srv.ctx(), req)
 			framed := &batchRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_Commit{Commit: req}}
 			assertWithheld(t, test.withheld, srv, err, framed)
@@ -90,11 +95,26 @@ func TestFailedPrewriteGetsNoResponseIfItMayHaveCommitted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			srv := newTestServer(t, failingStorage{test.err}, Options{})
+			test.req.Context = cmp.Or(test.req.Context, tikvClient())
 			_, err := srv.kv.KvPrewrite(srv.ctx(), test.req)
 			framed := &batchRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_Prewrite{Prewrite: test.req}}
 			assertWithheld(t, test.withheld, srv, err, framed)
 		})
 	}
+}
+
+// An empty response would crash such a client, and an error would make it report a failed commit.
+func TestClientWithoutAnExecutionLimitReallyLosesAWithheldResponse(t *testing.T) {
+	srv := newTestServer(t, failingStorage{&region.UndeterminedError{}}, Options{})
+	stream := srv.stream()
+	send(t, stream, 1, &batchRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_Commit{Commit: commitOf(10, 15, "a")}})
+	send(t, stream, 2, getRequest("a"))
+	require.NoError(t, stream.CloseSend())
+
+	answers, _ := receive(t, stream, 1)
+	assert.NotContains(t, answers, uint64(1))
+	_, err := stream.Recv()
+	assert.ErrorIs(t, err, io.EOF)
 }
 
 // An empty response has no room for a reason, so the store's log must have it.
