@@ -43,6 +43,9 @@ func (s *Server) serve(
 	s.metrics.running.Inc()
 	defer s.metrics.running.Dec()
 	defer s.logPanic(method)
+	if err := checkUnknownFields(req); err != nil {
+		return nil, nil, err
+	}
 	if err := s.checkRoom(req); err != nil {
 		return nil, nil, err
 	}
