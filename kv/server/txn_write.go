@@ -13,6 +13,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
+	"tinykv/kv/region/regionpb"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/lockwait"
 	"tinykv/kv/txn/mvcc"
@@ -74,7 +75,7 @@ func prewriteFromWire(req *kvrpcpb.PrewriteRequest) (txn.PrewriteRequest, [][]by
 }
 
 // prewrite executes txn.Prewrite. If the prewrite meets a lock and the lock is released soon, it
-// executes txn.Prewrite again. Errors come from execute and from awaitScheduler.
+// executes txn.Prewrite again. Errors: errNoFallback, and those of execute and awaitScheduler.
 func (s *Server) prewrite(
 	ctx context.Context, rc *kvrpcpb.Context, req txn.PrewriteRequest, keys [][]byte,
 ) (result txn.Prewritten, err error) {
@@ -84,6 +85,9 @@ func (s *Server) prewrite(
 	run := func(snap engine.Snapshot) (batch *engine.Batch, err error) {
 		leadership.Term = termOf(snap)
 		result, batch, err = s.timestamps.Prewrite(snap, req, leadership, s.scheduler.allocator(ctx), txn.Prewrite)
+		if err == nil && surprisesClient(rc, &req, result) {
+			return nil, errNoFallback
+		}
 		wait := s.timestamps.CommitWait(&req, result, time.Since(begun))
 		reached = time.Now().Add(wait)
 		return batch, err
@@ -101,6 +105,19 @@ func (s *Server) prewrite(
 			return result, nil
 		}
 	}
+}
+
+// errNoFallback refuses a prewrite for which surprisesClient is true.
+var errNoFallback = errors.New("this async commit needs two phases, which a request without max_commit_ts " +
+	"doesn't allow: repeat the transaction without async commit")
+
+// surprisesClient reports whether result makes an async commit fall back to two phases, although
+// its client may not expect that. TiKV falls back only because of max_commit_ts. So a client that
+// sets none may report success after the prewrite, and its locks would later be rolled back.
+func surprisesClient(rc *kvrpcpb.Context, req *txn.PrewriteRequest, result txn.Prewritten) bool {
+	fallsBack := req.AsyncCommit && len(result.Locked) == 0 && result.FastCommitTS() == 0
+	isOurClient := rc.GetRequestSource() == regionpb.KnowsUndetermined
+	return fallsBack && req.MaxCommitTS == 0 && !isOurClient
 }
 
 // checkOperations refuses the operations with a higher number than Op_CheckNotExists. They are

@@ -93,6 +93,8 @@ func IsUndetermined(text string) bool { return strings.HasPrefix(text, undetermi
 // KnowsUndetermined is the request_source of a prewrite or a commit whose client takes no other
 // error for a rollback than those that prove one. Such a client gets every error in words. Other
 // clients get no response if an error leaves the outcome of their transaction open.
+//
+// Such a client also lets each async commit fall back to two phases, even without max_commit_ts.
 const KnowsUndetermined = "tinykv"
 
 // StreamDrained is the message of the gRPC status Unavailable with which a stopping store ends a
