@@ -1,4 +1,4 @@
-// The commit wait: a fast commit ends only when the scheduler has reached its timestamp.
+// The commit wait: a fast commit is written only when the scheduler has reached its timestamp.
 
 package server
 
@@ -12,8 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/internal/sys/virtualtime"
-	"tinykv/kv/engine"
-	"tinykv/kv/region"
 	"tinykv/proto/kvrpcpb"
 )
 
@@ -21,9 +19,8 @@ import (
 type timedStore struct {
 	*Server
 	engineStorage
-	writeTime time.Duration
-	hangs     bool // the scheduler doesn't answer the store
-	asked     int  // how often the store has asked the scheduler
+	hangs bool // the scheduler doesn't answer the store
+	asked int  // how often the store has asked the scheduler
 
 	mu     sync.Mutex // guards lastTS
 	lastTS uint64
@@ -50,12 +47,6 @@ func withTimedStore(t *testing.T, test func(t *testing.T, s *timedStore)) {
 		s.asked = 0
 		test(t, s)
 	})
-}
-
-// Write implements Storage.
-func (s *timedStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error {
-	<-time.After(s.writeTime)
-	return s.engineStorage.Write(ctx, rc, batch)
 }
 
 // timestamp allocates a timestamp.
@@ -116,58 +107,55 @@ func TestLockRequestSeesNoCommitOfTheFuture(t *testing.T) {
 		var committing sync.WaitGroup
 		defer committing.Wait()
 		committing.Go(func() { _, _ = s.KvPrewrite(t.Context(), req) })
-		<-time.After(time.Millisecond) // the version is written
+		<-time.After(time.Millisecond) // the commit holds its latch
 		version := s.lockedVersion(t)
 		assert.GreaterOrEqual(t, s.timestamp(), version)
 	})
 }
 
-// This test shows an open risk: see doc/architecture/fault-model.md.
-func TestInterruptedCommitWaitShowsACommitOfTheFuture(t *testing.T) {
-	withTimedStore(t, func(t *testing.T, s *timedStore) {
-		req := onePhase(s.timestamp(), "a")
-		s.readAhead(t, 9)
-		impatient, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-		defer cancel()
-		_, err := s.KvPrewrite(impatient, req)
-		require.Error(t, err)
-		version := s.lockedVersion(t)
-		assert.Less(t, s.timestamp(), version)
-	})
-}
-
-// The first request has ended early, so its repetition must wait in its place.
-func TestInterruptedCommitWaitIsUndeterminedAndIsRepeated(t *testing.T) {
-	withTimedStore(t, func(t *testing.T, s *timedStore) {
-		req := onePhase(s.timestamp(), "a")
-		s.readAhead(t, 9)
-		begun := time.Now()
-		impatient, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-		defer cancel()
-		_, err := s.KvPrewrite(impatient, req)
-		assert.ErrorAs(t, err, new(*region.UndeterminedError))
-		assert.Equal(t, time.Millisecond, time.Since(begun))
-
-		resp, err := s.KvPrewrite(t.Context(), req)
-		require.NoError(t, err)
-		require.NotZero(t, resp.GetOnePcCommitTs())
-		assert.GreaterOrEqual(t, s.timestamp(), resp.GetOnePcCommitTs())
-	})
-}
-
-// A younger transaction has read, as on every busy store. The commit must take no longer than its
-// write. It asks the scheduler only if that write is fast.
-func TestOrdinaryCommitDoesNotSleep(t *testing.T) {
-	for writeTime, asks := range map[time.Duration]int{0: 1, 3 * time.Millisecond: 0} {
-		withTimedStore(t, func(t *testing.T, s *timedStore) {
-			s.writeTime = writeTime
-			req := onePhase(s.timestamp(), "a")
-			s.readAhead(t, 0)
-			begun := time.Now()
-			_, err := s.KvPrewrite(t.Context(), req)
-			require.NoError(t, err)
-			assert.Equal(t, writeTime, time.Since(begun))
-			assert.Equal(t, asks, s.asked, "after a write of %v", writeTime)
-		})
+// assertNoCommitOfTheFuture asserts that leader has no version of the key "a" that a new
+// transaction would miss.
+func (s *timedStore) assertNoCommitOfTheFuture(t *testing.T, leader *Server) {
+	resp, err := leader.MvccGetByKey(t.Context(), &kvrpcpb.MvccGetByKeyRequest{Key: []byte("a")})
+	require.NoError(t, err)
+	for _, version := range resp.GetInfo().GetWrites() {
+		assert.GreaterOrEqual(t, s.timestamp(), version.GetCommitTs())
 	}
+}
+
+func TestCancelledRequestLeavesNoCommitOfTheFuture(t *testing.T) {
+	withTimedStore(t, func(t *testing.T, s *timedStore) {
+		req := onePhase(s.timestamp(), "a")
+		s.readAhead(t, 9)
+		impatient, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		_, _ = s.KvPrewrite(impatient, req) // it may commit or not
+		s.assertNoCommitOfTheFuture(t, s.Server)
+	})
+}
+
+func TestNextLeaderSeesNoCommitOfTheFuture(t *testing.T) {
+	withTimedStore(t, func(t *testing.T, s *timedStore) {
+		req := onePhase(s.timestamp(), "a")
+		s.readAhead(t, 9)
+		var committing sync.WaitGroup
+		defer committing.Wait()
+		committing.Go(func() { _, _ = s.KvPrewrite(t.Context(), req) })
+		<-time.After(time.Millisecond)
+		nextLeader := New(s, Options{}) // it has the same data, and other latches
+		s.assertNoCommitOfTheFuture(t, nextLeader)
+	})
+}
+
+// A younger transaction has read, as on every busy store. The scheduler's answer ends the wait.
+func TestOrdinaryCommitDoesNotSleep(t *testing.T) {
+	withTimedStore(t, func(t *testing.T, s *timedStore) {
+		req := onePhase(s.timestamp(), "a")
+		s.readAhead(t, 0)
+		begun := time.Now()
+		_, err := s.KvPrewrite(t.Context(), req)
+		require.NoError(t, err)
+		assert.Zero(t, time.Since(begun))
+		assert.Equal(t, 1, s.asked)
+	})
 }

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tinykv/kv/region"
 	"tinykv/kv/txn"
 )
 
@@ -88,23 +87,18 @@ func (s *Server) checkAllocated(ctx context.Context, ts uint64) error {
 }
 
 // awaitScheduler returns when the scheduler's next timestamp is at least ts, the timestamp of a
-// fast commit that is written. That is certain at the time reached: see txn.Timestamps.CommitWait.
-// Error: region.UndeterminedError if ctx ends first, because the write has happened.
-func (s *Server) awaitScheduler(ctx context.Context, ts uint64, reached time.Time) error {
-	if !time.Now().Before(reached) {
-		return nil
+// fast commit. That is certain after wait: see txn.Timestamps.CommitWait. The wait is so short
+// that it ignores the end of ctx.
+func (s *Server) awaitScheduler(ctx context.Context, ts uint64, wait time.Duration) {
+	if wait == 0 {
+		return
 	}
-	waiting, cancel := context.WithDeadline(ctx, reached)
+	waiting, cancel := context.WithTimeout(context.WithoutCancel(ctx), wait)
 	defer cancel()
 
 	// Unless a client has read the future, the scheduler is there already. To ask it takes less
-	// time than the rest of the wait, and its answer also serves the other commits of the moment.
-	if s.checkAllocated(waiting, ts-1) == nil {
-		return nil
+	// time than the wait, and its answer also serves the other commits of the moment.
+	if s.checkAllocated(waiting, ts-1) != nil {
+		<-waiting.Done()
 	}
-	<-waiting.Done()
-	if time.Now().Before(reached) {
-		return &region.UndeterminedError{Reason: "the request ended before the scheduler reached its commit timestamp"}
-	}
-	return nil
 }

@@ -25,14 +25,6 @@ type command func(engine.Snapshot) (*engine.Batch, error)
 // between. The argument access describes the command, and has its timestamps. Errors:
 // txn.TooOldError, and any error of admit, of f, of ctx or of the storage.
 func (s *Server) execute(ctx context.Context, rc *kvrpcpb.Context, access txn.Access, keys [][]byte, f command) error {
-	return s.executeThen(ctx, rc, access, keys, f, func() error { return nil })
-}
-
-// executeThen is execute with a last step. If the command has succeeded, executeThen calls finish
-// while it still holds the latches, and returns its error.
-func (s *Server) executeThen(
-	ctx context.Context, rc *kvrpcpb.Context, access txn.Access, keys [][]byte, f command, finish func() error,
-) error {
 	// 1. Record the command's timestamps, so that later fast commits get higher ones.
 	if err := s.admit(ctx, access); err != nil {
 		return err
@@ -61,11 +53,8 @@ func (s *Server) executeThen(
 	// 4. Check the safe point in that snapshot, and run the command.
 	batch, err := s.timestamps.Run(limited(ctx, snap), access, f)
 	_ = snap.Close()
-	if err != nil {
+	if err != nil || batch == nil || batch.Len() == 0 {
 		return err
-	}
-	if batch == nil || batch.Len() == 0 {
-		return finish()
 	}
 
 	// 5. Write the batch, unless another peer has led the region since the snapshot.
@@ -75,7 +64,7 @@ func (s *Server) executeThen(
 
 	// 6. Wake the requests that wait for the locks that the batch has removed.
 	s.lockWaits.with(func(t *lockwait.Table) { t.Written(batch, access.StartTS) })
-	return finish()
+	return nil
 }
 
 // query runs f on a snapshot. The argument read has the keys that f looks at. The snapshot has

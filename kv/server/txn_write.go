@@ -75,26 +75,28 @@ func prewriteFromWire(req *kvrpcpb.PrewriteRequest) (txn.PrewriteRequest, [][]by
 }
 
 // prewrite executes txn.Prewrite. If the prewrite meets a lock and the lock is released soon, it
-// executes txn.Prewrite again. Errors: errNoFallback, and those of execute and awaitScheduler.
+// executes txn.Prewrite again. Errors: errNoFallback, and any error of execute.
 func (s *Server) prewrite(
 	ctx context.Context, rc *kvrpcpb.Context, req txn.PrewriteRequest, keys [][]byte,
 ) (result txn.Prewritten, err error) {
 	leadership := txn.Leadership{RegionID: rc.GetRegionId(), Version: rc.GetRegionEpoch().GetVersion()}
 	begun := time.Now()
-	var reached time.Time // by then the scheduler has reached the timestamp of a fast commit
 	run := func(snap engine.Snapshot) (batch *engine.Batch, err error) {
 		leadership.Term = termOf(snap)
 		result, batch, err = s.timestamps.Prewrite(snap, req, leadership, s.scheduler.allocator(ctx), txn.Prewrite)
-		if err == nil && surprisesClient(rc, &req, result) {
+		if err != nil {
+			return nil, err
+		}
+		if surprisesClient(rc, &req, result) {
 			return nil, errNoFallback
 		}
+		// The wait comes before the write, so that no replica ever has a commit of the future.
 		wait := s.timestamps.CommitWait(&req, result, time.Since(begun))
-		reached = time.Now().Add(wait)
-		return batch, err
+		s.awaitScheduler(ctx, result.FastCommitTS(), wait)
+		return batch, nil
 	}
-	commitWait := func() error { return s.awaitScheduler(ctx, result.FastCommitTS(), reached) }
 	for {
-		if err := s.executeThen(ctx, rc, req.Access(), keys, run, commitWait); err != nil {
+		if err := s.execute(ctx, rc, req.Access(), keys, run); err != nil {
 			return txn.Prewritten{}, err
 		}
 		locked := lockwait.PrewriteAwaits(req.StartTS, result)

@@ -11,7 +11,7 @@
 //
 //	Timestamps.Admit ──► latches ──► snapshot ──► Timestamps.Run ──► the command ──► write
 //
-// After the write of a fast commit, the store also waits: see Timestamps.CommitWait.
+// Before the write of a fast commit, the store also waits: see Timestamps.CommitWait.
 
 package txn
 
@@ -189,8 +189,8 @@ func (t *Timestamps) CheckSafePoint(snap engine.Snapshot, a Access) error {
 
 // uncheckedMillis is how far above its request's own timestamps a fast commit may land before the
 // store checks the commit timestamp with the scheduler: see inFuture. If it were 0, most fast
-// commits of a busy store would need that round trip before their write. The price is that a client
-// that reads at a future timestamp can push a commit this far ahead: see Timestamps.CommitWait.
+// commits of a busy store would depend on the scheduler's answer. The price is that a client that
+// reads at a future timestamp can push a commit this far ahead: see Timestamps.CommitWait.
 const uncheckedMillis = 10
 
 // twoPhases is a MaxCommitTS below every commit timestamp. So it rules out a fast commit.
@@ -251,10 +251,10 @@ func (t *Timestamps) inFuture(req *PrewriteRequest, ts uint64, allocate func() (
 }
 
 // CommitWait returns how long the scheduler may still need to reach the timestamp of a fast commit.
-// The time counts from the return of Prewrite, so the write usually uses it up. It is at most 14
-// ms, and 0 for two phases. The argument age is how long the store has had the request.
+// The time counts from the return of Prewrite. It is at most 14 ms, and 0 for two phases. The
+// argument age is how long the store has had the request.
 //
-// The store must keep the latches and hold back the response until that time has passed, or until
+// The store must keep the latches and hold back the write until that time has passed, or until
 // it knows that the scheduler has reached the timestamp (Corbett et al., "Spanner", §4.1.2).
 // Otherwise the next transaction could miss the commit. And a client that falls back to two phases
 // could commit the primary below the minimum of this request's locks.

@@ -146,7 +146,7 @@ func (c *tickingCluster) Wait(context.Context, int) error {
 	return nil
 }
 
-// A store names such timestamps only if its commit wait was cut short, so no simulation gets here.
+// The commit wait keeps our stores from naming such timestamps, so no simulation gets here.
 func TestCommitWaitsForTimestampsOfTheFuture(t *testing.T) {
 	for name, c := range map[string]*commit{
 		"the minimum of a lock":       {Transaction: &Transaction{}, minCommitTS: 5},

@@ -49,8 +49,7 @@
 // Commands run one at a time, so there are no latches. Only deadlocks within a store are found. All
 // stores share their data: package sim has the replicas.
 //
-// Two open risks of doc/architecture/fault-model.md don't occur here. The commit wait is a part of
-// its command, so no fault interrupts it. And a key that is only checked is always in the same
-// request as the primary. In a request of its own the check would be unsafe with async commit,
-// whatever the store does.
+// The first open risk of doc/architecture/fault-model.md doesn't occur here, because a key that is
+// only checked is always in the same request as the primary. In a request of its own the check
+// would be unsafe with async commit, whatever the store does.
 package txntest

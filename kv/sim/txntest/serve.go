@@ -101,12 +101,12 @@ func (s *simulation) execute(a *arrival) (result any, err error) {
 			return nil, waitErr
 		}
 	}
+	if prewritten, ok := result.(txn.Prewritten); ok && err == nil {
+		s.awaitScheduler(a, prewritten)
+	}
 	if err == nil && batch != nil {
 		err = s.write(a, batch)
 		s.history.checkError(a.text, err)
-	}
-	if prewritten, ok := result.(txn.Prewritten); ok && err == nil {
-		s.awaitScheduler(a, prewritten)
 	}
 	return result, err
 }
