@@ -61,6 +61,14 @@ type Config struct {
 
 	// ReadMode chooses how ReadIndex confirms that this node is still the leader. Default
 	// ReadQuorum.
+	//
+	// A lease rests on a promise of the other voters: after a message from the leader they grant no
+	// vote for ElectionTicks, even if they restart. Only a node with ReadLease keeps that promise,
+	// and the length of its ticks decides for how long. The library can't check other nodes. So if
+	// any node uses ReadLease, the caller must follow two rules:
+	//   - Give all nodes the same ReadMode, ElectionTicks and tick length. Or call
+	//     [RawNode.SkipLeaseRenewal] for each message whose sender promises less than its receiver.
+	//   - Before a node restarts with a shorter promise or with none, wait for its old promise.
 	ReadMode ReadMode
 
 	// LeaseTicks is how long a leader's lease lasts, counted from the start of the round of

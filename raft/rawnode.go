@@ -36,6 +36,15 @@ func (rn *RawNode) Tick() { rn.r.tick() }
 // lost. The caller may log these errors and continue.
 func (rn *RawNode) Step(m Message) error { return rn.r.step(&m) }
 
+// SkipLeaseRenewal keeps the heartbeat rounds that have begun so far from granting a lease. They
+// still confirm reads. Call it before each Step with a message from a node that may vote while this
+// node's lease runs: see [Config.ReadMode]. It does nothing unless this node leads.
+func (rn *RawNode) SkipLeaseRenewal() {
+	if rn.r.role == StateLeader {
+		rn.r.leader.reads.begun = nil
+	}
+}
+
 // Campaign starts an election now instead of at the next timeout. It returns ErrNotPromotable if
 // this node may not campaign. On a leader it does nothing.
 func (rn *RawNode) Campaign() error { return rn.r.campaignNow() }

@@ -188,3 +188,21 @@ func TestLeaseRead(t *testing.T) {
 	assert.False(t, p.InLease(), "the lease lasts too long")
 	assert.Zero(t, p.LeaseTicks())
 }
+
+func TestRoundWithoutLeaseRenewalOnlyConfirmsReads(t *testing.T) {
+	p := newCluster(t, 3, leaseReads).elect(1)
+	p.SkipTicks(10) // the first lease expires
+	p.must(p.ReadIndex(1))
+	heartbeat := p.drain()[0]
+
+	p.SkipLeaseRenewal()
+	p.step(raft.Message{
+		Type:    raft.MsgHeartbeatResp,
+		From:    heartbeat.To,
+		To:      heartbeat.From,
+		Term:    heartbeat.Term,
+		Context: heartbeat.Context,
+	})
+	assert.Len(t, p.reads, 1)
+	assert.False(t, p.InLease())
+}

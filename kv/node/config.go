@@ -129,6 +129,7 @@ func (c *Config) splitLimits() splitLimits {
 func (c *Config) tuning() (tuning.Options, error) {
 	o, err := tuning.New(c.With, c.Without)
 	o.Raft.ReadMode = c.ReadMode
+	o.Raft.ElectionTicks = electionTicks
 	return o, err
 }
 

@@ -74,6 +74,9 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := n.updateLeasePromise(ctx); err != nil {
+		return nil, err
+	}
 
 	// Join the cluster. The store that has created the cluster also creates the first region.
 	if n.registration, err = n.newRegistration(replicatedKind, data); err != nil {
@@ -132,13 +135,14 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 		Failed:          func(err error) { n.fail(fmt.Errorf("the disk has failed: %w", err)) },
 		Connect: func(r *raftstore.RaftStore) raftstore.Transport {
 			s.transport = transport.New(transport.Options{
-				ClusterID:  n.ClusterID(),
-				StoreID:    n.StoreID(),
-				Resolver:   n.registration,
-				Log:        n.cfg.Logger,
-				FrameBytes: tuning.FrameBytes,
-				Removed:    n.registration.isRemoved,
-				Network:    transport.GRPC(n.cfg.transportOptions()...),
+				ClusterID:    n.ClusterID(),
+				StoreID:      n.StoreID(),
+				Resolver:     n.registration,
+				Log:          n.cfg.Logger,
+				FrameBytes:   tuning.FrameBytes,
+				LeasePromise: n.cfg.leasePromise(),
+				Removed:      n.registration.isRemoved,
+				Network:      transport.GRPC(n.cfg.transportOptions()...),
 			}, diskSpaceGuard{Handler: r, node: n})
 			return s.transport
 		},

@@ -251,9 +251,12 @@ type Hello struct {
 	// The store that the sender wants to reach. An address may be reused by another store, but an id never is.
 	ToStore uint64 `protobuf:"varint,3,opt,name=to_store,json=toStore,proto3" json:"to_store,omitempty"`
 	// The version of this protocol that the sender speaks, currently 3.
-	Version       uint32 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Version uint32 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	// For how long the sender's peers grant no vote after a message from their leader, even across a restart; 0 if they
+	// promise nothing. A store that promises more takes no lease from the sender's responses.
+	LeasePromiseNs int64 `protobuf:"varint,5,opt,name=lease_promise_ns,json=leasePromiseNs,proto3" json:"lease_promise_ns,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -310,6 +313,13 @@ func (x *Hello) GetToStore() uint64 {
 func (x *Hello) GetVersion() uint32 {
 	if x != nil {
 		return x.Version
+	}
+	return 0
+}
+
+func (x *Hello) GetLeasePromiseNs() int64 {
+	if x != nil {
+		return x.LeasePromiseNs
 	}
 	return 0
 }
@@ -975,14 +985,15 @@ var File_storepb_proto protoreflect.FileDescriptor
 
 const file_storepb_proto_rawDesc = "" +
 	"\n" +
-	"\rstorepb.proto\x12\astorepb\"z\n" +
+	"\rstorepb.proto\x12\astorepb\"\xa4\x01\n" +
 	"\x05Hello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\x04R\tclusterId\x12\x1d\n" +
 	"\n" +
 	"from_store\x18\x02 \x01(\x04R\tfromStore\x12\x19\n" +
 	"\bto_store\x18\x03 \x01(\x04R\atoStore\x12\x18\n" +
-	"\aversion\x18\x04 \x01(\rR\aversion\"[\n" +
+	"\aversion\x18\x04 \x01(\rR\aversion\x12(\n" +
+	"\x10lease_promise_ns\x18\x05 \x01(\x03R\x0eleasePromiseNs\"[\n" +
 	"\x05Frame\x12$\n" +
 	"\x05hello\x18\x01 \x01(\v2\x0e.storepb.HelloR\x05hello\x12,\n" +
 	"\bmessages\x18\x02 \x03(\v2\x10.storepb.MessageR\bmessages\"&\n" +

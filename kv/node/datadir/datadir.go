@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -135,6 +136,13 @@ func (d *Dir) Recovery() string { return d.file(recoveryName) }
 func (d *Dir) Join(ids IDs) error {
 	id := d.identity
 	id.IDs = ids
+	return d.save(id)
+}
+
+// SetLeasePromise saves Identity.LeasePromise.
+func (d *Dir) SetLeasePromise(promise time.Duration) error {
+	id := d.identity
+	id.LeasePromise = promise
 	return d.save(id)
 }
 

@@ -7,10 +7,11 @@
 //	log_in_engine = false
 //	cluster_id = "13807245923162917559"
 //	store_id = "1"
+//	lease_promise = "1s"
 //	checksum = "1f0c3a77"
 //
 // The checksum is the CRC-32C of everything above its line. Ids are strings because an integer of
-// TOML has 63 bits.
+// TOML has 63 bits. A missing lease_promise means 0.
 
 package datadir
 
@@ -20,6 +21,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"strconv"
+	"time"
 
 	"github.com/BurntSushi/toml"
 )
@@ -41,6 +43,9 @@ type Identity struct {
 	Engine      string // name of the engine that wrote it
 	LogInEngine bool   // the raft log is in a second engine of that kind, and not in segments
 	IDs                // zero until the store joins a cluster
+
+	// LeasePromise is how long the leases of other stores may rely on this store after it stops.
+	LeasePromise time.Duration
 }
 
 // Joined reports whether the store has joined a cluster.
@@ -53,6 +58,9 @@ func (id Identity) encode() []byte {
 	fmt.Fprintf(&b, "format = %d\nreplicated = %v\nengine = %q\nlog_in_engine = %v\n",
 		format, id.Replicated, id.Engine, id.LogInEngine)
 	fmt.Fprintf(&b, "cluster_id = \"%d\"\nstore_id = \"%d\"\n", id.ClusterID, id.StoreID)
+	if id.LeasePromise > 0 {
+		fmt.Fprintf(&b, "lease_promise = %q\n", id.LeasePromise)
+	}
 	fmt.Fprintf(&b, "checksum = %q\n", checksum(b.Bytes()))
 	return b.Bytes()
 }
@@ -77,19 +85,21 @@ func decodeIdentity(data []byte) (Identity, error) {
 		Engine, Checksum string
 		Replicated       bool
 
-		LogInEngine bool   `toml:"log_in_engine"`
-		ClusterID   quoted `toml:"cluster_id"`
-		StoreID     quoted `toml:"store_id"`
+		LogInEngine  bool          `toml:"log_in_engine"`
+		ClusterID    quoted        `toml:"cluster_id"`
+		StoreID      quoted        `toml:"store_id"`
+		LeasePromise time.Duration `toml:"lease_promise"`
 	}
 	covered, _, _ := bytes.Cut(data, []byte("checksum = ")) // the bytes that the checksum covers
 	if _, err := toml.Decode(string(data), &file); err != nil || file.Checksum != checksum(covered) {
 		return Identity{}, errDamaged
 	}
 	return Identity{
-		Replicated:  file.Replicated,
-		Engine:      file.Engine,
-		LogInEngine: file.LogInEngine,
-		IDs:         IDs{ClusterID: uint64(file.ClusterID), StoreID: uint64(file.StoreID)},
+		Replicated:   file.Replicated,
+		Engine:       file.Engine,
+		LogInEngine:  file.LogInEngine,
+		IDs:          IDs{ClusterID: uint64(file.ClusterID), StoreID: uint64(file.StoreID)},
+		LeasePromise: file.LeasePromise,
 	}, nil
 }
 

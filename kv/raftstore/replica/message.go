@@ -27,7 +27,10 @@ type Message struct {
 	// leader's last append before the region hibernates, and in heartbeats of stores. Otherwise it
 	// is 0.
 	Incarnation uint64
-	Raft        raft.Message // its From and To are the ids of the peers above
+	// GrantsNoLease says that the sender may vote before a lease of the receiver would end, because
+	// its store has a shorter tick or uses no leases. The receiver's transport sets this field.
+	GrantsNoLease bool
+	Raft          raft.Message // its From and To are the ids of the peers above
 }
 
 // IsStoreHeartbeat reports whether the message is a store's heartbeat, or the answer to such a

@@ -23,6 +23,9 @@ func (r *Replica) Step(m *Message) error {
 	if contradiction := r.checkHeartbeat(&m.Raft); contradiction != nil {
 		return r.retire(m.Raft, contradiction)
 	}
+	if m.GrantsNoLease {
+		r.node.SkipLeaseRenewal()
+	}
 	if err := r.convertStepError(r.stepRaft(m)); err != nil {
 		return err
 	}

@@ -85,7 +85,7 @@ func TestConversionCoversEveryField(t *testing.T) {
 	}{
 		{raft.Message{}, "Type Reject Force From To Term LogTerm Index Commit Hint Context Entries Snapshot"},
 		{raft.Entry{}, "Term Index Type Data"},
-		{replica.Message{}, "RegionID From To Epoch Range Incarnation Raft"},
+		{replica.Message{}, "RegionID From To Epoch Range Incarnation GrantsNoLease Raft"},
 		{region.Epoch{}, "ConfVer Version"},
 		{region.Peer{}, "ID StoreID"},
 	} {

@@ -6,6 +6,7 @@ package transport
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"tinykv/proto/storepb"
 )
@@ -18,14 +19,27 @@ type hello struct {
 	cluster  uint64
 	from, to uint64
 	version  uint32
+	promise  time.Duration // the sender's Options.LeasePromise
 }
 
 func (h hello) toWire() *storepb.Hello {
-	return &storepb.Hello{ClusterId: h.cluster, FromStore: h.from, ToStore: h.to, Version: h.version}
+	return &storepb.Hello{
+		ClusterId:      h.cluster,
+		FromStore:      h.from,
+		ToStore:        h.to,
+		Version:        h.version,
+		LeasePromiseNs: h.promise.Nanoseconds(),
+	}
 }
 
 func toHello(h *storepb.Hello) hello {
-	return hello{cluster: h.GetClusterId(), from: h.GetFromStore(), to: h.GetToStore(), version: h.GetVersion()}
+	return hello{
+		cluster: h.GetClusterId(),
+		from:    h.GetFromStore(),
+		to:      h.GetToStore(),
+		version: h.GetVersion(),
+		promise: time.Duration(h.GetLeasePromiseNs()),
+	}
 }
 
 // The reasons to refuse a hello. Each has a counter in Refused.

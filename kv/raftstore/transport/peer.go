@@ -284,5 +284,11 @@ func (t *Transport) resolve(ctx context.Context, store uint64) (string, error) {
 
 // hello returns the hello for a store.
 func (t *Transport) hello(to uint64) hello {
-	return hello{cluster: t.options.ClusterID, from: t.options.StoreID, to: to, version: protocolVersion}
+	return hello{
+		cluster: t.options.ClusterID,
+		from:    t.options.StoreID,
+		to:      to,
+		version: protocolVersion,
+		promise: t.options.LeasePromise,
+	}
 }

@@ -20,11 +20,12 @@ var errSuperseded = errors.New("a newer stream of the same store takes the place
 // session passes the messages of one stream to the handler. There is at most one current session
 // for each sending store.
 type session struct {
-	t      *Transport
-	from   uint64
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	done   chan struct{} // closed when this session and all earlier ones have made their last call of Receive
+	t       *Transport
+	from    uint64
+	promise time.Duration // the sender's Options.LeasePromise
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	done    chan struct{} // closed when this session and all earlier ones have made their last call of Receive
 
 	responded time.Time // when the last response arrived; guarded by the transport's lock
 }
@@ -36,7 +37,7 @@ func (t *Transport) acceptSession(ctx context.Context, cancel context.CancelCaus
 	if err := t.checkHello(h); err != nil {
 		return nil, err
 	}
-	s := &session{t: t, from: h.from, ctx: ctx, cancel: cancel, done: make(chan struct{})}
+	s := &session{t: t, from: h.from, promise: h.promise, ctx: ctx, cancel: cancel, done: make(chan struct{})}
 	before, err := t.registerSession(s)
 	if err != nil {
 		return nil, err
@@ -100,6 +101,7 @@ func (s *session) receive(messages []replica.Message) bool {
 	bytes := 0
 	for i := range messages {
 		bytes += sizeOf(&messages[i])
+		messages[i].GrantsNoLease = s.promise < s.t.options.LeasePromise
 	}
 	accepted := s.countFrame(messages, bytes)
 	if accepted && len(messages) > 0 {

@@ -62,6 +62,10 @@ type Options struct {
 	Log                *slog.Logger
 	Seed               uint64 // seeds the jitter of backoffs
 
+	// LeasePromise is how long this store's peers grant no vote after a message from their leader.
+	// The messages from a store with a shorter promise get replica.Message.GrantsNoLease.
+	LeasePromise time.Duration
+
 	QueueMessages int // the most messages queued for one store; default 8192
 	QueueBytes    int // the most bytes queued for one store; default 16 MiB
 	FrameBytes    int // largest frame; default 1 MiB
