@@ -104,16 +104,13 @@ func (c *virtualCluster) delayFollower(random *rand.Rand) {
 	require.NoError(c.t, s.failPoints.Enable("before-write-data", fmt.Sprintf("1*sleep(%d)", d.Milliseconds())))
 }
 
-// changeRegion splits a random region and scatters its parts, or merges it into a neighbour. The
-// scheduler and the stores may refuse.
+// changeRegion splits a random region and scatters its parts, or merges it into its left neighbour.
+// The scheduler and the stores may refuse.
 func (c *virtualCluster) changeRegion(ctx context.Context, kv *client.Client, random *rand.Rand) {
 	regions := c.regions()
 	if len(regions) > 1 && random.IntN(3) == 0 {
 		left := random.IntN(len(regions) - 1)
-		source, target := regions[left].Region.ID, regions[left+1].Region.ID
-		if random.IntN(2) == 0 {
-			source, target = target, source
-		}
+		source, target := regions[left+1].Region.ID, regions[left].Region.ID
 		_, _ = c.currentScheduler().Schedule(func(s scheduler.State) ([]balance.Operator, error) {
 			return s.Balancer.MergeInto(s.Cluster, source, target, s.Now)
 		})

@@ -324,25 +324,25 @@ func (l *loss) startChanges(ctx context.Context, actors *sync.WaitGroup) <-chan 
 	return done
 }
 
-// changeAllRegions asks all leaders at once to merge their region into its right neighbour, or else
+// changeAllRegions asks all leaders at once to merge their region into its left neighbour, or else
 // to split it. So the failures that follow interrupt splits and merges at many different steps.
 func (l *loss) changeAllRegions(ctx context.Context, actors *sync.WaitGroup) {
 	for _, m := range l.machines {
 		s := m.store()
 		views := s.Views()
 		for _, v := range views {
-			// Find the region's right neighbour on this store, and the first key after the region's
+			// Find the region's left neighbour on this store, and the first key after the region's
 			// start.
-			next := slices.IndexFunc(views, func(o replica.View) bool {
-				return bytes.Equal(o.Region.Range.Start, v.Region.Range.End)
+			left := slices.IndexFunc(views, func(o replica.View) bool {
+				return bytes.Equal(o.Region.Range.End, v.Region.Range.Start)
 			})
 			at := slices.IndexFunc(l.keys, func(key string) bool { return key > string(v.Region.Range.Start) })
-			if !v.Leads() || next < 0 || at < 0 {
+			if !v.Leads() || left < 0 || at < 0 {
 				continue
 			}
 			actors.Go(func() {
-				err := s.MergeRegion(ctx, v.Region.ID, views[next].Region.ID)
-				if err != nil { // the replicas are on other stores
+				err := s.MergeRegion(ctx, v.Region.ID, views[left].Region.ID)
+				if err != nil { // it is the first region, or the replicas are on other stores
 					_, _ = s.SplitRegion(ctx, s.Context(&v), [][]byte{mvcc.NewKey([]byte(l.keys[at]))})
 				}
 			})

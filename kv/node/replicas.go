@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"tinykv/kv/raftstore/replica"
@@ -123,8 +124,8 @@ func (l regionLookup) Region(id uint64) (region.Region, bool, error) {
 }
 
 func (l regionLookup) Regions(keys region.Range) (regions []region.Region, err error) {
-	const defaultLimit = 0 // the scheduler chooses
-	infos, err := l.scheduler.ScanRegions(l.ctx, keys, defaultLimit)
+	// The holders prove a merge only if they cover the whole range, so ask for as many as possible.
+	infos, err := l.scheduler.ScanRegions(l.ctx, keys, math.MaxInt)
 	for _, info := range infos {
 		regions = append(regions, info.Region)
 	}

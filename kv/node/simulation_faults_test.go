@@ -130,16 +130,13 @@ var changeKinds = map[string]action{
 	},
 	"merge": func(n *nemesis, _ *machine, _ time.Duration) {
 		n.schedule(func(s scheduler.State, r, next *cluster.RegionInfo) ([]balance.Operator, error) {
-			if n.random.IntN(2) == 0 {
-				r, next = next, r
-			}
-			// The merge has succeeded if the target has the keys of r a second later.
+			// The merge has succeeded if r has the keys of next a second later.
 			n.inBackground("regions merged", func(ctx context.Context) bool {
 				time.Sleep(time.Second)
-				holder, _, _ := n.kv.Scheduler().Region(ctx, r.Region.Range.Start)
-				return r != next && holder.Region.ID == next.Region.ID
+				holder, _, _ := n.kv.Scheduler().Region(ctx, next.Region.Range.Start)
+				return r != next && holder.Region.ID == r.Region.ID
 			})
-			return s.Balancer.MergeInto(s.Cluster, r.Region.ID, next.Region.ID, s.Now)
+			return s.Balancer.MergeInto(s.Cluster, next.Region.ID, r.Region.ID, s.Now)
 		})
 	},
 	// A replica moves to the machine if the machine has none, and otherwise away from it.

@@ -3,6 +3,7 @@
 package raftstore
 
 import (
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -100,5 +101,17 @@ func TestCloseTransfersLeadershipsToVoters(t *testing.T) {
 		synctest.Wait()
 		assert.Equal(c, 1, len(c.nodes[others[0]].store.Contexts())+len(c.nodes[others[1]].store.Contexts()),
 			"another store leads the second region")
+	})
+}
+
+func TestRegionMergesOnlyIntoItsLeftNeighbour(t *testing.T) {
+	runCluster(t, nil, func(c *cluster) {
+		n := c.leader(1, 2, 3)
+		n.split()
+		leftID := n.view().Region.ID
+		err := n.store.MergeRegion(c.Context(), leftID, rightID)
+		require.ErrorContains(c, err, fmt.Sprintf("merge region %d into region %d", rightID, leftID))
+		merge := func() bool { return n.store.MergeRegion(c.Context(), rightID, leftID) == nil }
+		assert.Eventually(c, merge, stepLimit, tick)
 	})
 }

@@ -191,10 +191,10 @@ func (s *RaftStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, region
 	return s.proposeChange(ctx, store.SplitRegion{ID: id, RequestContext: contextOf(rc), Regions: regions})
 }
 
-// MergeRegion merges a region that this store leads into a neighbour, the target, whose peers must
-// be on the same stores. It returns nil when the target has taken over the region here. Until then,
-// the region serves nothing. Errors: any error from package region, with EpochNotMatchError if the
-// target has changed; store.ErrBadMerge; the error of ctx.
+// MergeRegion merges a region that this store leads into its left neighbour, the target, whose
+// peers must be on the same stores. It returns nil when the target has taken over the region here.
+// Until then, the region serves nothing. Errors: any error from package region, with
+// EpochNotMatchError if the target has changed; store.ErrBadMerge; the error of ctx.
 func (s *RaftStore) MergeRegion(ctx context.Context, regionID, target uint64) error {
 	id := s.nextID.Add(1)
 	return s.proposeChange(ctx, store.MergeRegion{

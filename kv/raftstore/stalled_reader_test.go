@@ -41,7 +41,7 @@ var regionChanges = map[string]regionChange{
 	"election while hibernating": {during: steps(hibernateRegion, deposeLeader)},
 	"split":                      {during: steps(splitRegion, moveLeader(counterKey, 2))},
 	"split and merge": {
-		during: steps(splitRegion, moveLeader(counterKey, 2), mergeRegion(regionID, rightID)),
+		during: steps(splitRegion, moveLeader(leftKey, 2), mergeRegion(rightID, regionID)),
 	},
 	"merge into a region led elsewhere": {
 		before: steps(splitRegion, moveLeader(leftKey, 2)),

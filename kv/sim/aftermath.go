@@ -11,7 +11,6 @@
 package sim
 
 import (
-	"bytes"
 	"slices"
 	"time"
 
@@ -76,7 +75,7 @@ func (c *Cluster) beginEpisode() time.Duration {
 		steps:   4 + c.rnd.IntN(12),
 	}
 	if c.rnd.IntN(c.opts.MaxRegions) < len(c.model.Live) {
-		c.episode.source = c.randomNeighbour(leader.id)
+		c.episode.source = c.neighbour(leader.id, toTheRight)
 		return c.randomTime(5 * tick) // a merge needs all peers, so no store lags yet
 	}
 	for _, p := range c.episode.lagging {
@@ -129,9 +128,6 @@ func (c *Cluster) undoMerge() {
 	}
 	source := c.model.Region(e.source).Last().Range
 	right := region.Range{Start: source.Start}
-	if bytes.Equal(source.Start, leader.view.Region.Range.Start) { // the source was the left neighbour
-		right.Start = source.End
-	}
 	if keys := c.keyspace.in(right); len(keys) > 0 {
 		c.splitAt(leader, keys[:1])
 	}
@@ -182,13 +178,13 @@ func (c *Cluster) moveOn() {
 	case 7:
 		c.splitSlowly(e.region)
 	case 8:
-		c.mergeInto(e.region, c.randomNeighbour(e.region))
+		c.mergeInto(e.region, c.neighbour(e.region, toTheLeft))
 	case 9:
-		c.mergeInto(c.randomNeighbour(e.region), e.region)
+		c.mergeInto(c.neighbour(e.region, toTheRight), e.region)
 	case 10:
 		c.crashVictim(choose(c, lagging, other, leader.p))
 	case 11: // a store may destroy the source of a merge once the source's keys have left it
-		if neighbour := c.leader(c.randomNeighbour(e.region)); neighbour != nil {
+		if neighbour := c.leader(c.neighbour(e.region, toTheRight)); neighbour != nil {
 			c.replaceOn(neighbour, lagging)
 		}
 	}
@@ -206,14 +202,16 @@ func (c *Cluster) replaceOn(leader *replicaState, p *process) {
 	c.togglePeer(leader, p)
 }
 
-// randomNeighbour returns a neighbour of a region, or the region itself if it has none.
-func (c *Cluster) randomNeighbour(regionID uint64) uint64 {
+// The sides on which a region has neighbours.
+const (
+	toTheLeft  = -1
+	toTheRight = 1
+)
+
+// neighbour returns a region's neighbour on one side, or the region itself if it has none there.
+func (c *Cluster) neighbour(regionID uint64, side int) uint64 {
 	live := c.model.Live
-	at := slices.Index(live, c.model.Region(regionID))
-	next := at + choose(c, -1, 1)
-	if next < 0 || next == len(live) {
-		next = 2*at - next // the other side
-	}
+	next := slices.Index(live, c.model.Region(regionID)) + side
 	return live[min(max(next, 0), len(live)-1)].ID
 }
 

@@ -89,15 +89,15 @@ func (c *Cluster) splitAt(leader *replicaState, keys []int) (firstID uint64) {
 	return firstID
 }
 
-// mergeRegions merges a region into a neighbour with peers on the same stores. Often the target
-// changes at the same time, so the merge may have to be rolled back, or a store crashes.
+// mergeRegions merges a region into a left neighbour with peers on the same stores. Often the
+// target changes at the same time, so the merge may have to be rolled back, or a store crashes.
 func (c *Cluster) mergeRegions() {
 	type merge struct{ source, target uint64 }
 	var possible []merge
 	for i, right := range c.model.Live[1:] {
 		left := c.model.Live[i] // right is Live[i+1]; Live is in the order of the keys
 		if regionmodel.CanMerge(&left.Last().Region, &right.Last().Region) {
-			possible = append(possible, merge{left.ID, right.ID}, merge{right.ID, left.ID})
+			possible = append(possible, merge{right.ID, left.ID})
 		}
 	}
 	if len(possible) == 0 {

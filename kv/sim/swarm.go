@@ -132,11 +132,7 @@ func (c *Cluster) mergeNeighbours() {
 		return
 	}
 	left := c.rnd.IntN(n - 1)
-	from, into := c.model.Live[left], c.model.Live[left+1]
-	if !c.oneIn(2) {
-		from, into = into, from
-	}
-	c.mergeInto(from.ID, into.ID)
+	c.mergeInto(c.model.Live[left+1].ID, c.model.Live[left].ID)
 }
 
 // mergeInto merges a region into a neighbour. A merge needs both regions on the same stores. If a

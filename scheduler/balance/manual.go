@@ -96,7 +96,7 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 	return b.startManual(c, all, r, all.operator(r, manualReason, source, target), now)
 }
 
-// MergeInto moves a region to the stores of a neighbour, and merges it into the neighbour.
+// MergeInto moves a region to the stores of its left neighbour, and merges it into that neighbour.
 func (b *Balancer) MergeInto(c *cluster.Cluster, sourceID, targetID uint64, now int64) ([]Operator, error) {
 	r, err := b.idleRegion(c, sourceID)
 	if err != nil {
@@ -106,7 +106,11 @@ func (b *Balancer) MergeInto(c *cluster.Cluster, sourceID, targetID uint64, now 
 	if err != nil {
 		return nil, err
 	}
-	if !precedes(r, target) && !precedes(target, r) {
+	if precedes(r, target) {
+		return nil, invalid(`a region merges only into its left neighbour: swap the regions, as in "merge %d %d"`,
+			targetID, sourceID)
+	}
+	if !precedes(target, r) {
 		return nil, invalid("regions %d and %d are not neighbours: use regions with a common boundary",
 			sourceID, targetID)
 	}

@@ -15,9 +15,9 @@ const (
 	mergeLimit = 8
 )
 
-// checkMerge returns an operator that merges a region into a neighbour, or nil. Of two neighbours
-// it takes the one that needs fewer steps.
-func (b *Balancer) checkMerge(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, now int64) (best *Operator) {
+// checkMerge returns an operator that merges a region into its left neighbour, or nil. Stores
+// refuse the other direction, so the first region grows by taking over the second.
+func (b *Balancer) checkMerge(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, now int64) *Operator {
 	if !b.mayMerge(all, r, now) {
 		return nil
 	}
@@ -29,29 +29,15 @@ func (b *Balancer) checkMerge(c *cluster.Cluster, all *stores, r *cluster.Region
 		return nil
 	}
 
-	var neighbours []cluster.RegionInfo
-	if left, known := c.PreviousRegion(r.Region.Range.Start); known {
-		neighbours = append(neighbours, left)
+	target, known := c.PreviousRegion(r.Region.Range.Start)
+	if !known || !b.mayMerge(all, &target, now) || wouldSplit(c, r, &target) {
+		return nil
 	}
-	isLastRegion := len(r.Region.Range.End) == 0
-	if right, known := c.RegionByKey(r.Region.Range.End); known && !isLastRegion {
-		neighbours = append(neighbours, right)
+	steps := all.mergeSteps(r, &target)
+	if steps == nil {
+		return nil
 	}
-
-	for i := range neighbours {
-		target := &neighbours[i]
-		if target.ApproximateSize < r.ApproximateSize {
-			continue // r's replicas would move to the target's stores, so r must not be the larger region
-		}
-		if !b.mayMerge(all, target, now) || wouldSplit(c, r, target) {
-			continue
-		}
-		steps := all.mergeSteps(r, target)
-		if steps != nil && (best == nil || len(steps) < len(best.Steps)) {
-			best = &Operator{RegionID: r.Region.ID, Reason: "merge small regions", Steps: steps, Target: target.Region}
-		}
-	}
-	return best
+	return &Operator{RegionID: r.Region.ID, Reason: "merge small regions", Steps: steps, Target: target.Region}
 }
 
 // wouldSplit reports whether a merged region would be so large that its store might split it again.

@@ -200,6 +200,20 @@ func TestSmallNeighboursMergeAfterTheInterval(t *testing.T) {
 	assert.Len(t, s.Regions(), 27) // the ten small regions have become one
 }
 
+func TestSmallFirstRegionTakesOverALargerNeighbour(t *testing.T) {
+	opts := balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}
+	s := settled(t, fixedSeed, opts, storesWithoutZone(5)...)
+	first, second := s.Regions()[0], s.Regions()[1]
+	first.ApproximateSize = 1 << 20
+	second.ApproximateSize = 10 << 20
+	s.Report(first)
+	s.Report(second)
+	s.Settle()
+	merged := s.Regions()[0].Region
+	assert.Equal(t, first.Region.ID, merged.ID)
+	assert.Equal(t, second.Region.Range.End, merged.Range.End)
+}
+
 // The first two regions become small enough to merge. Each case changes the first region in a way
 // that must prevent the merge.
 func TestSmallRegionsThatDoNotMerge(t *testing.T) {

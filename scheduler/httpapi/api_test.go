@@ -97,12 +97,21 @@ func TestOperatorsStartOnRequest(t *testing.T) {
 		`"remove-peer", "store_id": 1`:        "transfer the leadership to store 2, remove the replica on store 1",
 		`"transfer-peer", "from_store_id": 3, "to_store_id": 4`: "promote the learner on store 4, " +
 			"remove the replica on store 3",
-		`"merge-region", "source_region_id": 10, "target_region_id": 20`: "merge into the neighbour",
 	} {
 		h := newHarness(t)
 		h.ok(`POST /operators {"region_id": 10, "name": ` + request + `}`)
 		assert.Contains(t, h.ok("GET /operators/10"), want)
 	}
+}
+
+func TestMergeToTheRightNamesTheMergeThatWorks(t *testing.T) {
+	h := newHarness(t)
+	refusal := h.send(`POST /operators {"name": "merge-region", "source_region_id": 10, "target_region_id": 20}`)
+	assert.Equal(t, 400, refusal.Code)
+	assert.Contains(t, refusal.Body.String(), "merge 20 10")
+
+	h.ok(`POST /operators {"name": "merge-region", "source_region_id": 20, "target_region_id": 10}`)
+	assert.Contains(t, h.ok("GET /operators/20"), "merge into the neighbour")
 }
 
 const transferLeader = `POST /operators {"name": "transfer-leader", "region_id": 10, "to_store_id": 2}`

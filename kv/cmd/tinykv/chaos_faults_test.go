@@ -131,13 +131,8 @@ func (c *regionChanges) change(ctx context.Context) (kind string, err error) {
 		if len(regions) == 1 {
 			return "", errNothingToDo
 		}
-		// Merge with the left or the right neighbour, at random if the region has both.
-		neighbour := i + 1
-		isLast := neighbour == len(regions)
-		if isLast || (i > 0 && c.random.IntN(2) == 0) {
-			neighbour = i - 1
-		}
-		return "merged", c.Merge(ctx, chosen.ID, regions[neighbour].Region.ID)
+		source := max(i, 1) // the first region has no left neighbour
+		return "merged", c.Merge(ctx, regions[source].Region.ID, regions[source-1].Region.ID)
 	case 2:
 		to := c.peer(chosen)
 		if to == regions[i].Leader {

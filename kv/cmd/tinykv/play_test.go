@@ -362,9 +362,10 @@ func TestPlayChangesRegionsThroughTheScheduler(t *testing.T) {
 	// The two halves of a split are on different stores when they merge.
 	created := c.do("split m", `^new regions: (\d+)\n`)[0]
 	require.Equal(t, "OK", do("move %s 1 3", created))
-	change("merge 1 "+created, "2 3 "+added)
+	assert.Contains(t, do("merge 1 %s", created), "merge "+created+" 1")
+	change("merge "+created+" 1", "1 2 "+added)
 	assert.Equal(t, "1", do("get z"))
-	assert.Contains(t, do("check %s", created), "all replicas have the checksum")
+	assert.Contains(t, do("check 1"), "all replicas have the checksum")
 	assert.Equal(t, "OK", do("drain 1"))
 	assert.Equal(t, "OK", do("undrain 1"))
 	c.press("quit\n")

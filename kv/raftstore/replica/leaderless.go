@@ -96,8 +96,8 @@ func (r *Replica) RemovedFrom(description region.Region) bool {
 // from several stores before they applied the merge. The source's peers then remain on these
 // stores, and still elect leaders.
 //
-// The result can also be true for a region that still exists, but has only other keys by now. Then
-// this peer lags far behind, and destroying it costs one replica, like a lost disk.
+// A region keeps its first key for life, because a split leaves it the left part, and it takes over
+// only its right neighbour. So a newer region with that key proves that this region is gone.
 func (r *Replica) ReplacedBy(holders []region.Region) bool {
 	longFrozen := r.removed == nil && r.silence.frozen > leaderlessElections*r.cfg.Raft.ElectionTicks
 	abandoned := r.Leaderless() || longFrozen

@@ -140,15 +140,19 @@ type SplitRegion struct {
 	Regions []command.NewRegion
 }
 
-// MergeRegion asks the leader to merge a region into its neighbour Target, which needs peers on the
-// same stores. The answer comes when the merge has ended here: nil if Target has taken over the
-// region; region.EpochNotMatchError if it was rolled back, because Target has changed. Until then
+// MergeRegion asks the leader to merge a region into its left neighbour Target, which needs peers
+// on the same stores. The answer comes when the merge has ended here: nil if Target has taken over;
+// region.EpochNotMatchError if the merge was rolled back, because Target has changed. Until then
 // the region serves nothing. Other errors: any error from package region, with BusyError if a peer
 // lacks entries (retry later), or is a learner where Target has a voter (promote it); ErrBadMerge.
 type MergeRegion struct {
 	ID uint64
 	RequestContext
 	Target uint64 // a region id
+
+	// EitherSide also allows the right neighbour, for tests of the merge protocol, which works in
+	// both directions. A driver must not set it, because a StaleCheck could then destroy a voter.
+	EitherSide bool
 }
 
 // Used reports that clients read a region without the store's loop, relying on its lease. Without
@@ -163,7 +167,7 @@ type CurrentRegion struct{ Region region.Region }
 
 // UnknownRegion reports that the scheduler doesn't know a region (see StaleCheck). Holders are the
 // regions that have its keys now, in key order. If they prove that the region was merged into
-// another one, the store destroys its peer. StaleCheck leaves out holders that it doubts.
+// another one, the store destroys its peer.
 type UnknownRegion struct {
 	RegionID uint64
 	Holders  []region.Region

@@ -27,6 +27,7 @@
 package store
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -49,6 +50,12 @@ func (s *Store) merge(p *peer, e *MergeRegion) error {
 		return err
 	}
 	into := target.Region()
+	// A region must keep its first key for life: see replica.Replica.ReplacedBy.
+	isOnTheRight := bytes.Compare(into.Range.Start, p.Region().Range.Start) > 0
+	if isOnTheRight && !e.EitherSide {
+		return fmt.Errorf("%w: the target must be the left neighbour: merge region %d into region %d",
+			ErrBadMerge, into.ID, p.RegionID())
+	}
 	if err := p.DelayMerge(&into); err != nil {
 		return err
 	}

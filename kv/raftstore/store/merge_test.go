@@ -153,7 +153,7 @@ func TestTargetMayHaveLearnersWhereTheSourceHasVoters(t *testing.T) {
 	c.MustSucceed(s1.Merge(2, 1))
 }
 
-// frozenWithoutTarget builds the fourth outage that the fault model names. The target changes, and
+// frozenWithoutTarget builds the third outage that the fault model names. The target changes, and
 // leaves stores 2 and 3 while the source is cut off. Store 3 never hears of the change, store 2
 // forgets it, and store 1 is down. So no store can prove that the merge has failed.
 func frozenWithoutTarget(t *testing.T) *storetest.Cluster {

@@ -95,7 +95,7 @@ func TestPDHTTPClient(t *testing.T) {
 		addOperator(t, `{"name": "transfer-leader", "region_id": %d, "to_store_id": %d}`, left.ID, to)
 		awaitRegion(t, "a", func(r *pdhttp.RegionInfo) bool { return r.Leader.StoreID == to })
 		addOperator(t, `{"name": "merge-region", "source_region_id": %d, "target_region_id": %d}`,
-			left.ID, right.Regions[0].ID)
+			right.Regions[0].ID, left.ID)
 		awaitRegion(t, "a", func(r *pdhttp.RegionInfo) bool { return r.EndKey == "" })
 	})
 

@@ -93,8 +93,8 @@ func (r Regions) Move(ctx context.Context, regionID, from, to uint64) error {
 	return r.run(ctx, regionID, request, moved)
 }
 
-// Merge merges a region into its neighbour, the target. First the region's replicas move to the
-// stores of the target.
+// Merge merges a region into its left neighbour, the target. First the region's replicas move to
+// the stores of the target.
 func (r Regions) Merge(ctx context.Context, regionID, targetID uint64) error {
 	request := operator{"name": "merge-region", "source_region_id": regionID, "target_region_id": targetID}
 	gone := func(_, now *scheduler.RegionInfo) bool { return now.Region.ID == 0 }

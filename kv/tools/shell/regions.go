@@ -44,11 +44,11 @@ func regionCommands() []command {
 		},
 		{
 			name:    "merge",
-			args:    "REGION [TARGET]",
+			args:    "[REGION] TARGET",
 			min:     1,
 			max:     2,
-			short:   "merge a region into its neighbour, the target",
-			long:    "First its replicas move to the stores of the target.\nWithout a target, it is the next region.",
+			short:   "merge a region into its left neighbour, the target",
+			long:    "First its replicas move to the stores of the target.\nA target alone takes over the next region.",
 			example: []string{"merge 7 1"},
 			run:     runMerge,
 		},
@@ -100,16 +100,16 @@ func runMerge(ctx context.Context, s *Shell, in input) (result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(ids) == 1 { // without TARGET, the target is the next region in key order
+	if len(ids) == 1 { // without REGION, the target takes over the next region in key order
 		all, err := s.opts.Cluster.ScanRegions(ctx, region.Range{}, maxRegionsShown)
 		if err != nil {
 			return nil, err
 		}
 		i := slices.IndexFunc(all, func(r scheduler.RegionInfo) bool { return r.Region.ID == ids[0] })
 		if i < 0 || i == len(all)-1 {
-			return nil, fmt.Errorf("regions lists no region after region %d: name a target", ids[0])
+			return nil, fmt.Errorf("regions lists no region after region %d: name both regions", ids[0])
 		}
-		ids = append(ids, all[i+1].Region.ID)
+		ids = []uint64{all[i+1].Region.ID, ids[0]}
 	}
 	return okResult{true}, s.opts.Regions.Merge(ctx, ids[0], ids[1])
 }

@@ -157,9 +157,9 @@ error: x is not the id of a region or a store: see regions and stores
 		m.commands)
 }
 
-func TestMergeWithoutTargetTakesTheNextRegion(t *testing.T) {
+func TestMergeWithOnlyATargetTakesOverTheNextRegion(t *testing.T) {
 	m := newMemoryCluster()
-	assert.Equal(t, "OK\nerror: regions lists no region after region 4: name a target\n",
+	assert.Equal(t, "OK\nerror: regions lists no region after region 4: name both regions\n",
 		runLines(t, m, "merge 2", "merge 4"))
-	assert.Equal(t, []string{"merge[2 4]"}, m.commands)
+	assert.Equal(t, []string{"merge[4 2]"}, m.commands)
 }

@@ -251,14 +251,15 @@ function storeCommands(s) {
 
 function regionCommands(r, s) {
   const at = state.regions.indexOf(r);
-  const neighbour = state.regions[at + 1] ?? state.regions[at - 1];
+  // A region merges only into its left neighbour, so the first region takes over the second.
+  const [left, right] = state.regions.slice(Math.max(at - 1, 0));
   const has = r.peers.some((p) => p.store === s.id);
   // A replica whose store is down moves first, and the leader last.
   const worth = (p) => (works(state.stores.find((o) => o.id === p.store)) ? 1 : 0) + (p.store === r.leader ? 1 : 0);
   const from = r.peers.toSorted((a, b) => worth(a) - worth(b))[0]?.store;
   return [
     { key: "s", name: "Split", line: `split ${r.split}`, why: !r.split && "no key inside" },
-    { key: "g", name: "Merge", line: `merge ${r.id} ${neighbour?.id}`, why: !neighbour && "no other region" },
+    { key: "g", name: "Merge", line: `merge ${right?.id} ${left.id}`, why: !right && "no other region" },
     { key: "t", name: "Lead here", line: `transfer ${r.id} ${s.id}`,
       why: r.leader === s.id ? "is leader" : !has ? "has no replica" : !works(s) && "unreachable" },
     { key: "m", name: "Move here", line: `move ${r.id} ${from} ${s.id}`, why: has ? "has replica" : !works(s) && "unreachable" },
