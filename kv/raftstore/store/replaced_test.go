@@ -200,3 +200,28 @@ func TestSpareStaysUntilItsStoreAcceptsASnapshot(t *testing.T) {
 	assert.Zero(t, s2.Core.Stats().Refused[replica.Overlap], "the first snapshot replaces it")
 	assert.Equal(t, 1, s2.Core.Stats().Peers)
 }
+
+// Store 3 is cut off for less than an election timeout. Meanwhile region 2 is merged into region 1,
+// which leaves store 3. Region 3 keeps the stores' heartbeats going, so they don't wake the source.
+func TestHibernatingSourceOfAMergeIsDestroyed(t *testing.T) {
+	c, s1 := idleCluster(t, storetest.Options{Regions: 3})
+	s3 := c.Store(3)
+	c.Isolate(s3)
+	c.MustSucceed(s1.Merge(2, 1))
+	c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 3)))
+	c.MustSucceed(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3)))
+	c.Heal()
+	for range 2 {
+		c.Tick(leaderlessTicks)
+		s3.Deliver(store.CurrentRegion{Region: c.Region(1)})
+		c.Run()
+		s3.Deliver(store.UnknownRegion{RegionID: 2, Holders: []region.Region{c.Region(1)}})
+		c.Run()
+	}
+	assert.True(t, s3.View(2).Removed)
+
+	c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, region.Peer{ID: 100, StoreID: 3}))
+	s1.MustPut("b", "new")
+	c.Tick(30)
+	assert.Equal(t, "new", s3.Get("b"), "store 3 accepts a new replica of these keys")
+}
