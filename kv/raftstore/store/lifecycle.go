@@ -229,11 +229,7 @@ func (s *Store) unknownRegion(e *UnknownRegion) {
 	if p == nil {
 		return
 	}
-	// A peer that hibernates would never miss its leader. Those that miss it already are reported
-	// in every round, and may be too many to wake.
-	if !p.Leaderless() {
-		s.wake(p)
-	}
+	s.wakeSuspect(p)
 	p.unknown = true
 	p.replaced = p.ReplacedBy(e.Holders) && !slices.ContainsFunc(s.replayingPeers(), (*peer).canReplay)
 	if !p.replaced {

@@ -201,9 +201,10 @@ func TestSpareStaysUntilItsStoreAcceptsASnapshot(t *testing.T) {
 	assert.Equal(t, 1, s2.Core.Stats().Peers)
 }
 
-// Store 3 is cut off for less than an election timeout. Meanwhile region 2 is merged into region 1,
-// which leaves store 3. Region 3 keeps the stores' heartbeats going, so they don't wake the source.
-func TestHibernatingSourceOfAMergeIsDestroyed(t *testing.T) {
+// withHibernatingSourceOnStore3 cuts store 3 off for less than an election timeout. Meanwhile
+// region 2 is merged into region 1, which leaves store 3. Region 3 keeps the stores' heartbeats
+// going, so the source doesn't wake up.
+func withHibernatingSourceOnStore3(t *testing.T) (*storetest.Cluster, *storetest.Store) {
 	c, s1 := idleCluster(t, storetest.Options{Regions: 3})
 	s3 := c.Store(3)
 	c.Isolate(s3)
@@ -211,17 +212,26 @@ func TestHibernatingSourceOfAMergeIsDestroyed(t *testing.T) {
 	c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 3)))
 	c.MustSucceed(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3)))
 	c.Heal()
+	s3.Deliver(store.CurrentRegion{Region: c.Region(1)})
+	c.Tick(leaderlessTicks)
+	return c, s1
+}
+
+func TestHibernatingSourceOfAMergeIsDestroyed(t *testing.T) {
+	c, _ := withHibernatingSourceOnStore3(t)
+	s3 := c.Store(3)
 	for range 2 {
-		c.Tick(leaderlessTicks)
-		s3.Deliver(store.CurrentRegion{Region: c.Region(1)})
-		c.Run()
 		s3.Deliver(store.UnknownRegion{RegionID: 2, Holders: []region.Region{c.Region(1)}})
-		c.Run()
+		c.Tick(leaderlessTicks)
 	}
 	assert.True(t, s3.View(2).Removed)
+}
 
+// A StaleCheck gets to only one hibernating peer in each round, which can take hours.
+func TestHibernatingSourceOfAMergeMakesRoomWithoutAReport(t *testing.T) {
+	c, s1 := withHibernatingSourceOnStore3(t)
 	c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, region.Peer{ID: 100, StoreID: 3}))
 	s1.MustPut("b", "new")
-	c.Tick(30)
-	assert.Equal(t, "new", s3.Get("b"), "store 3 accepts a new replica of these keys")
+	c.Tick(2 * leaderlessTicks)
+	assert.Equal(t, "new", c.Store(3).Get("b"))
 }

@@ -208,6 +208,7 @@ func (s *Store) receive(msg *replica.Message) {
 	if err != nil {
 		if replica.IsRefused(err, replica.SplitPending) {
 			s.keepEarlyVote(msg)
+			s.wakeOverlapping(msg)
 		}
 		s.countRefusal(err)
 		return
