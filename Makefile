@@ -21,7 +21,7 @@ seed = $(call given,SEED,-seed)
 
 .DEFAULT_GOAL := help
 .PHONY: help play sql start book study test redis mongo orders update soak replay hunt check race interop tidb fuzz \
-	macos readme examples sim bugs stress bench proof mutants variants rename pictures proto FORCE
+	macos readme examples sim bugs stress bench proof mutants variants pictures proto FORCE
 
 # labs/help.awk explains the comments that make up this list.
 help:
@@ -178,10 +178,6 @@ variants: labs ## correct programs of another design must pass them | STAGE=1a
 	@$(LABS) variants $(STAGE)
 
 ## Changing the tree
-
-rename: labs ## rename a function in the code, the course and the guide | FROM=raft.stepInTerm TO=dispatch
-	@$(if $(and $(FROM),$(TO)),,echo "say which function: make rename FROM=raft.stepInTerm TO=dispatch" >&2; exit 1;) \
-		$(LABS) rename '$(FROM)' '$(TO)'
 
 pictures: ## draw the pictures again; the README's needs Chromium
 	go test ./internal/repocheck -run FolderGraph -update

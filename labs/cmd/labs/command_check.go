@@ -50,8 +50,8 @@ func runCheck(cmd *cobra.Command, _ []string) error {
 		fmt.Fprintln(out, problem)
 	}
 	if len(problems) > 0 {
-		fmt.Fprintf(out, "\n%d problem(s). make rename renames a function together with these references.\n"+
-			"A name that belongs to another project goes into %s.\n", len(problems), xref.ForeignFile)
+		fmt.Fprintf(out, "\n%d problem(s). A name that belongs to another project goes into %s.\n",
+			len(problems), xref.ForeignFile)
 		return errSilent
 	}
 	fmt.Fprintln(out, "The course and the guide fit the code.")

@@ -114,7 +114,7 @@ func (l *learner) solve(s course.Stage) {
 	for _, v := range variants {
 		edits := slices.Concat(l.edits, v.Edits)
 		changes, err := overlay.Apply(l.reference, edits)
-		if err == nil && !slices.ContainsFunc(v.Edits, elsewhere) && l.module.Check(changes, nil) == nil {
+		if err == nil && !slices.ContainsFunc(v.Edits, elsewhere) && l.module.Check(changes) == nil {
 			l.edits = edits
 			names = append(names, v.Name)
 		}
@@ -292,7 +292,7 @@ func (l *learner) drawPrograms(id string, n int) (programs []mutant.Entry) {
 		}
 		program := l.withMistakes(id, names)
 		changes, err := overlay.Apply(l.reference, program.Edits)
-		if err != nil || l.module.Check(changes, nil) != nil {
+		if err != nil || l.module.Check(changes) != nil {
 			continue
 		}
 		more := append(slices.Clone(programs), program)

@@ -12,15 +12,11 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Visitor is called for an identifier, with its offset in bytes and the object that it names.
-type Visitor func(file string, offset int, object types.Object)
-
 // Check returns the first error that the compiler would report for the tree with the given changes,
-// or an error that names an exported declaration that has changed. If the argument visit is not
-// nil, it is called for each identifier of the changed files, in no particular order.
-func (m *Module) Check(changes overlay.Files, visit Visitor) error {
+// or an error that names an exported declaration that has changed.
+func (m *Module) Check(changes overlay.Files) error {
 	c := &check{
-		Module: m, changes: changes, visit: visit,
+		Module: m, changes: changes,
 		changed: map[string]bool{}, reached: map[string]bool{}, checked: map[string]*types.Package{},
 	}
 	for file := range changes {
@@ -42,7 +38,6 @@ func (m *Module) Check(changes overlay.Files, visit Visitor) error {
 type check struct {
 	*Module
 	changes overlay.Files
-	visit   Visitor
 	changed map[string]bool           // the packages that have a changed file
 	reached map[string]bool           // caches the results of reaches
 	checked map[string]*types.Package // caches the results of Import; nil while a check is under way
@@ -100,17 +95,10 @@ func (c *check) checkPackage(importPath string) (*types.Package, error) {
 			first = err
 		}
 	}}
-	info := &types.Info{}
-	if c.visit != nil {
-		info.Defs = map[*ast.Ident]types.Object{}
-		info.Uses = map[*ast.Ident]types.Object{}
-	}
-	pkg, _ := config.Check(importPath, c.fset, files, info) // config.Error has seen the error
+	pkg, _ := config.Check(importPath, c.fset, files, nil) // config.Error has seen the error
 	if first != nil {
 		return nil, first
 	}
-	c.visitAll(info.Defs)
-	c.visitAll(info.Uses)
 
 	if !declarationsChanged {
 		return pkg, nil
@@ -154,13 +142,4 @@ func (c *check) syntax(importPath string) (files []*ast.File, declarationsChange
 		}
 	}
 	return files, declarationsChanged, nil
-}
-
-// visitAll calls c.visit for each of the identifiers that is in a changed file.
-func (c *check) visitAll(objects map[*ast.Ident]types.Object) {
-	for id, object := range objects {
-		if at := c.fset.Position(id.Pos()); object != nil && c.changes.Has(at.Filename) {
-			c.visit(at.Filename, at.Offset, object)
-		}
-	}
 }

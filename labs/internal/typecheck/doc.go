@@ -19,7 +19,7 @@
 // # Example
 //
 //	module, err := typecheck.Load(ctx, root, tree)
-//	err = module.Check(changes, nil)
+//	err = module.Check(changes)
 //
 // # What it leaves out
 //

@@ -1,7 +1,6 @@
 package typecheck
 
 import (
-	"go/types"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -72,7 +71,7 @@ func TestCheckAgreesWithTheCompiler(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			changes, err := overlay.Apply(tree, c.edits)
 			require.NoError(t, err)
-			err = module.Check(changes, nil)
+			err = module.Check(changes)
 			if c.want == "" {
 				assert.NoError(t, err)
 			} else {
@@ -80,17 +79,6 @@ func TestCheckAgreesWithTheCompiler(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestVisitorGetsTheIdentifiersOfChangedFiles(t *testing.T) {
-	module, err := load(t, tree)
-	require.NoError(t, err)
-	const text = "package low\n\nvar x = double\n"
-	got := map[int]string{}
-	visit := func(file string, offset int, object types.Object) { got[offset] = file + " " + object.Name() }
-	require.NoError(t, module.Check(overlay.Files{"low/b.go": []byte(text)}, visit))
-	// 17 and 21 are the offsets of x and double in text.
-	assert.Equal(t, map[int]string{17: "low/b.go x", 21: "low/b.go double"}, got)
 }
 
 func TestModuleThatDoesNotCompileIsAnError(t *testing.T) {

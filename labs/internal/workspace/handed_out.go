@@ -24,7 +24,7 @@ var leftOut = []string{
 
 	// These are the commands for authors and instructors, and the packages that only they use.
 	"labs/cmd/labs/command_bugs.go", "labs/cmd/labs/command_check.go", "labs/cmd/labs/command_grade.go",
-	"labs/cmd/labs/command_mutants.go", "labs/cmd/labs/command_proof.go", "labs/cmd/labs/command_rename.go",
+	"labs/cmd/labs/command_mutants.go", "labs/cmd/labs/command_proof.go",
 	"labs/cmd/labs/command_start.go", "labs/cmd/labs/command_update.go",
 	"labs/internal/proof/", "labs/internal/typecheck/", "labs/internal/xref/",
 

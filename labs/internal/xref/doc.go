@@ -1,5 +1,4 @@
-// Package xref finds the references to the code that the compiler doesn't see, and keeps them
-// right.
+// Package xref finds the references to the code that the compiler doesn't see.
 //
 // There are three kinds of such references:
 //
@@ -10,18 +9,11 @@
 //   - Pages, comments, failure messages, the descriptions of mutants and the Makefile name
 //     identifiers and files. These names are looked up in the tree (names.go).
 //
-// Check reports the references that lead nowhere; make check runs it. Rename renames a function in
-// the Go files and in all those references.
+// Check reports the references that lead nowhere; make check runs it. It reports all of them, not
+// only the first.
 //
 // A name of another project, such as RocksDB, looks like one of our names. foreign.txt lists such
 // names.
-//
-// # Invariants
-//
-//  1. Check reports every broken reference, not only the first one.
-//  2. Rename changes an identifier of a Go file only if the type checker says that it names the
-//     function. It returns no changes with which a Go file fails to compile.
-//  3. Rename lists the references that it can't decide, and leaves them as they are.
 //
 // # What it leaves out
 //
@@ -29,7 +21,4 @@
 //
 // A name without a qualifier counts as found if any package has it. The exception is a private
 // camel-case name in a handout, which must be in the packages of the handout's stage.
-//
-// Rename doesn't follow the symbolic link by which two modules of kv/tests import
-// internal/sys/launcher.
 package xref

@@ -286,3 +286,11 @@ func (v *vocabulary) checkPrivateNames(s course.Stage, parts map[string][]passag
 		}
 	}
 }
+
+// packagesOf returns the directories of a stage's files.
+func packagesOf(s course.Stage) (dirs []string) {
+	for _, file := range s.Files() {
+		dirs = append(dirs, path.Dir(file))
+	}
+	return dirs
+}

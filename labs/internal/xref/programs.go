@@ -33,7 +33,7 @@ func (t Tree) Check(ctx context.Context) (problems []string, err error) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if err := module.Check(p.changes, nil); err != nil {
+		if err := module.Check(p.changes); err != nil {
 			problems = append(problems, fmt.Sprintf("%s does not compile: %v", p.name, err))
 		}
 	}
