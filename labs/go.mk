@@ -25,7 +25,7 @@ download = sh labs/go.sh download $(1)
 # flags unless the first line of its rule, from which the list of commands is made, shows that flag.
 test_flags = STAGE PKG RUN RUNS SEED SEEDS MINUTES RACE BENCH SHORT
 typed_flags = $(foreach flag,$(test_flags),$(if $(filter command line,$(origin $(flag))),$(flag)))
-rule_of = $(shell grep -E '^$(if $(filter project%,$(1)),project%,$(1)(/$(NAME))?):' Makefile)
+rule_of = $(shell grep -hE '^$(if $(filter project%,$(1)),project%,$(1)(/$(NAME))?):' Makefile $(wildcard .ci/checks.mk))
 rules = $(foreach goal,$(MAKECMDGOALS),$(call rule_of,$(goal)))
 $(foreach flag,$(typed_flags),$(if $(rules),$(if $(filter $(flag)=%,$(rules)),, \
 	$(error make $(MAKECMDGOALS) takes no $(flag). Type make for the flags))))

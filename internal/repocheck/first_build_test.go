@@ -40,6 +40,7 @@ func eachMakefile(t *testing.T, test func(t *testing.T, tree freshTree)) {
 		t.Run(makefile, func(t *testing.T) {
 			tree := freshTree{t: t, dir: t.TempDir()}
 			tree.write("Makefile", readFile(t, makefile))
+			tree.write(".ci/checks.mk", readFile(t, ".ci/checks.mk"))
 			for _, name := range []string{"labs/go.mk", "labs/go.sh", "go.mod", "go.sum", "internal/zstd/go.mod"} {
 				tree.write(name, readFile(t, name))
 			}

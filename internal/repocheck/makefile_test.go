@@ -21,13 +21,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// filesOfMake lists the Makefile, the files that it includes, and its scripts.
+var filesOfMake = []string{"Makefile", ".ci/checks.mk", ".ci/go-test", "labs/go.mk", "labs/go.sh", "labs/help.awk"}
+
 // runMake runs make as a person would, and returns what it prints.
 func runMake(t *testing.T, args ...string) (string, error) {
 	// The cache of go test notices a change only in the files that this process reads. So read
 	// the files that make will use, or an edit of them would leave the cached result valid.
-	readFile(t, "Makefile")
-	for _, script := range []string{"labs/help.awk", "labs/go.mk", "labs/go.sh"} {
-		readFile(t, script)
+	for _, name := range filesOfMake {
+		readFile(t, name)
 	}
 	cmd := exec.CommandContext(t.Context(), "make", args...)
 	// This test may itself run under make. The inner make must not inherit from the outer one.
@@ -36,18 +38,24 @@ func runMake(t *testing.T, args ...string) (string, error) {
 	return string(output), err
 }
 
+// readMakefiles returns the rules of the clone and of a workspace.
+func readMakefiles(t *testing.T) string {
+	clone := readFile(t, "Makefile") + readFile(t, ".ci/checks.mk")
+	return clone + readFile(t, "labs/internal/workspace/template/Makefile")
+}
+
 func TestMakeListsFewVerbs(t *testing.T) {
 	t.Chdir(treeRoot)
 	help, err := runMake(t)
 	require.NoError(t, err, help)
-	const maxVerbs = 33 // a limit that keeps the list from growing unnoticed
+	const maxVerbs = 15 // a limit that keeps the list from growing unnoticed
 	verbs := findAll(t, `(?m)^  make `, help)
-	assert.LessOrEqual(t, len(verbs), maxVerbs, "give a new test a NAME of make stress, not a verb")
+	assert.LessOrEqual(t, len(verbs), maxVerbs, "put a verb for contributors into .ci/checks.mk")
 }
 
 func TestListsFitATerminal(t *testing.T) {
 	t.Chdir(treeRoot)
-	for _, verb := range []string{"help", "stress", "bench"} {
+	for _, verb := range []string{"help", "contribute", "stress", "bench"} {
 		list, err := runMake(t, verb)
 		require.NoError(t, err, list)
 		for line := range strings.Lines(list) {
@@ -71,7 +79,7 @@ var command = regexp.MustCompile("(?m)(?:`|^//\t|Skip\\(\".*[:,] (?:run )?)make 
 
 func TestTextsNameRulesThatMakeHas(t *testing.T) {
 	t.Chdir(treeRoot)
-	makefiles := readFile(t, "Makefile") + readFile(t, "labs/internal/workspace/template/Makefile")
+	makefiles := readMakefiles(t)
 	texts := readPages(t)
 	delete(texts, "CHANGELOG.md") // it also names verbs that were removed
 	for _, file := range goFiles(t) {
@@ -139,10 +147,10 @@ func TestToolsPrintOnlyMakeCommands(t *testing.T) {
 // The scripts of CI must call every verb that checks the code, and every stress test.
 func TestCIRunsEveryCheck(t *testing.T) {
 	t.Chdir(treeRoot)
-	makefile := readFile(t, "Makefile")
+	makefile := readFile(t, ".ci/checks.mk")
 	scripts := readFile(t, ".ci/run") + readFile(t, ".ci/long")
 
-	// The verbs to look for stand between these two headings of the Makefile. The rule of a verb
+	// The verbs to look for stand between these two headings of that file. The rule of a verb
 	// has a help text, as in "race: ## the tests with goroutines".
 	checks := findAll(t, `(?s)## Checks of the code\n.*## Changing the tree\n`, makefile)[0][0]
 	for _, match := range findAll(t, `(?m)^([\w-]+):.* ## `, checks) {
@@ -177,7 +185,7 @@ var commandWithFlags = regexp.MustCompile(`\bmake ([a-z][a-z0-9]*)((?: [A-Z]+=(?
 // A command refuses the flags that its rule doesn't show: see labs/go.mk.
 func TestTextsUseFlagsThatMakeTakes(t *testing.T) {
 	t.Chdir(treeRoot)
-	makefiles := readFile(t, "Makefile") + readFile(t, "labs/internal/workspace/template/Makefile")
+	makefiles := readMakefiles(t)
 	checked := findAll(t, `(?m)^test_flags = (.*)`, readFile(t, "labs/go.mk"))[0][1]
 	checkedFlag := regexp.MustCompile(` (` + strings.ReplaceAll(checked, " ", "|") + `)=`)
 	texts := readPages(t)
@@ -205,7 +213,7 @@ func TestTextsUseFlagsThatMakeTakes(t *testing.T) {
 func makeTest(t *testing.T, files map[string]string) (string, error) {
 	t.Chdir(treeRoot)
 	files["go.mod"] = "module tiny\n"
-	for _, name := range []string{"Makefile", "labs/help.awk", "labs/go.mk", "labs/go.sh", ".ci/go-test"} {
+	for _, name := range filesOfMake {
 		files[name] = readFile(t, name)
 	}
 	for _, dir := range []string{"kv/cmd/tinykv", "scheduler", "raft", "labs/cmd/labs", "labs/internal/grade"} {

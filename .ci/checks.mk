@@ -1,0 +1,222 @@
+# The targets for contributors. `make contribute` lists them.
+
+# A sans-I/O package has no goroutine, so nothing in it can race: make race leaves it out.
+PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balance|cluster|sim|tso))(/|$$)
+
+short = $(if $(SHORT),-short)
+seed = $(call given,SEED,-seed)
+
+.PHONY: check race interop tidb fuzz macos readme examples sim bugs stress bench proof mutants variants pictures proto
+
+## Checks of the code
+
+check: labs ## format, style, vet, staticcheck, and references to the code
+	@unformatted=$$("$$(go env GOROOT)/bin/gofmt" -l .) || exit 1; \
+	if [ -n "$$unformatted" ]; then echo "gofmt these files:"; echo "$$unformatted"; exit 1; fi
+	go test -vet=off -run '^Test(Style|Librsvg)' ./internal/repocheck
+	go vet ./...
+	go tool staticcheck ./...
+	$(LABS) check
+
+race: ## the tests with goroutines, under the race detector | SHORT=1 PKG=./kv/server/...
+	go test -race $(short) -timeout $(if $(SHORT),40m,3h) $$(go list -e $(or $(PKG),./internal/sys/... ./kv/... ./scheduler/... ./labs/tests/1a ./labs/tests/1b) | grep -vE '$(PURE)')
+
+interop: ## an unmodified TiKV client and go-ycsb against our server | SHORT=1 RUN=TestName
+	cd kv/tests/interop && go test $(short) -count=1 -timeout 40m -run '$(RUN)' ./...
+
+tidb: $(if $(TIDB),,bin/tidb-server) ## unmodified TiDB, Lightning and BR on our cluster | SHORT=1 RUN=TestName SEED=1 TIDB=path
+	go vet -C kv/tests/tidb .
+	go test -C kv/tests/tidb -count=1 -timeout 90m -v $(short) -run '$(RUN)' . $(seed)
+
+# A target is found by its signature. go test fuzzes only one at a time.
+# Go 1.26 sometimes reports the end of -fuzztime as a failure (golang/go#75804). Then the target runs again, and must pass.
+fuzz: ## run each fuzz target for a while | TIME=10s PKG=kv/raftstore
+	@targets=$$(git grep -oE '^func Fuzz[[:alnum:]_]*\(' -- '$(or $(PKG),.)/*_test.go') || { echo "no fuzz targets in $(PKG)" >&2; exit 1; }; \
+	log=$$(mktemp) && trap 'rm -f "$$log"' EXIT; \
+	fuzz() { \
+		go test -C "$$1" -vet=off -run '^$$' -fuzz "^$$2\$$" -fuzztime $(or $(TIME),10s) </dev/null 2>&1 | tee "$$log"; \
+		grep -q '^ok' "$$log"; \
+	}; \
+	echo "$$targets" | sed -E 's/:func (.*)\(/ \1/' | while read -r file target; do \
+		echo "$$target in $${file%/*}"; \
+		fuzz "$${file%/*}" "$$target" && continue; \
+		grep -qx '    context deadline exceeded' "$$log" && fuzz "$${file%/*}" "$$target" || exit 1; \
+	done
+
+# TiKV's client can't be built for macOS without a C compiler for it, so the interop tests that import it are left out.
+# So is TiDB's module, which is a large download.
+macos: ## vet the modules for macOS, tests included
+	@for mod in $$(git ls-files go.mod '*/go.mod' ':!kv/tests/tidb'); do \
+		packages=./...; [ $$mod != kv/tests/interop/go.mod ] || packages=./guard; \
+		echo "vet $$(dirname $$mod)"; GOOS=darwin GOARCH=arm64 go vet -C "$$(dirname $$mod)" $$packages || exit 1; \
+	done
+
+readme: ## run the README's commands and its client code
+	go test -count=1 -timeout 60m -v -run '^TestReadme' ./internal/repocheck
+
+examples: ## the applications, also beside redis-server and mongod | FULL=1 SEED=1
+	go vet -C examples ./...
+	staticcheck=$$(go tool -n staticcheck) && cd examples && "$$staticcheck" ./...
+	go test -C examples -count=1 -timeout 60m ./redis $(seed) $(if $(FULL),-commands 100000 -operations 6000)
+	go test -C examples -count=1 -timeout 60m ./mongo $(seed) $(if $(FULL),-commands 40000 -transfers 2000)
+	go test -C examples -count=1 -timeout 60m ./orders $(if $(FULL),-real-time)
+
+## Faults and measurements
+
+sim: ## deterministic simulation of crashes, splits and moves | SEEDS=1000 SEED=1 SCENARIO=all
+	go test -count=1 -timeout 12h -run '^TestSeeds$(if $(SCENARIO),/^$(SCENARIO)$$)' $(if $(SCENARIO),-v) ./kv/sim -seeds $(or $(SEEDS),1000) $(seed)
+	$(if $(SCENARIO),,go test -count=1 -run '^Test(InjectedBugs|PartialTrace|TraceReproduces)' ./kv/sim)
+	$(if $(SCENARIO),,go test -count=1 -run '^Test(Seeds|PartialNetworks)$$' ./raft/rafttest $(if $(seed),$(seed) -seeds 100))
+
+bugs: labs ## take each real bug's fix out, and find it again | BUG=name
+	@$(LABS) bugs $(if $(BUG),--name $(BUG))
+
+stress: ## a long test, such as NAME=chaos; without NAME, list them
+	@$(call choose,stress)
+
+bench: ## a measurement, such as NAME=layers; without NAME, list them
+	@$(call choose,bench)
+
+## Checks of the course
+
+# These checks run make in workspaces, which must not inherit the STAGE of this run.
+unstaged := env -u STAGE -u MAKEFLAGS -u MFLAGS
+proof: labs ## test the course's tools, and each stage's starter and handout | STAGE=1a STAGE=tools GUIDED=1 PAUSE=3s
+	$(if $(filter tools,$(or $(STAGE),tools)),$(unstaged) go test -count=1 -vet=off -timeout 40m $(TOOLS) ./labs/scene/...)
+	@$(if $(filter-out tools,$(or $(STAGE),all)),$(unstaged) $(LABS) proof $(filter-out tools,$(STAGE)) $(guided) $(call given,PAUSE,--pause))
+
+mutants: labs ## mutation testing: each mutant must fail the graded tests | STAGE=1a
+	@$(LABS) mutants $(STAGE)
+
+variants: labs ## correct programs of another design must pass them | STAGE=1a
+	@$(LABS) variants $(STAGE)
+
+## Changing the tree
+
+pictures: ## draw the pictures again; the README's needs Chromium
+	go test ./internal/repocheck -run FolderGraph -update
+	go run ./scheduler/sim --svg doc/pictures/balance.svg
+	go test ./labs/study -update
+	go test ./labs/scene/play -run FiguresMatch -update
+	go test -count=1 -run TestPageShowsAFollower ./kv/cmd/tinykv -picture $(CURDIR)/doc/pictures/cluster
+
+proto: ## generate the Go code of proto/ again
+	go run ./proto/generate
+
+# choose runs the rule "$(1)/NAME" below, or lists all those rules.
+list   = awk -v parent=$(1) -f labs/help.awk .ci/checks.mk
+choose = $(if $(name),grep -q '^$(1)/$(name):' .ci/checks.mk || { echo "make $(1) has no NAME=$(name):"; $(list); exit 1; } >&2; \
+	$(MAKE) --no-print-directory $(1)/$(name),$(list))
+
+# The names of make stress.
+
+stress/transactions: ## simulate transactions with faults and garbage collection | SEEDS=1000 SEED=1
+	go test -count=1 -timeout 12h -run '^TestSnapshotIsolation$$' ./kv/sim/txntest -seeds $(or $(SEEDS),1000) $(seed)
+
+stress/nodes: ## integration tests with fault injection, in virtual time | RUNS=1000 SEED=1
+	go test -count=1 -cpu 1 -timeout 12h -v -run '^Test(WholeNodes|RollingRestartCostsNothing|LostStoreTakesNoKeyWithIt)$$' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
+
+stress/waits: ## contend for keys, without faults and with stalled clients | RUNS=300 SEED=1
+	go test -count=1 -cpu 1 -timeout 12h -v -run '^Test(NothingStalls|BankInEachMix|StalledClients|LargeValues)' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
+
+stress/health: ## cause each problem, follow its remedy, and see the cluster heal
+	go test -count=1 -cpu 1 -v -run "^($$(grep -oh '^func Test\w*' kv/node/health_test.go kv/node/disk_space_test.go kv/node/remedies_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/node
+	go test -count=1 -parallel 8 -v -run "^($$(grep -o '^func Test\w*' kv/cmd/tinykv/health_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/cmd/tinykv
+	go test -count=1 -v -run '^Test(ViewOfHealth|ClientFollowsSchedulers|CertificatesAreRenewed)' ./scheduler/node ./kv/cmd/tinykv
+
+stress/machines: ## lose machines in network namespaces, fill disks (as root)
+	go test -count=1 -parallel 3 -timeout 30m -v -run '^TestMachines' ./kv/cmd/tinykv
+
+stress/crash: ## kill -9 a server while it is written to | KILLS=300 SEED=1
+	go test -count=1 -timeout 60m -v -run '^TestKilled' ./kv/cmd/tinykv -kills $(or $(KILLS),300) $(seed)
+
+stress/failover: ## kill -9 the leader of three schedulers under load | KILLS=50
+	go test -count=1 -timeout 60m -v -run '^TestNextLeader' -bench Timestamps ./kv/cmd/tinykv -leader-kills $(or $(KILLS),50)
+
+stress/chaos: ## kill real stores, also at fail points; check histories | ROUNDS=200 SEED=1
+	go test -count=1 -timeout 90m -v -run '^TestChaos' ./kv/cmd/tinykv -rounds $(or $(ROUNDS),200) $(seed)
+
+stress/recovery: ## quorum loss and unsafe recovery | RUNS=100 SEED=1
+	go test -count=1 -run '^TestSurvivorOfThree' ./kv/cmd/tinykv
+	go test -count=1 -cpu 1 -timeout 12h -v -run '^TestLossOfAMajority$$|^TestRecoveryIncludes' ./kv/node -regions 50 -runs $(or $(RUNS),20) -seed $(or $(SEED),1)
+
+stress/backup: ## back up a busy cluster and restore it: checksums, memory, rates | MIB=1024
+	go test -count=1 -timeout 90m -v -run '^TestBackupOfABusyCluster' ./kv/cmd/tinykv -backup-mib $(or $(MIB),256)
+
+stress/placement: ## latency while stores join, die and get hot (idle machine) | REGIONS=200
+	go test -count=1 -timeout 60m -v -run '^Test(ReplicasFollowTheStores|WritesSucceedWhenAZoneFails)$$' ./kv/cmd/tinykv -timed -regions $(or $(REGIONS),200)
+	go test -count=1 -timeout 60m -v -run '^TestHotRegions' ./kv/node -hot
+
+stress/reads: ## many concurrent gets of 6 MiB, and their memory | READS=1000
+	go test -count=1 -timeout 60m -v -run '^TestLargeReadsTake' ./kv/cmd/tinykv -reads $(or $(READS),1000)
+
+stress/snapshot: ## the memory that a large snapshot takes | MIB=256
+	go test -count=1 -timeout 60m -v -run '^TestSnapshotMemory' ./kv/cmd/tinykv -mib $(or $(MIB),256)
+
+stress/learner: ## projects 1 to 4 in one workspace, with variants and mistakes
+	$(unstaged) go test -count=1 -vet=off -timeout 90m -v -run '^TestLearner' ./labs/cmd/labs -learner
+
+stress/scenes: ## random moves in all scenes; the challenges in a browser | RUNS=1000 SEED=1 AXE=axe.min.js
+	go test -count=1 -timeout 60m -v -run '^TestRandomMoves' ./labs/scene/play -runs $(or $(RUNS),1000) $(call given,SEED,-first)
+	go test -count=1 -timeout 60m -v -run '^TestBoard' ./labs/internal/book -wasm -axe '$(abspath $(AXE))'
+
+stress/shrink: ## seeded failures must shrink, and be drawn | STAGE=2ab
+	go test -count=1 -timeout 60m -v -run '^TestFailuresShrink' ./labs/internal/mutant -shrink '^$(STAGE)'
+	go test -count=1 -run '^TestBrowser' ./labs/study
+
+stress/study: ## the pages of doc/optimizations, and a learner's studies
+	go test -count=1 ./labs/study/...
+	go test -count=1 -timeout 60m -v -run '^Test(Ladder|OwnOptimization)' ./labs/cmd/labs -ladder
+
+# On arm64 Go fuses multiply and add, so a computation with floats can differ in its last bit.
+stress/arm64: ## projects 1 to 4 and the figures on emulated arm64 | SHORT=1
+	GOARCH=arm64 CGO_ENABLED=0 go test -short -vet=off -timeout 3h -exec 'env -u GOARCH qemu-aarch64-static' \
+		./labs/scene/play ./labs/study/... ./scheduler/sim $(if $(SHORT),./labs/tests/2ab ./labs/tests/3cb ./labs/tests/4b,./labs/tests/[1-4]*)
+
+# The scheduler's port is what make play takes. A lone server takes the other two as well.
+stress/ports: modules ## the short tests must pass while the default ports are in use
+	go build -o bin/tinykv ./kv/cmd/tinykv
+	@dir=$$(mktemp -d) || exit 1; ./bin/tinykv serve --data-dir "$$dir/data" & \
+	trap 'kill $$!; wait; rm -rf "$$dir"' EXIT; GOFLAGS="$$GOFLAGS -count=1" $(MAKE) --no-print-directory test && kill -0 $$!
+
+# SHORT leaves out TiDB's module, whose dependencies take 2 GB.
+stress/tidy: ## each go.mod and go.sum must be tidy | SHORT=1
+	@for mod in $$(git ls-files go.mod '*/go.mod' $(if $(SHORT),':!kv/tests/tidb')); do \
+		dir=$$(dirname $$mod); echo "tidy $$dir"; \
+		go -C $$dir mod tidy -diff || { echo "run: go -C $$dir mod tidy" >&2; exit 1; }; \
+	done
+
+stress/release: ## publish and tag a copy; grade the last release's solutions
+	go test -count=1 -timeout 60m -v -run '^Test(Published|SolutionsOfTheLastRelease)' ./internal/repocheck
+
+# The names of make bench.
+
+bench/layers: ## throughput, latency and CPU of each layer, beside etcd's
+	cd kv/tests/bench && go test -timeout 2h -run '^$$' -bench . ./...
+	cd raft/bench && go test -run '^$$' -bench . ./...
+
+bench/scale-out: ## grow from three to nine stores under load, beside etcd (9 min)
+	cd kv/tests/bench && go test -timeout 40m -run '^$$' -bench ScaleOut -benchtime 1x .
+
+# measured stores the figures of all experiments on real processes, without descriptions and predictions.
+# The flag --value changes no workload, but leaves out the one experiment that has no cluster.
+measured = $(LABS) study --real --runs 3 --value 256 --csv $(2) > bin/$(1) && \
+	sed 's/,".*",/,/' bin/$(1) | cut -d, -f1-4 | grep ',real ' > labs/study/testdata/$(1)
+delays = --network 20ms --disk 10ms
+
+bench/study: labs ## the real measurements of doc/optimizations (13 min)
+	$(call measured,real-delays.csv,$(delays))
+	$(call measured,real.csv)
+	$(LABS) study ladder --real $(delays) --svg doc/optimizations/charts/ladder-real.svg
+
+bench/redis: ## redis-benchmark on three stores, beside redis-server
+	cd examples/redis && go test -timeout 40m -run '^TestBenchmarkTable$$' -table
+
+bench/sql: $(if $(TIDB),,bin/tidb-server) ## TiDB on three stores, beside TiDB on its own storage | TIDB=path
+	go test -C kv/tests/tidb -timeout 40m -run '^$$' -bench . -benchtime 1x .
+
+bench/ycsb: ## load three stores with go-ycsb while their regions split | MIB=1024 SPLIT=32
+	cd kv/tests/interop && go run ./ycsb -stores 3 -split-mib $(or $(SPLIT),32) -records $$(($(or $(MIB),1024) * 1024)) -workloads ""
+
+bench/balance: ## simulate the scheduler with 1,000 stores for two days
+	go run ./scheduler/sim --full --svg doc/pictures/balance-full.svg
