@@ -46,10 +46,10 @@
 //
 // # Compatibility
 //
-// The exported names of this package keep their meaning within version 1.x. So do the types of
-// other packages that its API shows, such as region.Range, the errors of package txn, the records
-// of package mvcc, and the scheduler's client. [Txn.CommitAndDie] and its crash points are exempt:
-// they exist for tests and demonstrations. Of the other packages, only raft makes such a promise.
+// The exported names of this package keep their meaning within version 1.x. So do region.Range and
+// the errors of package txn. The hooks for tools and tests are exempt, with the types that only
+// they show: [Client.Scheduler], [Client.Records], [Interceptor] and [Txn.CommitAndDie]. Of the
+// other packages, only raft makes such a promise.
 //
 // # What it leaves out
 //
