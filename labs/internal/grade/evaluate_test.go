@@ -226,6 +226,30 @@ func TestTranscriptDoesNotDependOnHowOutputIsSplit(t *testing.T) {
 	}
 }
 
+func transcriptOf(output string) *transcript {
+	t := &transcript{test: "TestX", nonce: "N0NCE", headMax: outputHeadBytes}
+	t.Write([]byte("\x16=== RUN   TestX\n" + output))
+	return t
+}
+
+func TestPrintWithoutNewlineHidesNoMessage(t *testing.T) {
+	for _, printed := range []string{"term 3", "term 3 ", "\tterm 3", "        term 3", " "} {
+		got := transcriptOf(printed + "    x_test.go:5: first\n        second\n")
+		assert.Equal(t, []block{{"TestX", "x_test.go:5", "first\nsecond"}}, got.blocks, "%q", printed)
+		assert.Equal(t, printed, printsIn(got.text()))
+	}
+}
+
+func TestPrintWithoutNewlineHidesNoFigure(t *testing.T) {
+	got := transcriptOf(`term 3figure "syncs": measured 4, budget 3, reference 2, limit 1` + "\n")
+	assert.Len(t, parseFigures(got.text()), 1)
+}
+
+func TestMessageThatQuotesAPositionStaysWhole(t *testing.T) {
+	got := transcriptOf("    x_test.go:5: at    a.go:1: first\n        b.go:2: second\n")
+	assert.Equal(t, []block{{"TestX", "x_test.go:5", "at    a.go:1: first\nb.go:2: second"}}, got.blocks)
+}
+
 // FuzzTranscript checks that no output crashes the parser, exceeds the limits or counts as proof.
 func FuzzTranscript(f *testing.F) {
 	f.Add("\x16--- PASS: TestX (0.00s)\n")

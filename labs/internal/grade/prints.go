@@ -29,7 +29,7 @@ func printsIn(output string) string {
 		if line == reportedRunEnds || crashLine.MatchString(line) {
 			break
 		}
-		inMessage = blockLine.MatchString(line) || inMessage && strings.HasPrefix(line, "        ")
+		inMessage = blockLine.MatchString(line) || inMessage && strings.HasPrefix(line, blockIndent)
 		if !inMessage && !harnessLine.MatchString(line) {
 			prints = append(prints, line)
 		}

@@ -22,6 +22,8 @@ const (
 	maxReplays      = 8
 	// With -test.v=test2json, package testing prints this byte before each line with an event.
 	framing = '\x16'
+	// Package testing indents the further lines of a message by eight spaces.
+	blockIndent = "        "
 )
 
 // transcript is an io.Writer for the output of a test process. The output has lines of package
@@ -67,6 +69,9 @@ var (
 	// blockLine matches the first line of a block: "    file.go:12: got 3". Its groups are the
 	// position and the text.
 	blockLine = regexp.MustCompile(`^ {4}([^\s:/\\]+\.go:\d+): (.*)$`)
+	// afterPrint matches a print that lacks its newline, and the first line of a block or a figure
+	// that follows it. Its groups are the print and that line.
+	afterPrint = regexp.MustCompile(`^(.+?)( {4}\w+\.go:\d+: .*|figure ".*": measured .*)$`)
 	// replayLine matches "replay: make project1a SEED=7". Its group is the command.
 	replayLine = regexp.MustCompile(`(?:^|\s)replay: *(\S.*)$`)
 )
@@ -123,8 +128,24 @@ func (t *transcript) flush() {
 		}
 		line = rest
 	}
-	t.reason(line)
-	t.keep(line)
+	for _, part := range t.separate(line) {
+		t.reason(part)
+		t.keep(part)
+	}
+}
+
+// separate returns two lines if the test has continued a line that the code under test left
+// unfinished. It returns any other line as it is.
+func (t *transcript) separate(line string) []string {
+	// The pattern is slow, and the code under test may print millions of lines.
+	if !strings.Contains(line, ".go:") && !strings.Contains(line, "figure ") {
+		return []string{line}
+	}
+	inBlock := blockLine.MatchString(line) || t.open && strings.HasPrefix(line, blockIndent)
+	if m := afterPrint.FindStringSubmatch(line); m != nil && !inBlock {
+		return m[1:]
+	}
+	return []string{line}
 }
 
 // parseMarked parses a line that began with the framing byte. It reports whether it has handled the
@@ -192,8 +213,7 @@ func (t *transcript) reason(line string) {
 		}
 		return
 	}
-	// Package testing indents the further lines of a message by eight spaces.
-	more, continued := strings.CutPrefix(line, "        ")
+	more, continued := strings.CutPrefix(line, blockIndent)
 	if t.open && continued {
 		if last := &t.blocks[len(t.blocks)-1]; len(last.text) < maxBlockBytes {
 			last.text += "\n" + more
