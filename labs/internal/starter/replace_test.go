@@ -148,6 +148,29 @@ func TestStubIsFoundInAnyFileButNotInAComment(t *testing.T) {
 	assert.Empty(t, Unimplemented(packageA(map[string]string{"one": "// " + stub + "\n/*\n" + stub + "*/"}), stage1))
 }
 
+// aboveStub returns a package whose function One has some code, and then the panic of its stub.
+func aboveStub(code string) overlay.Files {
+	return packageA(map[string]string{"one": "func One() int {\n" + code + "\n" + panicBody(stage1, "One") + "\n}"})
+}
+
+func TestUnreachablePanicIsNoStub(t *testing.T) {
+	for _, code := range []string{
+		"return 1",
+		"return max(1,\n2)",
+		"if ok { return 1 } else { return 2 }",
+		"for { if ok { return 1 } }",
+		"switch { case ok: return 1; default: panic(0) }",
+	} {
+		assert.Empty(t, Unimplemented(aboveStub(code), stage1), code)
+	}
+}
+
+func TestFunctionThatCanReachItsPanicIsAStub(t *testing.T) {
+	for _, code := range []string{"println()", "if ok { return 1 }", "for { break }", "_ = func() { return }", "if {"} {
+		assert.NotEmpty(t, Unimplemented(aboveStub(code), stage1), code)
+	}
+}
+
 func TestOnlyChangedNamesAndTypesAreRedeclared(t *testing.T) {
 	table := []course.Stage{stage1, stage2}
 	for two, want := range map[string]string{

@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"go/ast"
 	"go/build"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"io/fs"
 	"maps"
 	"os"
@@ -15,6 +18,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"golang.org/x/tools/go/cfg"
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
@@ -162,12 +167,41 @@ func hasStub(text string, s course.Stage, function string) bool {
 	body := stubBody(s, function)
 	if !s.IsOptimization() {
 		// Some learners turn the panic into a comment. The first condition only saves time.
-		return strings.Contains(text, body) && strings.Contains(anyComment.ReplaceAllString(text, ""), body)
+		hasPanic := strings.Contains(text, body) && strings.Contains(anyComment.ReplaceAllString(text, ""), body)
+		return hasPanic && mayReach(text, body)
 	}
 	// The starter is formatted, so its white space may differ from the table's.
 	label, code, _ := strings.Cut(body, "\n")
 	before, after, found := strings.Cut(text, label)
 	return found && bodyBegins.MatchString(before) && strings.HasPrefix(withoutSpaces(after), withoutSpaces(code+"}"))
+}
+
+// mayReach reports whether a function in the text of a file can reach a statement. Some learners
+// write their code above the stub's panic, and leave the panic there. If the file has a syntax
+// error, the result is true.
+func mayReach(text, statement string) bool {
+	file, err := parser.ParseFile(token.NewFileSet(), "", text, parser.SkipObjectResolution)
+	if err != nil {
+		return true
+	}
+	hasStatement := func(node ast.Node) bool {
+		// Package cfg adds a return at the closing brace, which can end after the file.
+		end := min(node.End(), file.FileEnd)
+		return strings.Contains(text[node.Pos()-file.FileStart:end-file.FileStart], statement)
+	}
+	mayReturn := func(call *ast.CallExpr) bool { return types.ExprString(call.Fun) != "panic" }
+	for _, d := range file.Decls {
+		f, isFunction := d.(*ast.FuncDecl)
+		if !isFunction || f.Body == nil || !hasStatement(f.Body) {
+			continue
+		}
+		for _, block := range cfg.New(f.Body, mayReturn).Blocks {
+			if block.Live && slices.ContainsFunc(block.Nodes, hasStatement) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // bodyBegins matches a text that ends with an opening brace, and perhaps with a walkthrough.
