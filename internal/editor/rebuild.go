@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -108,7 +109,8 @@ func overlayFor(root, stage string) (file string, needed bool, err error) {
 // process.
 func runWith(overlay string) error {
 	binary := filepath.Join(filepath.Dir(overlay), fmt.Sprint(os.Getpid(), ".test"))
-	build := goCommand("test", "-c", "-trimpath", "-vet=off", "-overlay="+overlay, "-o", binary, ".")
+	race := fmt.Sprintf("-race=%t", detectsRaces())
+	build := goCommand("test", "-c", "-trimpath", "-vet=off", race, "-overlay="+overlay, "-o", binary, ".")
 	build.Stderr = os.Stderr
 	if err := build.Run(); err != nil {
 		return err
@@ -124,6 +126,12 @@ func runWith(overlay string) error {
 	run := exec.Command(binary, args...)
 	run.Stdout, run.Stderr = os.Stdout, os.Stderr
 	return run.Run()
+}
+
+// detectsRaces reports whether this program was built with -race, which its arguments don't show.
+func detectsRaces() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
 func goCommand(args ...string) *exec.Cmd {

@@ -17,13 +17,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/internal/overlay"
 )
 
 // editorWorkspace returns a workspace in which the test of a package calls a stub of stage 1b, and
-// a function that runs that test with an environment variable. The workspace has a fake labs
-// program, which only prints the path of an overlay file that was written beforehand.
-func editorWorkspace(t *testing.T, pkg string) (w *Tree, goTest func(variable string) (string, error)) {
+// a function that runs that test with an environment variable and flags. The workspace has a fake
+// labs program, which only prints the path of an overlay file that was written beforehand.
+func editorWorkspace(t *testing.T, pkg string) (w *Tree, goTest func(string, ...string) (string, error)) {
 	w = made(t, clone(t), "1a")
 	file, err := w.OverlayFile("1a")
 	require.NoError(t, err)
@@ -45,8 +46,9 @@ func editorWorkspace(t *testing.T, pkg string) (w *Tree, goTest func(variable st
 		files[name] = []byte(strings.ReplaceAll(string(content), module, "tinykv"))
 	}
 	require.NoError(t, files.WriteTo(w.Root))
-	return w, func(variable string) (string, error) {
+	return w, func(variable string, flags ...string) (string, error) {
 		cmd := exec.Command("go", "test", "-trimpath", "-vet=off", "-v", "./"+pkg)
+		cmd.Args = append(cmd.Args, flags...)
 		cmd.Dir = w.Root
 		cmd.Env = append(os.Environ(), variable)
 		out, err := cmd.CombinedOutput()
@@ -78,4 +80,28 @@ func TestEditorRunsALearnersOwnTestWithTheOverlay(t *testing.T) {
 	out, err = goTest("TINYKV_EDITOR=1")
 	assert.NoError(t, err)
 	assert.Contains(t, out, "1b solved")
+}
+
+const racyTest = `package a
+
+import "testing"
+
+func TestRace(*testing.T) {
+	n, done := 0, make(chan bool)
+	go func() { n++; close(done) }()
+	n++
+	<-done
+}
+`
+
+func TestEditorKeepsTheRaceDetector(t *testing.T) {
+	w, goTest := editorWorkspace(t, "labs/tests/1a")
+	require.NoError(t, overlay.Files{"labs/tests/1a/race_test.go": []byte(racyTest)}.WriteTo(w.Root))
+	out, err := goTest("TINYKV_EDITOR=1", "-race")
+	if strings.Contains(out, "-race requires cgo") {
+		prerequisite.Missing(t, "the race detector needs cgo: install the package gcc")
+	}
+	assert.Error(t, err)
+	assert.Contains(t, out, "1b solved", "the second build has run")
+	assert.Contains(t, out, "DATA RACE")
 }
