@@ -207,14 +207,14 @@ func TestBugsAreFound(t *testing.T) {
 	for _, bug := range bugs {
 		t.Run(bug.name, func(t *testing.T) {
 			for seed := range uint64(300) {
-				err := Run(seed, Options{injectBug: bug.apply}).Err
+				err := Run(seed, Options{CausalCommits: true, injectBug: bug.apply}).Err
 				if err == nil {
 					continue
 				}
 				var failure simkit.Failure
 				require.ErrorAs(t, err, &failure)
 				assert.Contains(t, bug.invariants, failure.Invariant, "seed %d: %v", seed, err)
-				withStory := Run(seed, Options{injectBug: bug.apply, LogEvents: true})
+				withStory := Run(seed, Options{CausalCommits: true, injectBug: bug.apply, LogEvents: true})
 				assertStoryHasTheTransactions(t, withStory)
 				return
 			}

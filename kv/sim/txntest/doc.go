@@ -20,8 +20,8 @@
 //
 // Clients also send what only TiKV's client sends: inserts, keys that are not written but only
 // checked for having no value, unlocked keys in pessimistic transactions, lock requests without
-// Force, and fast commits (async or in one phase) without a new timestamp. Requests that meet locks
-// wait in the stores (package lockwait).
+// Force, and fast commits (async or in one phase) without a new timestamp
+// ([Options.CausalCommits]). Requests that meet locks wait in the stores (package lockwait).
 //
 // Each seed turns on only some of these faults and features, at rates of its own (swarm.go). A bug
 // may need a certain combination of them, and another fault or feature often prevents the bug from

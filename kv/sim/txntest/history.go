@@ -91,7 +91,7 @@ func (h *history) recordRead(key []byte, ts uint64, values map[string][]byte) {
 func (h *history) fail(invariant, format string, values ...any) {
 	if h.err == nil {
 		text := fmt.Sprintf(format, values...)
-		h.err = simkit.Failure{Invariant: invariant, Text: readable(text)}
+		h.err = simkit.Failure{Invariant: invariant, Text: readable(text) + legend(text)}
 		h.named = timestamps.FindAllString(text, -1)
 	}
 }

@@ -20,6 +20,11 @@ type Options struct {
 	Steps     int  // the number of events to run: deliveries, timeouts, pauses and faults; default 1000
 	LogEvents bool // fill Outcome.EventLog
 
+	// CausalCommits lets some fast commits do without a new timestamp, as in TiKV's client. Package
+	// percolator then gets its start timestamp a second time, which no scheduler would allocate. So
+	// a test that runs a learner's client must not set it.
+	CausalCommits bool
+
 	injectBug func(*txncluster.Functions) // lets a test replace functions by wrong ones; may be nil
 }
 
@@ -80,6 +85,9 @@ func Run(seed uint64, options Options) simkit.Outcome {
 		engine:   e,
 		millis:   10_000,
 		coverage: map[string]int{},
+	}
+	if !options.CausalCommits {
+		s.causal = 0
 	}
 	s.history.committed = map[uint64]map[string]uint64{}
 	s.history.records = map[string]uint64{}

@@ -75,3 +75,13 @@ func readable(text string) string {
 		return fmt.Sprint(ts / millisecond)
 	})
 }
+
+// legend returns a line that explains readable with the first timestamp of a text, if there is one.
+// A debug print shows the whole number, which the reader must be able to match with the report.
+func legend(text string) string {
+	ts := timestamps.FindString(text)
+	if ts == "" {
+		return ""
+	}
+	return fmt.Sprintf("\n(%s is the timestamp %s: a+b means a<<18 + b)", readable(ts), ts)
+}

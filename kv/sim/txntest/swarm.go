@@ -22,7 +22,7 @@ type swarm struct {
 	checkOnly   int // it checks a key that it doesn't write
 	unchecked   int // it is pessimistic, and wants no check of the keys that it has not locked
 	unforced    int // its lock requests lack Force, so they conflict with newer versions
-	causal      int // its fast commit takes no new timestamp
+	causal      int // its fast commit takes no new timestamp: see Options.CausalCommits
 
 	faults         []func(*simulation) // one of them happens now and then
 	collects       bool                // there is a collector

@@ -7,6 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/internal/simkit"
+	"tinykv/kv/engine"
+	"tinykv/kv/sim/txncluster"
+	"tinykv/kv/txn"
 )
 
 // Random runs of the real code must break none of the invariants in doc.go. MustCover makes sure
@@ -24,6 +27,7 @@ func TestSnapshotIsolation(t *testing.T) {
 	} {
 		t.Run(s.Name, func(t *testing.T) {
 			s.Seeds = 50
+			s.Options.CausalCommits = true
 			RunSeeds(t, s)
 		})
 	}
@@ -37,4 +41,27 @@ func TestTraceReplaysTheRun(t *testing.T) {
 	again, err := replayTrace(trace, options)
 	require.NoError(t, err)
 	assert.Equal(t, run.EventLog, again.EventLog)
+}
+
+func TestFailureExplainsItsShortTimestamps(t *testing.T) {
+	var h history
+	h.fail("atomic", "transaction %d is torn", uint64(82153*millisecond))
+	assert.ErrorContains(t, h.err, "transaction 82153 is torn\n(82153 is the timestamp 21535916032")
+}
+
+// The client passes its second timestamp to the stores as the MinCommitTS of a fast commit.
+func TestStartTimestampIsRepeatedOnlyForCausalCommits(t *testing.T) {
+	for _, causal := range []bool{false, true} {
+		repeated := false
+		watch := func(f *txncluster.Functions) {
+			f.Prewrite = func(snap engine.Snapshot, req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {
+				repeated = repeated || req.MinCommitTS == req.StartTS
+				return txn.Prewrite(snap, req)
+			}
+		}
+		for seed := range uint64(10) {
+			Run(seed, Options{CausalCommits: causal, injectBug: watch})
+		}
+		assert.Equal(t, causal, repeated)
+	}
 }
