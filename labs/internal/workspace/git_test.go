@@ -3,10 +3,13 @@
 package workspace
 
 import (
+	"archive/zip"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -77,4 +80,31 @@ func TestSettingsOfGitBreakNeitherStartNorUpdate(t *testing.T) {
 	update(t, newerClone(t, clone), w)
 	assert.Equal(t, mine, string(read(t, w, "kv/a/a.go")))
 	assert.Contains(t, string(read(t, w, updatedTest)), "// A new test.\n")
+}
+
+// workAndRun changes one file of a new workspace and adds another. Then it runs the line of the
+// workspace's README that has the command.
+func workAndRun(t *testing.T, command string) *Tree {
+	w := made(t, clone(t), "1a")
+	line := regexp.MustCompile(".*" + command + ".*").Find(read(t, w, "README.md"))
+	require.NotEmpty(t, line)
+	shell(t, w, "echo '// mine' >> kv/a/a.go; echo 'package a' > kv/a/mine.go; "+string(line))
+	return w
+}
+
+func TestReadmeHandsInWhatWasTested(t *testing.T) {
+	w := workAndRun(t, "git archive")
+	archive, err := zip.OpenReader(filepath.Join(w.Root, "../mine.zip"))
+	require.NoError(t, err)
+	defer archive.Close()
+	for _, name := range []string{"kv/a/a.go", "kv/a/mine.go"} {
+		packed, err := fs.ReadFile(archive, name)
+		require.NoError(t, err)
+		assert.Equal(t, read(t, w, name), packed, name)
+	}
+}
+
+func TestReadmeCommitsNewFiles(t *testing.T) {
+	w := workAndRun(t, "git commit")
+	assert.Empty(t, git(t, w.Root, "status", "--porcelain"))
 }

@@ -63,8 +63,8 @@ func (t *Tree) Update(ctx context.Context, dir string, logf func(string, ...any)
 	}
 	if changed != "" {
 		return errors.New(
-			"the workspace has changes that are not committed: run git commit -am 'my work' there first, so that " +
-				"nothing can get lost")
+			"the workspace has changes that are not committed: run git add -A && git commit -m 'my work' there " +
+				"first, so that nothing can get lost")
 	}
 
 	previous, err := w.starter()
