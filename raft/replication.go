@@ -119,6 +119,7 @@ func (p *progress) sent(entries []Entry) {
 
 // handleAppend is the follower's side of AppendEntries (figure 2). m comes from the leader of
 // r.term, but can be late or a duplicate. The follower sends one MsgAppResp, after its disk write.
+// r.members doesn't matter: a node that was just added knows no members, not even itself.
 //
 // If the follower accepts m, its log equals the leader's log up to the end of m. It never loses an
 // entry that agrees with the leader. It acknowledges and commits as much as m proves. If m begins
@@ -320,7 +321,7 @@ func (r *raft) broadcastHeartbeat() {
 
 // handleHeartbeat takes over the commit index of a heartbeat from the leader of r.term. m.Commit is
 // within the log, but m can be late. The MsgHeartbeatResp repeats m.Context, and leaves after the
-// disk write ([raft.sendDeferred]).
+// disk write ([raft.sendDeferred]). As in handleAppend, r.members doesn't matter.
 func (r *raft) handleHeartbeat(m *Message) {
 	r.log.commitTo(m.Commit)
 	r.sendDeferred(Message{Type: MsgHeartbeatResp, To: m.From, Context: m.Context})

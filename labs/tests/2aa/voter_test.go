@@ -230,6 +230,12 @@ func TestLeaderOfLaterTermIsKnown(t *testing.T) {
 	n := c.StartEmpty(1, votersUpTo(3))
 	n.Receive(heartbeat(2, 1), raft.Message{Type: raft.MsgTimeoutNow, From: 3, Term: 4})
 	n.MustBe(raft.StateCandidate, 5)
+
+	c = newCluster(t, terms)
+	c.Logf("node 1 was just added, so it knows no members, not even itself")
+	n = c.StartEmpty(1, raft.ConfState{})
+	n.Receive(heartbeat(2, 1))
+	n.MustBe(raft.StateFollower, 1)
 }
 
 // Leader stickiness: a node that has heard from its leader within the last ElectionTicks (10) gives

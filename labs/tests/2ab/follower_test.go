@@ -26,6 +26,13 @@ func follower(c *cluster, logTerms ...uint64) *node {
 	return c.Start(1, logOf(votersUpTo(3), logTerms...))
 }
 
+// newcomer starts node 1 without members, as every new replica begins. Its log has these terms.
+func newcomer(c *cluster, logTerms ...uint64) *node {
+	c.T.Helper()
+	c.Logf("node 1 was just added, so it knows no members, not even itself")
+	return c.Start(1, logOf(raft.ConfState{}, logTerms...))
+}
+
 // The consistency check (figure 2, AppendEntries 2; §5.3).
 func TestAppendNeedsMatchingPreviousEntry(t *testing.T) {
 	for _, tt := range []struct {
@@ -60,6 +67,10 @@ func TestAppendNeedsMatchingPreviousEntry(t *testing.T) {
 		}
 		hasLog(n, tt.want...)
 	}
+
+	n := newcomer(newCluster(t, matching))
+	responseTo(n, app(1, 0, 0, 0, 1))
+	hasLog(n, 1)
 }
 
 // Conflicting entries are replaced, matching ones are kept (figure 2, AppendEntries 3 and 4).
@@ -208,6 +219,10 @@ func TestHeartbeatAdvancesCommit(t *testing.T) {
 	if !slices.Equal(n.Payloads(), []string{"1/1", "2/1", "3/1"}) {
 		c.Broken("entries 1 to 3 are applied once each", fmt.Sprint(n.Payloads()))
 	}
+
+	n = newcomer(newCluster(t, followerCommit), 1)
+	n.Receive(raft.Message{Type: raft.MsgHeartbeat, From: 2, Term: 1, Commit: 1})
+	committed(n, 1)
 }
 
 // Entries 1 and 2 are committed. The leaders of terms 3 and 4 each replace entry 3. The leader of
