@@ -114,6 +114,9 @@ func (p *Progress) preferred(failed []grade.TestResult) []grade.TestResult {
 // clusters. But an early test may fail on its way to its own subject, and then cites a rule that
 // holds. So a test is preferred if the shortest seeded failure cites the same rule. If no
 // hand-written test cites a rule, the result is the shortest failure of any test.
+//
+// One mistake can also interrupt most tests in the same way, before they reach any rule. The few
+// that still cite a rule are then corner cases, so the result is the first interrupted test.
 func MostTelling(results []grade.TestResult) grade.TestResult {
 	best := rank(slices.MinFunc(results, func(a, b grade.TestResult) int { return cmp.Compare(rank(a), rank(b)) }))
 	var candidates, handWritten, seeded []grade.TestResult
@@ -131,6 +134,9 @@ func MostTelling(results []grade.TestResult) grade.TestResult {
 	if !slices.ContainsFunc(handWritten, func(t grade.TestResult) bool { return citedRule(t) != "" }) {
 		return shortest(candidates)
 	}
+	if first, found := firstOfMajority(candidates); found && citedRule(first) == "" {
+		return first
+	}
 	if len(seeded) > 0 {
 		rule := citedRule(shortest(seeded))
 		agrees := func(t grade.TestResult) bool { return rule != "" && citedRule(t) == rule }
@@ -139,6 +145,19 @@ func MostTelling(results []grade.TestResult) grade.TestResult {
 		}
 	}
 	return handWritten[0]
+}
+
+// firstOfMajority returns the first result with a headline that more than half of the results have.
+func firstOfMajority(results []grade.TestResult) (first grade.TestResult, found bool) {
+	byHeadline := map[string][]grade.TestResult{}
+	for _, t := range results {
+		headline, _, _ := strings.Cut(t.Message, "\n")
+		byHeadline[headline] = append(byHeadline[headline], t)
+		if same := byHeadline[headline]; len(same) > len(results)/2 {
+			return same[0], true
+		}
+	}
+	return grade.TestResult{}, false
 }
 
 // rank orders the kinds of results. A lower rank tells more.

@@ -50,3 +50,16 @@ func TestInterruptedTestGivesWayToAShorterCounterexample(t *testing.T) {
 		handWritten("TestBasic", "The stores are never idle.", 30),
 		seeded("TestGenerated", "INV-2ba.6 is broken: a rule", 9)))
 }
+
+func TestInterruptionOfMostTestsIsShownBeforeACornerCase(t *testing.T) {
+	assert.Equal(t, "TestIdle", mostTelling(
+		handWritten("TestIdle", "The node is never idle.", 30),
+		handWritten("TestSnapshot", "INV-2ac.2 is broken: a rule", 9),
+		handWritten("TestEntries", "The node is never idle.", 20)))
+}
+
+func TestRareInterruptionGivesWayToACitedRule(t *testing.T) {
+	assert.Equal(t, "TestSnapshot", mostTelling(
+		handWritten("TestIdle", "The node is never idle.", 9),
+		handWritten("TestSnapshot", "INV-2ac.2 is broken: a rule", 30)))
+}
