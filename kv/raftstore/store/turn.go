@@ -55,9 +55,9 @@ func (s *Store) Turn(now time.Duration) []Effect {
 			// effects, so the driver doesn't call Done for them.
 			s.advanceMerges()
 		}
-		s.finishTurn() // the Ready of the peers had no effects
+		s.closeTurn() // the Ready of the peers had no effects
 	}
-	panic("store: the turn never ends: a peer has no effects, and stays in turn.processed or in the queue")
+	panic("store: the turn never ends: a peer has no effects, and is queued again and again")
 }
 
 // maxRoundsWithoutEffects bounds the loop in Turn. The bound is far more than a correct store
@@ -69,17 +69,24 @@ const maxRoundsWithoutEffects = 10_000
 func (s *Store) Done(now time.Duration) {
 	s.turn.running = false
 	s.advanceMerges()
-	s.finishTurn()
+	s.closeTurn()
 	s.runCreated()
 	s.tick(now)
 }
 
-// finishTurn ends a turn whose effects are all carried out. Each peer in s.turn.processed learns
+// closeTurn finishes a turn and forgets its work, so that no later turn repeats that work.
+func (s *Store) closeTurn() {
+	s.finishTurn()
+	s.turn.processed = s.turn.processed[:0]
+	s.turn.work.Reset()
+	s.forgetDestroyed()
+}
+
+// finishTurn runs when all effects of a turn are carried out. Each peer in s.turn.processed learns
 // once that its work is done. If a peer then has new work, the next turn does that work, without a
-// tick. No later turn repeats the work of this one, and the store forgets the regions whose logs it
-// has removed.
+// tick. The caller empties s.turn.processed and s.turn.work.
 //
-// See [replica.Replica.Done], [Store.enqueue] and [Store.forgetDestroyed].
+// See [replica.Replica.Done] and [Store.enqueue].
 func (s *Store) finishTurn() {
 	for _, p := range s.turn.processed {
 		p.Done()
@@ -88,9 +95,6 @@ func (s *Store) finishTurn() {
 			s.enqueue(p)
 		}
 	}
-	s.turn.processed = s.turn.processed[:0]
-	s.turn.work.Reset()
-	s.forgetDestroyed()
 }
 
 // gather collects the work of one turn, and returns its effects. It has five phases:

@@ -300,4 +300,6 @@ func TestEntriesAreWrittenBeforeHardState(t *testing.T) {
 	s.Crash(storetest.KeepAll)
 	err := s.TryStart()
 	c.Check(err == nil, "store 2 starts: entries are written before the hard state that commits them", "error: %v", err)
+	last := s.LogState().Last.Index
+	c.Check(last >= 6, "store 2 still has entry 6, which it wrote before", "its log ends at %d", last)
 }
