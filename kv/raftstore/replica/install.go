@@ -169,7 +169,6 @@ func (r *Replica) acceptSnapshot(accepted *raft.Snapshot, w *Work) error {
 		r.proposals.snapshotAccepted(in.Header.Position, w)
 		r.adopt(in)
 		r.node.PauseApply(true)
-		r.install.startPending = true
 		r.startInstall(w)
 	}
 	return nil
@@ -178,9 +177,13 @@ func (r *Replica) acceptSnapshot(accepted *raft.Snapshot, w *Work) error {
 // adopt stores the snapshot in r.install.current, and gives the replica the snapshot's region and
 // configuration. Log compaction starts anew at the snapshot's position. The snapshot may cover a
 // split or a merge, so adopt keeps the old region for clearReplaced, and resets the merge state.
+//
+// The argument needs only File and Header. The next call of startInstall starts the installation.
 func (r *Replica) adopt(in *Install) {
 	header := &in.Header
+	in.RegionID = r.id
 	r.install.current = in
+	r.install.startPending = true
 	r.install.replaced = r.region
 	r.region, r.conf = header.Region, header.ConfState
 	r.lastSplit = header.LastSplit
@@ -265,8 +268,7 @@ func (r *Replica) resumeInstall(record *raftlog.Install) error {
 		r.install.installed = record.File
 		return nil
 	}
-	r.adopt(&Install{RegionID: r.id, File: record.File, Header: header})
-	r.install.startPending = true
+	r.adopt(&Install{File: record.File, Header: header})
 	return nil
 }
 
