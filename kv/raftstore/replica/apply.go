@@ -40,8 +40,8 @@ func (r *Replica) newApplier(w *Work) applier {
 // apply applies committed entries in order, and adds their data and their proposers' answers to w.
 // Both depend only on the log (R1 in doc.go). A normal entry without data has no effect.
 //
-// A crash between any two batches neither loses nor repeats an entry (R4). Afterwards r.applied and
-// r.inProgress.applied are at the last entry. Without entries, nothing is written.
+// A crash between any two batches neither loses nor repeats an entry (R4). Afterwards r.applied is
+// at the last entry. Without entries, nothing is written.
 //
 // An entry that is refused counts as applied, and its proposer gets the reason. apply returns an
 // error only for an entry that can't be applied, and the store then stops. If a command doesn't
@@ -65,7 +65,6 @@ func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 		r.proposals.entryApplied(e.Index, e.Term, result, w)
 	}
 	a.finishBatch(a.batchFor(0))
-	r.inProgress.applied = r.applied.Index
 	return nil
 }
 

@@ -49,6 +49,7 @@ func (r *Replica) beginTurn(w *Work) {
 // after it (applyQueued). The cleanup comes last: clearReplaced depends on the accepted snapshot,
 // and truncateLog depends on the applied CompactLog.
 func (r *Replica) advance(w *Work) error {
+	before := r.applied
 	if err := r.processReady(w); err != nil {
 		return err
 	}
@@ -57,6 +58,9 @@ func (r *Replica) advance(w *Work) error {
 	}
 	if err := r.applyQueued(w); err != nil {
 		return err
+	}
+	if r.applied != before {
+		r.inProgress.applied = r.applied.Index
 	}
 	if err := r.stepEarlyAppend(); err != nil {
 		return err
