@@ -94,8 +94,8 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 // above the read's timestamp, even if it didn't have to change. A writer never gets that action.
 //
 // MinCommitTS rises only if the lock would otherwise block the reader, and a MinCommitTS of 0 never
-// rises. Any new value up to req.CurrentTS that unblocks the reader is right. If there is no such
-// value, the lowest one that unblocks the reader is right. Status.Lock has the new value.
+// rises. The new value is above req.CallerStartTS, and at most the greater of req.CurrentTS and
+// req.CallerStartTS+1. Status.Lock has the new value.
 //
 // Errors: [TxnNotFoundError]; errors from reader. See [expired] and [rollbackKey].
 func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {

@@ -143,8 +143,9 @@ func checkHeader(header *snapshot.Header) error {
 //
 // The installation of the accepted snapshot starts in this turn. Once w.Log is written, the old log
 // is gone, and a restart can finish the installation. The caller asks for the sync of w.Log. The
-// region may have no log yet. The peer has the snapshot's region, and applies nothing until it has
-// the data. No proposal keeps waiting for an entry that the snapshot has replaced.
+// region may have no log yet. r.region and r.conf change to the snapshot's in this call, but the
+// peer applies nothing until Installed is called. No proposal keeps waiting for an entry that the
+// snapshot has replaced.
 //
 // An error of [snapshot.EncodeHeader] is returned.
 //

@@ -91,9 +91,9 @@ type mergeProgress struct {
 // The request id gets its answer when the merge has ended on this store. From the proposal on,
 // readers have no lease ([Replica.splitPending]).
 //
-// After an error nothing was proposed. Errors: the error of [checkMerge]; otherwise a BusyError, as
-// long as some store would need a leader of the source to finish the merge ([raft.Status]); errors
-// from encoding the command and from [Replica.trackProposal].
+// After an error nothing was proposed. Errors: the error of [checkMerge]; otherwise a BusyError,
+// unless every peer, voter or learner, has acknowledged this leader's whole log ([raft.Status]);
+// errors from encoding the command and from [Replica.trackProposal].
 func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if err := checkMerge(&r.region, target); err != nil {
 		return err
@@ -182,7 +182,7 @@ func (s *appliedState) CheckMerging() error {
 
 // applyCommitMerge applies c in the target. result is the proposer's answer, and err stops the
 // store. If c is out of date, nothing changes, and result is an EpochNotMatchError with a.region.
-// If a.peer was removed, nothing changes either, and both results are nil.
+// If [appliedState.isMember] is false, nothing changes either, and both results are nil.
 //
 // Otherwise the source's peer exists (Config.Peer) and is [Replica.readyToMerge], but may never get
 // its PrepareMerge ([appliedState.freeze]). All stores get the same result nevertheless. a.region

@@ -145,8 +145,9 @@ func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []regi
 // [raft.ConfState], and has applied [InitialPosition]. A joint configuration stays joint, with its
 // AutoLeave. A restart finds the whole split or nothing of it, however large its records are.
 //
-// A new region gets no peer here if a.peer was removed, or if Config.Superseded says so. Then this
-// store gives up that region's keys ([Replica.deleteRange]), and leaves any record of it alone.
+// A new region gets no peer here if [appliedState.isMember] is false, or if Config.Superseded says
+// so. Then this store gives up that region's keys ([Replica.deleteRange]), and leaves any record of
+// it alone.
 //
 // No pending read is answered from the old range: each gets an EpochNotMatchError with the new
 // a.region. The other stores apply the split without waiting for a tick

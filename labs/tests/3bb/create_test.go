@@ -409,6 +409,26 @@ func TestSplitDoesNotRestoreTheLastRemovedPeer(t *testing.T) {
 	c.Tick(3)
 	c.Check(published(s) == `1 ["", "g")`,
 		`store 4 has region 1 ["", "g") only, because peer 24 has a tombstone`, "regions %s", published(s))
+	replaysDespiteLaterRemoval(t)
+}
+
+// replaysDespiteLaterRemoval checks that only a removal in the log counts. The new region's peer
+// has run before the crash, so the replay of the split must bring it back.
+func replaysDespiteLaterRemoval(t *testing.T) {
+	c := newCluster(t, sameStores, storetest.Options{})
+	leader, s := c.Elect(1), c.Store(3)
+	s.HoldJobs = simstore.Is[store.SyncData]
+	split(leader, 1, "g")
+	c.Tick(1)
+	c.Network = storetest.DropAll
+
+	s.LoseData()
+	c.Logf("the scheduler reports that region 1 has since removed peer 13; at the split, isMember is still true")
+	later := region.Epoch{ConfVer: 9, Version: 2}
+	remaining := []region.Peer{storetest.Peer(1, 1)}
+	s.Deliver(store.CurrentRegion{Region: region.Region{ID: 1, Epoch: later, Peers: remaining}})
+	c.Tick(1)
+	c.Check(published(s) == `2 ["g", end)`, `store 3 has region 2 ["g", end) only`, "regions %s", published(s))
 }
 
 var errDisk = errors.New("the disk fails")

@@ -112,7 +112,25 @@ func TestRemovedPeerTakesOverNothing(t *testing.T) {
 	commit(s, 2, takeOver(6))
 	mustHave(s, `1 ["", "b")`)
 	mustBe(s, first, wantNotFrozen)
-	mergesOtherwise(t)
+	replaysDespiteLaterRemoval(t)
+}
+
+// replaysDespiteLaterRemoval checks that only a removal in the log counts. A peer that skips a
+// CommitMerge in its replay can't repeat the split that follows, and its store stops.
+func replaysDespiteLaterRemoval(t *testing.T) {
+	c, s := newFollower(t, covered, 2)
+	s.HoldJobs = simstore.Is[store.SyncData]
+	commit(s, 2, takeOver(6))
+	mustHave(s, `2 ["", end)`)
+	created := command.NewRegion{ID: 9, Start: []byte("m"), PeerIDs: []uint64{91, 92, 93}}
+	commit(s, 2, command.Split{Epoch: record(s, 2).Region.Epoch, Regions: []command.NewRegion{created}})
+
+	s.LoseData()
+	c.Logf("the scheduler reports that region 2 has since removed peer 22; at the CommitMerge, isMember is still true")
+	later := region.Region{ID: 2, Epoch: epoch(9, 9), Peers: []region.Peer{storetest.Peer(2, 1)}}
+	s.Deliver(store.CurrentRegion{Region: later})
+	c.Tick(1)
+	mustHave(s, `9 ["m", end)`)
 }
 
 // The source has the entries 6 and 7 on this store, but knows only that the log is committed up to
