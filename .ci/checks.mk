@@ -3,6 +3,9 @@
 # A sans-I/O package has no goroutine, so nothing in it can race: make race leaves it out.
 PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balance|cluster|sim|tso))(/|$$)
 
+# A plain go test skips the long tests: see internal/prerequisite.
+export TINYKV_LONG = 1
+
 short = $(if $(SHORT),-short)
 seed = $(call given,SEED,-seed)
 

@@ -5,4 +5,7 @@
 //	if _, err := exec.LookPath("chromium"); err != nil {
 //		prerequisite.Missing(t, "needs Chromium: install the package chromium")
 //	}
+//
+// Time is a prerequisite too. A plain go test ./... should end within minutes, so it skips the
+// tests that call [Long].
 package prerequisite

@@ -3,6 +3,7 @@
 package prerequisite
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"testing"
@@ -21,5 +22,18 @@ func Missing(t testing.TB, format string, args ...any) {
 		t.Skip(message)
 	} else {
 		t.Fatal(message, "(a failure, because "+variable+" is set)")
+	}
+}
+
+// longVariable is the environment variable by which make asks for the long tests.
+const longVariable = "TINYKV_LONG"
+
+// Long skips a test that takes long, unless make or the flag -run asks for it. With -short it
+// always skips the test. The reason names the command that runs the test.
+func Long(t testing.TB, command string) {
+	t.Helper()
+	asked := os.Getenv(longVariable) != "" || flag.Lookup("test.run").Value.String() != ""
+	if testing.Short() || !asked {
+		t.Skip("takes long: run " + command)
 	}
 }

@@ -1,6 +1,7 @@
 package prerequisite
 
 import (
+	"flag"
 	"os"
 	"testing"
 
@@ -30,4 +31,33 @@ func TestCISetsTheVariable(t *testing.T) {
 	setup, err := os.ReadFile("../../.ci/setup")
 	require.NoError(t, err)
 	assert.Contains(t, string(setup), "\nexport "+variable+"=1\n")
+}
+
+// setFlag changes a flag until the test ends.
+func setFlag(t *testing.T, name, value string) {
+	before := flag.Lookup(name).Value.String()
+	require.NoError(t, flag.Set(name, value))
+	t.Cleanup(func() { assert.NoError(t, flag.Set(name, before)) })
+}
+
+func TestLongTestRunsOnlyOnRequest(t *testing.T) {
+	for _, c := range []struct{ variable, run, short, verdict string }{
+		{short: "false", verdict: "skipped"},
+		{short: "false", variable: "1"},
+		{short: "false", run: "TestChaos"},
+		{short: "true", variable: "1", run: "TestChaos", verdict: "skipped"},
+	} {
+		t.Setenv(longVariable, c.variable)
+		setFlag(t, "test.run", c.run)
+		setFlag(t, "test.short", c.short)
+		test := &recorder{TB: t}
+		Long(test, "make sim")
+		assert.Equal(t, c.verdict, test.verdict, "%+v", c)
+	}
+}
+
+func TestMakeAsksForTheLongTests(t *testing.T) {
+	rules, err := os.ReadFile("../../.ci/checks.mk")
+	require.NoError(t, err)
+	assert.Contains(t, string(rules), "\nexport "+longVariable+" = 1\n")
 }

@@ -75,7 +75,8 @@ func TestUnknownNameFailsAndListsTheNames(t *testing.T) {
 // command finds "make VERB" or "make VERB NAME=name", and captures the verb and the name. It looks
 // only where "make" can't be the English word: after a backtick, in an indented block of a Go
 // comment, and in the reason for skipping a test, as in t.Skip("slow: run make stress NAME=chaos").
-var command = regexp.MustCompile("(?m)(?:`|^//\t|Skip\\(\".*[:,] (?:run )?)make ([a-z-]+)(?: NAME=([\\w-]+))?[ `\"\n,]")
+var command = regexp.MustCompile("(?m)(?:`|^//\t|Skip\\(\".*[:,] (?:run )?|Long\\(t, \")" +
+	"make ([a-z-]+)(?: NAME=([\\w-]+))?[ `\"\n,]")
 
 func TestTextsNameRulesThatMakeHas(t *testing.T) {
 	t.Chdir(treeRoot)

@@ -20,6 +20,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tinykv/internal/prerequisite"
 )
 
 // commandLimit only catches a command that hangs. The first build on a busy machine takes many
@@ -43,9 +45,7 @@ func script(t *testing.T, dir, code string) *exec.Cmd {
 // newClone copies the tracked files as they are now, and returns the directory.
 func newClone(t *testing.T) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds and runs the programs: make readme")
-	}
+	prerequisite.Long(t, "make readme")
 	dir := filepath.Join(t.TempDir(), "tinykv")
 	copyFiles := fmt.Sprintf("mkdir %[1]q; git ls-files | tar -cT - | tar -xC %[1]q", dir)
 	outputOf(t, ".", copyFiles)

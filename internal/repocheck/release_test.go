@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 )
 
@@ -30,9 +31,7 @@ func TestProgramHasTheVersionOfTheChangelog(t *testing.T) {
 }
 
 func TestPublishedTreeWorks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compiles the whole tree again: make stress NAME=release")
-	}
+	prerequisite.Long(t, "make stress NAME=release")
 	if strings.Contains(module, ".") {
 		t.Skip("the module has a public path already")
 	}
@@ -68,9 +67,7 @@ func TestPublishedTreeWorks(t *testing.T) {
 // A class may update in mid-term, so a solution of the last release must keep its points. It loses
 // them, for example, if given code begins to need a new field in a file of the learner.
 func TestSolutionsOfTheLastReleaseEarnAllPoints(t *testing.T) {
-	if testing.Short() {
-		t.Skip("grades all stages: make stress NAME=release")
-	}
+	prerequisite.Long(t, "make stress NAME=release")
 	t.Chdir(treeRoot)
 	tags := strings.Fields(outputOf(t, ".", "git tag --list 'v[0-9]*' --merged HEAD --sort=-version:refname"))
 	if len(tags) == 0 {

@@ -26,6 +26,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/client"
 	"tinykv/kv/engine/pebble"
 	"tinykv/kv/region"
@@ -53,9 +54,7 @@ const (
 const noStore = 0
 
 func skipIfShort(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds: make stress NAME=health")
-	}
+	prerequisite.Long(t, "make race PKG=./kv/node")
 }
 
 // scene is an idle cluster with one region and the key "k". The fields leader, follower and other

@@ -24,6 +24,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/engine/pebble"
 	"tinykv/kv/raftstore/raftlog/segment"
 	"tinykv/kv/raftstore/snapshot"
@@ -149,9 +150,7 @@ func putRandomKeys(t *testing.T, s *RaftStore, bytes int64) int64 {
 // Random new keys are the worst case: no version is ever dropped, and each table overlaps all
 // others.
 func TestWriteAmplification(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes many megabytes: make race")
-	}
+	prerequisite.Long(t, "make race")
 	log := &countingFS{FS: vfs.Default}
 	data := &countingFS{FS: vfs.Default}
 	var clientBytes float64

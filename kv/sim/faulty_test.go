@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/internal/simkit"
 	"tinykv/kv/client/percolator"
 	"tinykv/kv/engine"
@@ -201,9 +202,7 @@ func brokenInvariant(res Result) string { return simkit.Invariant(res.Err) }
 // TestInjectedBugsAreDetected checks that each bug breaks the right invariant within a few seeds,
 // and that the trace reproduces the failure exactly. Every invariant must be broken by some bug.
 func TestInjectedBugsAreDetected(t *testing.T) {
-	if testing.Short() {
-		t.Skip("searches for each bug: make sim")
-	}
+	prerequisite.Long(t, "make sim")
 	broken := map[string]bool{"history-undecided": true} // no bug of a store can break this one
 	for i := range injectedBugs {
 		b := &injectedBugs[i]

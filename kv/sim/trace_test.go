@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/internal/simkit"
 	"tinykv/kv/sim"
 )
@@ -34,9 +35,7 @@ func TestSeedDeterminesRun(t *testing.T) {
 
 // TestTraceReproducesRun formats and parses the decisions of a run, and replays them.
 func TestTraceReproducesRun(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs each scenario twice: make sim")
-	}
+	prerequisite.Long(t, "make sim")
 	for _, s := range scenarios {
 		const seed = 1
 		opts := s.Options
@@ -52,9 +51,7 @@ func TestTraceReproducesRun(t *testing.T) {
 
 // TestPartialTraceKeepsInvariants replays traces in which some decisions are missing.
 func TestPartialTraceKeepsInvariants(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs each scenario three times: make sim")
-	}
+	prerequisite.Long(t, "make sim")
 	for _, s := range scenarios {
 		opts := s.Options
 		opts.Record = true

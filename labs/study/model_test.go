@@ -44,7 +44,7 @@ func readRealFigures(t *testing.T, name string) map[realFigure]float64 {
 func farApart(a, b float64) bool { return max(a, b) > 1.5*min(a, b) && max(a, b) > 0.05 }
 
 func TestPageExplainsEachDifferenceFromRealCounts(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	figures := readRealFigures(t, "real.csv")
 	_, explanations, _ := strings.Cut(readPage(t, "model.md"), "<!-- end -->")
 	cells := [][]string{{"simulated / real", "", string(Messages), string(Syncs), string(DataWrites)}}
@@ -132,7 +132,7 @@ func gainRows(t *testing.T, e *Experiment) []chart.GainRow {
 }
 
 func TestPageExplainsEachMissedGain(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	var rows []chart.GainRow
 	for _, e := range RealExperiments() {
 		if e.checkSides(true) == nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/internal/screen"
 	"tinykv/kv/client/percolator"
 	"tinykv/kv/sim"
@@ -88,14 +89,14 @@ func TestEachPictureSaysWhetherItIsSimulated(t *testing.T) {
 	}
 }
 
-func skipIfShort(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: make stress NAME=study")
+func skipUnlessAsked(t *testing.T) {
+	if !*update {
+		prerequisite.Long(t, "make stress NAME=study")
 	}
 }
 
 func TestPagesShowTheCurrentResults(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	for _, e := range Experiments {
 		t.Run(e.Name, func(t *testing.T) {
 			l := newLab(request.Request{})
@@ -121,7 +122,7 @@ func TestPagesShowTheCurrentResults(t *testing.T) {
 }
 
 func TestPagesShowTheLargeStudies(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	for _, s := range largeStudies {
 		t.Run(s.name, func(t *testing.T) {
 			l := newLab(request.Request{})

@@ -43,7 +43,7 @@ func TestRealResultStandsBesideThePrediction(t *testing.T) {
 }
 
 func TestRealLadderStandsBesideThePrediction(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	out := served(t, realLab("ladder", oneSlowClient))
 	assert.Regexp(t, `\+ leases +100 +\S+ +100 +40.0 `, out)
 }

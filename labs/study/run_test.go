@@ -297,7 +297,7 @@ func TestDrawingOfAReadSaysHowLongTheGetTakes(t *testing.T) {
 
 func TestRowOfHopelessElectionsEndsEarly(t *testing.T) {
 	s := election.Setting{Min: 12 * time.Millisecond, Max: 24 * time.Millisecond, RoundTrip: 200 * time.Millisecond}
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	downtimes, err := newLab(request.Request{}).downtimes(t.Context(), "12-24", s)
 	require.NoError(t, err)
 	assert.Len(t, downtimes, int(rowLimit/election.Limit))

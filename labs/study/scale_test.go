@@ -56,12 +56,12 @@ func TestScaleOutEndsAtTheRequestedStores(t *testing.T) {
 }
 
 func TestDefaultsOfScaleOutSaturateTheStores(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	assert.NoError(t, newLab(request.Request{Runs: 1}).checkSaturated(t.Context()))
 }
 
 func TestScaleOutRefusesToLeaveTheStoresIdle(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	for _, s := range []request.Setting{{Network: cities}, {Disk: time.Millisecond}} {
 		_, err := newLab(request.Request{Setting: s}).scaleOut(t.Context())
 		assert.ErrorContains(t, err, "don't saturate the stores")
@@ -69,7 +69,7 @@ func TestScaleOutRefusesToLeaveTheStoresIdle(t *testing.T) {
 }
 
 func TestManyRegionsSpeedUpPutsOnThreeStores(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	results, err := newLab(request.Request{Runs: 1}).grow(t.Context(), []growth{groupPuts, randomPuts}, []int{3})
 	require.NoError(t, err)
 	assert.Greater(t, results[randomPuts].throughput[0], 1.3*results[groupPuts].throughput[0])

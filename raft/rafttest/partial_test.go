@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/raft/rafttest"
 )
 
@@ -11,9 +12,7 @@ import (
 // still be elected and serve clients, as long as some node has two-way links to a quorum whose logs
 // aren't ahead of its own.
 func TestPartialNetworks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: make sim")
-	}
+	prerequisite.Long(t, "make sim")
 	for nodes := 3; nodes <= 7; nodes++ {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			rafttest.RunSeeds(t, rafttest.Scenario{

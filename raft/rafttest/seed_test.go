@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/raft"
 )
 
@@ -128,9 +129,7 @@ var scenarios = []struct {
 
 // TestSeeds simulates clusters under faults, and checks the invariants after every step.
 func TestSeeds(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: make sim")
-	}
+	prerequisite.Long(t, "make sim")
 	for _, scenario := range scenarios {
 		t.Run(scenario.name, func(t *testing.T) {
 			RunSeeds(t, Scenario{Options: scenario.opts, Seeds: 30, MustCover: scenario.mustCover})

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	reflectionpb "google.golang.org/grpc/reflection/grpc_reflection_v1"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/internal/sys/launcher"
 	"tinykv/kv/region"
 	"tinykv/proto/pdpb"
@@ -231,9 +232,7 @@ func TestAnotherSchedulerTakesOver(t *testing.T) {
 }
 
 func TestViewOfHealthNamesAStoppedScheduler(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for two rounds of checks: make stress NAME=health")
-	}
+	prerequisite.Long(t, "make stress NAME=health")
 	configs := group(t)
 	nodes := startAll(t, configs)
 	awaitDown := func(want bool) {

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/internal/sys/launcher"
 	backupfile "tinykv/kv/backup"
 	"tinykv/kv/client"
@@ -55,9 +56,7 @@ func backupAccount(i int) []byte {
 // then restored into a new cluster of four stores. That cluster must have exactly the pairs that
 // the source had at the backup's timestamp.
 func TestBackupOfABusyClusterIsRestoredIntoAnother(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seven stores: run make stress NAME=backup")
-	}
+	prerequisite.Long(t, "make stress NAME=backup")
 	ctx := t.Context()
 	dir := filepath.Join(t.TempDir(), "backup")
 	regionKiB := *backupMiB * 1024 / 8 // for about eight regions

@@ -25,6 +25,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/client"
 	"tinykv/kv/sim/workload"
 	"tinykv/kv/tools/admin"
@@ -42,9 +43,7 @@ const (
 )
 
 func TestChaosLeavesALinearizableHistory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: make stress NAME=chaos")
-	}
+	prerequisite.Long(t, "make stress NAME=chaos")
 	dir := t.ArtifactDir()
 	c := newClusterIn(t, dir, "--log-entries", "500") // with short logs, a store that falls behind needs a snapshot
 	// A fourth store gives replicas a place to move to. It runs with other optimizations.

@@ -46,9 +46,7 @@ type patient struct {
 
 // newPatient starts the cluster, with store 1 as the leader. It marks the test as parallel.
 func newPatient(t *testing.T, flags ...string) *patient {
-	if testing.Short() {
-		t.Skip("waits for up to a minute: make stress NAME=health, make race")
-	}
+	prerequisite.Long(t, "make stress NAME=health")
 	t.Parallel()
 	p := &patient{t: t, dir: t.TempDir()}
 	p.Cluster = newClusterIn(t, p.dir, append(flags, slowTicks)...)
@@ -201,9 +199,7 @@ func TestClusterReplicatesOnASmallDisk(t *testing.T) {
 		cmd.Env = append(os.Environ(), asProgram+"=1", "TMPDIR="+t.TempDir())
 		return cmd
 	}
-	if testing.Short() {
-		t.Skip("fills a disk: make stress NAME=health")
-	}
+	prerequisite.Long(t, "make stress NAME=health")
 	if err := onSmallDisk(mount).Run(); err != nil {
 		prerequisite.Missing(t, "needs Linux with user namespaces, to mount a small disk: %v", err)
 	}
@@ -272,9 +268,7 @@ func TestStoreThatRefusesConnectionsSaysSo(t *testing.T) {
 // their time limit of 10 seconds, with "?" for what only that store knows. The final sleep is
 // longer than the limit, and checks that the command "sleep" is exempt from it.
 func TestPausedStoreDelaysNoCommandOfTheShell(t *testing.T) {
-	if testing.Short() {
-		t.Skip("sleeps for 11 seconds: make stress NAME=health, make race")
-	}
+	prerequisite.Long(t, "make stress NAME=health")
 	t.Parallel()
 	c := newCommand(t, "play")
 	c.Stdin = strings.NewReader("leader 3\npause 3\nregions\nregion a\nstores\nstatus\nmembers\nsleep 11s\n")
@@ -314,9 +308,7 @@ func TestStoreWhoseSyncHangsSaysSoAndLosesItsLeaders(t *testing.T) {
 // leader. Store 1 must not accept the next put, whose outcome would then be unknown. The put must
 // succeed at the new leader.
 func TestHibernatingLeaderThatIsCutOffTakesNoWrite(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for 14 seconds: make stress NAME=health, make race")
-	}
+	prerequisite.Long(t, "make stress NAME=health")
 	t.Parallel()
 	c := newCommand(t, "play")
 	c.Stdin = strings.NewReader("put a 1\nleader 1\nput a 1\nsleep 4s\npartition 1\nsleep 10s\nput a 2\nget a\n")

@@ -31,9 +31,7 @@ import (
 
 // needRoot runs a script that prepares the test. If the script fails, a prerequisite is missing.
 func needRoot(t *testing.T, script string) {
-	if testing.Short() {
-		t.Skip("takes minutes: make stress NAME=machines")
-	}
+	prerequisite.Long(t, "make stress NAME=machines")
 	if out, err := exec.Command("sh", "-ec", script).CombinedOutput(); err != nil {
 		prerequisite.Missing(t, "needs root, iproute2 and nftables: %v: %s", err, out)
 	}

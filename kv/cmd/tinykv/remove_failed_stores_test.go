@@ -10,14 +10,14 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tinykv/internal/prerequisite"
 )
 
 // The leader and followers[0] are killed, and followers[1] survives. After the command the survivor
 // must serve the last write, and must copy it to new stores.
 func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the scheduler waits for 20 s of silence: run make stress NAME=recovery")
-	}
+	prerequisite.Long(t, "make stress NAME=recovery")
 	c := newCluster(t, slowTicks)
 	kv := connect(t, c.SchedulerAddr())
 	first := leader(t, c)

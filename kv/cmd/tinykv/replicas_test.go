@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/client"
 	"tinykv/kv/region"
 	"tinykv/kv/tools/play"
@@ -35,9 +36,7 @@ const placementLimit = 5 * time.Minute
 // drained onto a fifth store. After each step the replicas must be spread evenly over the stores
 // that remain.
 func TestReplicasFollowTheStores(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a minute: make stress NAME=placement, make race")
-	}
+	prerequisite.Long(t, "make stress NAME=placement")
 	cfg := play.Config{Dir: t.TempDir(), Stores: 3, Program: program}
 	cfg.Balance.DownAfter = 20 * time.Second // the least that the scheduler accepts
 	c, err := play.Start(step(t), cfg)

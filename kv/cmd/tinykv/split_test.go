@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/client"
 	"tinykv/kv/region"
 	"tinykv/kv/tools/admin"
@@ -74,9 +75,7 @@ func TestCallsOnManyRegionsSucceedWhileALeaderIsKilled(t *testing.T) {
 // Eight clients put and get their own keys, and every call must succeed. Meanwhile four regions are
 // split off, get another leader, move a replica to a fourth store, and are merged again.
 func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes several seconds of both cores: make race")
-	}
+	prerequisite.Long(t, "make race")
 	c := newCluster(t, slowTicks)
 	fourth, err := c.AddStore(step(t))
 	require.NoError(t, err)

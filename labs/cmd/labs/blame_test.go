@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/overlay"
@@ -29,6 +30,7 @@ var referenceStack = stack{"return n", "return A(n)", "return 2 * B(n)"}
 // write writes the course with this code, and returns its root and its table.
 func (s stack) write(t *testing.T) (root string, table []course.Stage) {
 	t.Helper()
+	prerequisite.Long(t, "make proof STAGE=tools")
 	files := overlay.Files{"go.mod": []byte("module example.com/tiny\n\ngo 1.26\n")}
 	for _, row := range []struct{ id, function, body, check string }{
 		{"9a", "A", s.a, "n.A(1) == 1"},

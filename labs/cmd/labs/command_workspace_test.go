@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/report"
@@ -37,6 +38,7 @@ func typed(t *testing.T, command *cobra.Command, answers string, words ...string
 }
 
 func TestCommandsOfAWorkspace(t *testing.T) {
+	prerequisite.Long(t, "make proof STAGE=tools")
 	stages := course.Stages()
 	first := stages[0]
 	second := stages[1]

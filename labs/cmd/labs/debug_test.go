@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/workspace"
@@ -17,6 +18,7 @@ import (
 
 // enterWorkspace makes a new workspace of the real course the working directory.
 func enterWorkspace(t *testing.T) *learner {
+	prerequisite.Long(t, "make proof STAGE=tools")
 	clone, err := workspace.Find(".")
 	require.NoError(t, err)
 	l := &learner{t: t, clone: clone.Root, dir: filepath.Join(t.TempDir(), "mine")}

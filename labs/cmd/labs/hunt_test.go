@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/mutant"
 	"tinykv/labs/internal/report"
@@ -35,9 +36,7 @@ func TestEachStageHasMistakesToHunt(t *testing.T) {
 // A whole hunt in a new workspace: it is refused until the stage is finished, it begins, the check
 // fails, and the check passes after the reference's solution has replaced the mistake.
 func TestHuntFromFailingRunToRepair(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds and runs a stage three times: make proof")
-	}
+	prerequisite.Long(t, "make proof STAGE=tools")
 	dir := filepath.Join(t.TempDir(), "my-tinykv")
 	out, err := typed(t, startCommand(), "", "--dir", dir, "--from", "2ab")
 	require.NoError(t, err, out)

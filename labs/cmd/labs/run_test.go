@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/overlay"
@@ -81,6 +82,7 @@ func TestSlow(t *testing.T) {
 // sumTree returns a new module with the tests of sumStage, and with source as its package sum.
 func sumTree(t *testing.T, source string) *workspace.Tree {
 	t.Helper()
+	prerequisite.Long(t, "make proof STAGE=tools")
 	root := t.TempDir()
 	err := overlay.Files{
 		"go.mod": []byte("module example.com/tiny\n\ngo 1.26\n"), "sum/sum.go": []byte(source),

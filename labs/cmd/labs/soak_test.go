@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/soak"
@@ -94,9 +95,7 @@ func clusterTree(t *testing.T, bad string) *workspace.Tree {
 // A soak of 60 seeds finds that seed 17 fails, and stores the failure. The test replays that
 // failure, first on the same code and then on corrected code.
 func TestReplayOfASoakFailure(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds and runs a stage: make proof")
-	}
+	prerequisite.Long(t, "make proof STAGE=tools")
 	here := clusterTree(t, "17")
 	f := soakFlags{first: 1, seeds: 60, jobs: 2, failures: 5}
 	tests := f.tests(seededStage)
@@ -177,9 +176,7 @@ func TestSoakOfAllStagesSaysWhatTheySurvived(t *testing.T) {
 
 // There are four stages: 9a and 9d have seeded tests, 9b has none, and 9c does not compile.
 func TestSoakedStagesShareTheTime(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds and runs two stages: make proof")
-	}
+	prerequisite.Long(t, "make proof STAGE=tools")
 	here := clusterTree(t, "0")
 	plain, broken := seededStage, seededStage
 	plain.ID = "9b"

@@ -36,6 +36,7 @@ type window struct {
 }
 
 func TestTerminal(t *testing.T) {
+	prerequisite.Long(t, "make proof STAGE=tools")
 	clone, err := workspace.Find(".")
 	require.NoError(t, err)
 	w := window{clone: clone, dir: filepath.Join(t.TempDir(), "my-tinykv")}

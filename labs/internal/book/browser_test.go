@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/internal/browser"
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/scene"
 )
 
@@ -45,6 +46,7 @@ const measurePage = `(() => {
 })()`
 
 func TestPagesFitPhoneAndDesktop(t *testing.T) {
+	prerequisite.Long(t, "make proof STAGE=tools")
 	b := browser.Start(t)
 	site, err := builtPages()
 	require.NoError(t, err)
@@ -108,6 +110,7 @@ const stepThrough = `[...document.querySelectorAll(".scene")].flatMap((figure) =
 // A scene is a figure that the reader steps through, frame by frame. The test opens the page of
 // each scene, and tries the buttons and an arrow key.
 func TestEachSceneStepsToItsEndAndBack(t *testing.T) {
+	prerequisite.Long(t, "make proof STAGE=tools")
 	b := browser.Start(t)
 	site, err := builtPages()
 	require.NoError(t, err)
@@ -147,6 +150,7 @@ func TestEachSceneStepsToItsEndAndBack(t *testing.T) {
 
 // The subtests share a browser and a book, because each costs seconds.
 func TestReader(t *testing.T) {
+	prerequisite.Long(t, "make proof STAGE=tools")
 	r := newReaderWith(t, nil)
 	t.Run("WalksFromTheFrontPage", func(t *testing.T) { readerWalksFromTheFrontPageToAHandoutAndItsChallenge(t, r) })
 	t.Run("SkipsTheMenu", func(t *testing.T) { skipLinkLeadsPastTheMenu(t, r) })

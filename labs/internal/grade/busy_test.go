@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
 )
@@ -63,6 +64,7 @@ func TestFailsOnce(t *testing.T) {
 // busyOptions returns the options for a run of one of busyTests.
 func busyOptions(t *testing.T, test course.Test) grade.Options {
 	t.Helper()
+	prerequisite.Long(t, "make proof STAGE=tools")
 	root := t.TempDir()
 	write(t, root, map[string]string{
 		"go.mod":                     "module example.com/tiny\n\ngo 1.26\n",

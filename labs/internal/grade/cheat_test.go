@@ -35,6 +35,7 @@ var cheatStage = course.Stage{
 // tree's package box is correct, unless the environment variable CHEAT is set. Then box.Get is
 // wrong, and the package tries the named trick to pass all the same.
 func cheatTree(t *testing.T) string {
+	prerequisite.Long(t, "make proof STAGE=tools")
 	archive, err := txtar.ParseFile("testdata/cheats.txtar")
 	require.NoError(t, err)
 	files, err := txtar.FS(archive)

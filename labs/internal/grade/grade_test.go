@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
 )
@@ -25,6 +26,7 @@ import (
 // grades it. Some tests call sharedRun only because they need that tree.
 func sharedRun(t *testing.T) *grade.Report {
 	t.Helper()
+	prerequisite.Long(t, "make proof STAGE=tools")
 	shared.once.Do(func() {
 		layOut(t, shared.root)
 		if shared.err = os.MkdirAll(shared.scratch, 0o755); shared.err != nil {
@@ -221,9 +223,7 @@ func TestFingerprintChangesWithTheSources(t *testing.T) {
 // Two stages of three tests each use a program that hangs before its first test. The grader must
 // start only the first test of each stage, and give the same outcome to the others.
 func TestHangBeforeTheFirstTestStopsTheStage(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for a time limit: make proof")
-	}
+	prerequisite.Long(t, "make proof STAGE=tools")
 	sharedRun(t)
 	asleep := course.Stage{ID: "9c", Project: 9, TestDir: "labs/tests/9c"}
 	for _, name := range []string{"TestNeverBegins", "TestNorThis", "TestNorThat"} {

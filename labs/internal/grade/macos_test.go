@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/overlay"
@@ -21,6 +22,7 @@ import (
 
 func gradeAsOnMacOS(t *testing.T, tests string) *grade.Report {
 	t.Helper()
+	prerequisite.Long(t, "make proof STAGE=tools")
 	sharedRun(t) // writes the tree to shared.root
 	grade.ObserveAsOnMacOS(t)
 	report, err := grade.Run(t.Context(), grade.Options{

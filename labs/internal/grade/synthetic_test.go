@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/tools/txtar"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
 )
@@ -53,6 +54,7 @@ var (
 // layOut writes the tree in testdata/tree.txtar to a directory.
 func layOut(t testing.TB, dir string) {
 	t.Helper()
+	prerequisite.Long(t, "make proof STAGE=tools")
 	archive, err := txtar.ParseFile("testdata/tree.txtar")
 	require.NoError(t, err)
 	for _, f := range archive.Files {

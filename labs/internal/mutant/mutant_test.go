@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/tools/txtar"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/mutant"
 	"tinykv/labs/internal/overlay"
@@ -27,6 +28,7 @@ var stage = course.Stage{ID: "9a", Project: 9, TestDir: "labs/tests/9a", Tests: 
 // layOut writes the tree to a new directory and returns that directory.
 func layOut(t *testing.T) string {
 	t.Helper()
+	prerequisite.Long(t, "make proof STAGE=tools")
 	archive, err := txtar.ParseFile("testdata/tree.txtar")
 	require.NoError(t, err)
 	files := overlay.Files{}

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/tools/txtar"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
 )
@@ -23,6 +24,7 @@ import (
 // small returns the course in testdata and its table.
 func small(t *testing.T) (overlay.Files, []course.Stage) {
 	t.Helper()
+	prerequisite.Long(t, "make proof STAGE=tools")
 	archive, err := txtar.ParseFile("testdata/course.txtar")
 	require.NoError(t, err)
 	tree := overlay.Files{}

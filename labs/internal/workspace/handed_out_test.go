@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/book"
 	"tinykv/labs/internal/overlay"
@@ -22,6 +23,7 @@ import (
 )
 
 func realWorkspace(t *testing.T) overlay.Files {
+	prerequisite.Long(t, "make proof STAGE=tools")
 	reference, err := tracked("../../..")
 	require.NoError(t, err)
 	files, err := Files(reference, course.Stages(), Setup{From: "1a"})

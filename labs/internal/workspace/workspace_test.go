@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
 )
@@ -60,6 +61,7 @@ var cloneFiles = overlay.Files{
 // clone writes cloneFiles to a new directory, and returns that tree.
 func clone(t *testing.T) *Tree {
 	t.Helper()
+	prerequisite.Long(t, "make proof STAGE=tools")
 	root := filepath.Join(t.TempDir(), "clone")
 	require.NoError(t, cloneFiles.WriteTo(root))
 	return find(t, root)
