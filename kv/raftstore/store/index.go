@@ -27,7 +27,7 @@ type peerIndex struct {
 type indexEntry struct {
 	keys    region.Range
 	version uint64
-	peer    *peer
+	holder  *peer
 }
 
 // Less implements llrb.Item.
@@ -53,7 +53,7 @@ func (x *peerIndex) update(p *peer) {
 	case len(x.searchTree(r.Range)) > 0:
 		x.others = append(x.others, p)
 	default:
-		p.entry = &indexEntry{keys: r.Range, version: r.Epoch.Version, peer: p}
+		p.entry = &indexEntry{keys: r.Range, version: r.Epoch.Version, holder: p}
 		x.disjoint.ReplaceOrInsert(p.entry)
 	}
 }
@@ -94,7 +94,7 @@ func (x *peerIndex) searchTree(keys region.Range) (found []*peer) {
 		if !e.keys.Overlaps(keys) {
 			return false
 		}
-		found = append(found, e.peer)
+		found = append(found, e.holder)
 		return true
 	})
 	return found

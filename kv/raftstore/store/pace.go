@@ -85,7 +85,7 @@ func (s *Store) postpone(p *peer) {
 
 func (s *Store) joinBacklog(p *peer) {
 	if p.inBacklog == nil {
-		p.inBacklog = s.backlog.PushBack(p)
+		p.inBacklog = s.backlog.PushBack(p.regionID)
 	}
 }
 
@@ -118,7 +118,7 @@ func (s *Store) pace() {
 	room := min(limit-len(s.awake), limit/fastestPace)
 	room = max(room, limit/slowestPace, 1)
 	for room > 0 && s.backlog.Len() > 0 {
-		p := s.backlog.Front().Value.(*peer)
+		p := s.peer(s.backlog.Front().Value.(uint64))
 		if p.mustWake || s.missesStore(p) {
 			s.wake(p)
 			room--

@@ -114,7 +114,7 @@ type Store struct {
 	heartbeatElapsed int           // ticks since the last heartbeats to remote stores
 	incarnation      uint64        // a random number, not 0, that tells other stores that this one has restarted
 
-	backlog list.List     // each *peer that waits to wake up, oldest first: see pace.go
+	backlog list.List     // the region ids of the peers that wait to wake up, oldest first: see pace.go
 	pacedAt time.Duration // the value of nextTick when pace last acted
 
 	lastIncarnations map[uint64]uint64 // by store id: the incarnation in its last answer to a heartbeat
