@@ -77,7 +77,10 @@ func (s *Store) isDown(storeID uint64) bool { return s.unanswered(storeID) >= s.
 // checkFollowerStores answers heartbeats, and wakes the leaders whose followers are on a store that
 // has just become silent or down. If several ticks have passed since the last call, they count as
 // one tick: this store was slow itself, and the answers may be waiting in its queue.
+//
+// The peers that wait in the backlog since earlier turns wake up first.
 func (s *Store) checkFollowerStores(w *replica.Work) {
+	s.pace()
 	if !s.cfg.CheckFollowerStores {
 		return
 	}

@@ -101,7 +101,6 @@ func (s *Store) wake(p *peer) {
 	if p.awake {
 		return
 	}
-	s.leaveBacklog(p)
 	silent := 0 // ticks since the last message from the leader's store; 0 if p is the leader
 	switch p.leaderStore {
 	case s.cfg.StoreID:

@@ -89,9 +89,9 @@ func (s *Store) joinBacklog(p *peer) {
 	}
 }
 
-func (s *Store) leaveBacklog(p *peer) {
+func (p *peer) leaveBacklog() {
 	if p.inBacklog != nil {
-		s.backlog.Remove(p.inBacklog)
+		p.store.backlog.Remove(p.inBacklog)
 		p.inBacklog = nil
 		p.mustWake = false
 	}
@@ -123,6 +123,6 @@ func (s *Store) pace() {
 			s.wake(p)
 			room--
 		}
-		s.leaveBacklog(p)
+		p.leaveBacklog()
 	}
 }

@@ -152,20 +152,25 @@ type peer struct {
 	inBacklog   *list.Element // its place in Store.backlog, or nil
 	mustWake    bool          // it is in the backlog for another reason than the silence of a store
 
-	stats *Stats      // the store's counters
-	index *peerIndex  // the store's index
+	store *Store
 	entry *indexEntry // its entry in peerIndex.disjoint, or nil
 }
 
 // Tick implements Replica.Tick, and counts the tick.
 func (p *peer) Tick(at time.Duration) {
-	p.stats.PeerTicks++
+	p.store.stats.PeerTicks++
 	p.Replica.Tick(at)
+}
+
+// Wake implements Replica.Wake. A peer that wakes up for any reason leaves the backlog.
+func (p *peer) Wake(latestTickAt time.Duration, silentTicks int) {
+	p.leaveBacklog()
+	p.Replica.Wake(latestTickAt, silentTicks)
 }
 
 // Ready implements Replica.Ready, and keeps the store's index up to date.
 func (p *peer) Ready(w *replica.Work) error {
-	defer p.index.update(p)
+	defer p.store.index.update(p)
 	return p.Replica.Ready(w)
 }
 
@@ -201,7 +206,7 @@ func (s *Store) add(r *replica.Replica) *peer {
 		state = normal
 	}
 	s.setState(sl, state)
-	p := &peer{Replica: r, regionID: r.RegionID(), stats: &s.stats, index: &s.index}
+	p := &peer{Replica: r, regionID: r.RegionID(), store: s}
 	sl.peer = p
 	sl.removed = max(sl.removed, r.Peer().ID-1)
 	s.peers = slices.Insert(s.peers, s.positionOf(p), p)

@@ -148,7 +148,6 @@ func (s *Store) takePending(w *replica.Work) {
 	s.splitNotices = nil
 	s.checkFollowerStores(w)
 	s.tickRemotes(w)
-	s.pace()
 	s.releasePromises(w)
 }
 
