@@ -61,8 +61,8 @@ func (s *RaftStore) reportUse(regionID uint64) {
 	if c == nil || s.opts.HibernateTicks == 0 {
 		return
 	}
-	// A region hibernates after HibernateTicks without use, so four reports in that time suffice.
-	interval := int64(s.opts.TickInterval) * int64(s.opts.HibernateTicks) / 4
+	// On a crowded store, a region hibernates after half an election timeout without use.
+	interval := int64(s.opts.TickInterval) * int64(s.opts.Raft.HeartbeatTicks)
 	now := int64(s.now())
 	last := c.used.Load()
 	if now-last < interval {
