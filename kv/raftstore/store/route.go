@@ -208,7 +208,7 @@ func (s *Store) receive(msg *replica.Message) {
 	if err != nil {
 		if replica.IsRefused(err, replica.SplitPending) {
 			s.keepEarlyVote(msg)
-			s.wakeOverlapping(msg)
+			s.wakeOverlapping(msg.Range)
 		}
 		s.countRefusal(err)
 		return
@@ -256,6 +256,7 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 	replaced := s.replacedBySnapshot(header.Region)
 	if other, found := s.overlappingRegion(header.RegionID, header.Region.Range, replaced...); found {
 		s.removeReplaced(&header.Region) // the next snapshot may find the keys free
+		s.wakeOverlapping(&header.Region.Range)
 		return refusal(replica.Overlap, fmt.Errorf("region %d has keys of %v", other, header.Region.Range))
 	}
 	if err := s.checkDurable(header); err != nil {

@@ -3,22 +3,22 @@
 
 package store
 
-import "tinykv/kv/raftstore/replica"
+import "tinykv/kv/region"
 
 // wakeSuspect lets a peer find out whether it still has a leader. It leaves a peer alone that has
 // found out already, because each round of a StaleCheck reports all such peers.
 func (s *Store) wakeSuspect(p *peer) {
 	if !p.awake && !p.Leaderless() {
-		s.wake(p)
+		s.wakeSoon(p)
 	}
 }
 
-// wakeOverlapping wakes the peers that have keys of the region of a refused message.
-func (s *Store) wakeOverlapping(msg *replica.Message) {
-	if msg.Range == nil {
+// wakeOverlapping wakes the peers that have keys of a refused message or snapshot. keys may be nil.
+func (s *Store) wakeOverlapping(keys *region.Range) {
+	if keys == nil {
 		return
 	}
-	for _, p := range s.index.overlapping(*msg.Range) {
+	for _, p := range s.index.overlapping(*keys) {
 		s.wakeSuspect(p)
 	}
 }
