@@ -59,6 +59,7 @@ type Balancer struct {
 	nextHot int                  // the index of the hot region at which the next patrol begins
 	targets map[uint64]uint64    // for each running merge: target region id -> source region id
 	small   []uint64             // the ids of small regions that will merge when fewer merges run
+	leaving map[uint64]bool      // the regions whose leaders will follow a policy when fewer transfers run
 
 	timeouts map[uint64]timeout // the steps that have recently timed out, by region id
 	doubts   map[uint64]doubt   // the peers that recently didn't respond to one leader, by peer id
@@ -90,6 +91,7 @@ func New(opts Options, now int64) *Balancer {
 		running:  map[uint64]*Operator{},
 		seen:     map[uint64]seen{},
 		targets:  map[uint64]uint64{},
+		leaving:  map[uint64]bool{},
 		groups:   map[string]map[uint64]bool{},
 		timeouts: map[uint64]timeout{},
 		doubts:   map[uint64]doubt{},
@@ -144,6 +146,7 @@ func (b *Balancer) Patrol(c *cluster.Cluster, now int64) (started []Operator) {
 	maps.DeleteFunc(b.targets, func(_, source uint64) bool { return b.running[source] == nil })
 
 	all := b.survey(c, now)
+	started = b.resumeTransfers(c, all, now)
 	regions := b.nextRegions(c)
 	for _, r := range all.fullestFirst(regions) {
 		if all.waitsForBadDisk(r, b.running[r.Region.ID]) {
@@ -194,6 +197,9 @@ func (b *Balancer) nextRegions(c *cluster.Cluster) []cluster.RegionInfo {
 func (b *Balancer) choose(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, now int64) *Operator {
 	settled := b.isSettled(r, now)
 	if o := all.followPolicy(r); o != nil { // first, because it takes only a moment
+		if all.limitTransfers(r, o) == nil && len(b.leaving) < patrolRegions {
+			b.leaving[r.Region.ID] = true
+		}
 		return o
 	}
 	if o := b.repair(c, all, r, settled, now); o != nil {

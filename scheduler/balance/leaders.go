@@ -5,6 +5,7 @@
 package balance
 
 import (
+	"maps"
 	"math"
 	"slices"
 
@@ -64,6 +65,24 @@ func (all *stores) followPolicy(r *cluster.RegionInfo) *Operator {
 	default:
 		return transfer(r, "grant a leader", to)
 	}
+}
+
+// resumeTransfers starts the transfers for leader policies that earlier patrols had to put off, as
+// far as the limits allow. The next patrol of these regions may be many seconds away.
+func (b *Balancer) resumeTransfers(c *cluster.Cluster, all *stores, now int64) (started []Operator) {
+	for _, id := range slices.Sorted(maps.Keys(b.leaving)) {
+		var o *Operator
+		r, known := c.RegionByID(id)
+		if known && !b.isBusy(id) {
+			o = all.followPolicy(&r)
+		}
+		mustWait := o != nil && all.limitTransfers(&r, o) == nil
+		if !mustWait {
+			delete(b.leaving, id)
+			started = b.start(started, all, &r, o, now)
+		}
+	}
+	return started
 }
 
 // takesLeaderBefore reports whether s is a better target for a transfer than another store with the

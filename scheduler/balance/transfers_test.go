@@ -15,14 +15,21 @@ import (
 
 // ledByFirstStore returns three stores, of which store 1 leads all 3,000 regions.
 func ledByFirstStore(t *testing.T) simulation {
-	s := balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
+	s := simulation{balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(3)...)}
 	s.AddRegions(3000, replicasPerRegion)
 	for _, r := range s.Regions() {
-		r.Leader, _ = r.Region.PeerOn(1)
-		r.Term++
-		s.Report(r)
+		s.elect(r.Region.ID, 1)
 	}
-	return simulation{s}
+	return s
+}
+
+// elect lets a store report as the new leader of a region.
+func (s simulation) elect(regionID, storeID uint64) {
+	r, _ := s.View.RegionByID(regionID)
+	r.Leader, _ = r.Region.PeerOn(storeID)
+	r.Term++
+	s.Report(r)
+	s.Balancer.Order(s.View, regionID, s.Now)
 }
 
 // reportProblem lets a store send a heartbeat with a problem.
@@ -48,11 +55,7 @@ func TestTargetThatHangsKeepsNoLeadersOnABadDisk(t *testing.T) {
 	for range 100 {
 		for _, o := range s.Balancer.Patrol(s.View, s.Now) {
 			if o.Steps[0].Store == 2 {
-				r, _ := s.View.RegionByID(o.RegionID)
-				r.Leader, _ = r.Region.PeerOn(2)
-				r.Term++
-				s.Report(r)
-				s.Balancer.Order(s.View, o.RegionID, s.Now)
+				s.elect(o.RegionID, 2)
 			}
 		}
 	}
@@ -66,4 +69,19 @@ func TestOverloadedStoreGetsLeadersOnlyFromABadDisk(t *testing.T) {
 	require.Empty(t, s.Balancer.Patrol(s.View, s.Now))
 	reportProblem(s.Simulation, 1, cluster.SlowDisk)
 	assert.NotEmpty(t, s.Balancer.Patrol(s.View, s.Now))
+}
+
+// Only every third patrol looks at the regions that store 1 leads.
+func TestEachPatrolMovesLeadersOffABadDisk(t *testing.T) {
+	s := ledByFirstStore(t)
+	for _, r := range s.Regions()[640:] {
+		s.elect(r.Region.ID, 2)
+	}
+	reportProblem(s.Simulation, 1, cluster.SlowDisk)
+	for range 640 / 64 {
+		for _, o := range s.Balancer.Patrol(s.View, s.Now) {
+			s.elect(o.RegionID, o.Steps[0].Store)
+		}
+	}
+	assert.Zero(t, s.load(1).Leaders)
 }
