@@ -122,6 +122,10 @@ stress/nodes: ## integration tests with fault injection, in virtual time | RUNS=
 stress/waits: ## contend for keys, without faults and with stalled clients | RUNS=300 SEED=1
 	go test -count=1 -cpu 1 -timeout 12h -v -run '^Test(NothingStalls|BankInEachMix|StalledClients|LargeValues)' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
 
+stress/large: ## count the work among 10,000 regions; explain large failures
+	go test -count=1 ./kv/raftstore/store ./internal/explain
+	go test -count=1 -run 'ManyRegions|WithABacklog' ./kv/node
+
 stress/health: ## cause each problem, follow its remedy, and see the cluster heal
 	go test -count=1 -cpu 1 -v -run "^($$(grep -oh '^func Test\w*' kv/node/health_test.go kv/node/disk_space_test.go kv/node/remedies_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/node
 	go test -count=1 -parallel 8 -v -run "^($$(grep -o '^func Test\w*' kv/cmd/tinykv/health_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/cmd/tinykv

@@ -100,7 +100,7 @@ func TestFullStoreRefusesSnapshotsThatAddData(t *testing.T) {
 }
 
 func TestFullFollowerLearnsOfDeletionsFromASnapshot(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	for name, deleted := range map[string]region.Range{"all": {}, "a part": {Start: []byte("b")}} {
 		t.Run(name, func(t *testing.T) {
 			inScene(t, 3, Config{LogEntries: 16}, balance.Options{}, func(s *scene) {
@@ -126,7 +126,7 @@ func TestSpaceForInstallingASnapshotIsNotAvailable(t *testing.T) {
 // A store restarts in ten seconds. Meanwhile its eight regions get 128 MiB of writes. The leaders
 // keep these entries for it, unless a disk needs the space.
 func TestRestartNeedsSnapshotsOnlyIfADiskLacksRoom(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	const plentyMiB, nearlyFullMiB = 90 << 10, 1000
 	for name, test := range map[string]struct {
 		runningMiB, stoppedMiB uint64 // the free space of the two running stores, and of the third
@@ -188,7 +188,7 @@ func (s *scene) leaveBehind(downtime time.Duration, missedMiB int) {
 
 // The returning store catches up over a slow link, and meanwhile its region gets a new leader.
 func TestStoreThatCatchesUpStaysPendingUnderANewLeader(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.follower.takeDown(10*time.Second, (*process).terminate)
 		time.Sleep(time.Second)
@@ -212,7 +212,7 @@ func TestStoreThatCatchesUpStaysPendingUnderANewLeader(t *testing.T) {
 
 // A full disk refuses writes, so the logs that were kept for a store must shrink without any.
 func TestKeptLogsLeaveADiskThatHasFilled(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.leaveBehind(time.Hour, 224)
 		logMiB := func() int64 {

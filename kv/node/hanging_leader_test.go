@@ -84,7 +84,7 @@ func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 // The leader's disk hangs, and puts fill the store's queue. From then on the store answers "busy"
 // at once, and never learns that another store leads.
 func TestClientLeavesABusyStoreThatNoLongerLeads(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.leader.freeze(faultTime)
 		store := s.leader.store()

@@ -53,7 +53,7 @@ const (
 // replica, and with noStore as the target it only removes one.
 const noStore = 0
 
-func skipIfShort(t *testing.T) {
+func skipUnlessAsked(t *testing.T) {
 	prerequisite.Long(t, "make race PKG=./kv/node")
 }
 
@@ -316,7 +316,7 @@ func TestHibernatingLeaderReportsAReplicaThatADiskHasForgotten(t *testing.T) {
 // A follower's store is drained, and the only store that can take its replica fails. When a fifth
 // store joins, the scheduler must give up the first move and choose that store.
 func TestMoveToAFailedStoreEndsAndAnotherIsChosen(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	for name, fail := range map[string]func(s *scene, m *machine){
 		"killed":  func(_ *scene, m *machine) { m.takeDown(time.Hour, (*process).kill) },
 		"cut off": func(s *scene, m *machine) { m.cutOff(time.Hour, s.leader, s.follower, s.other) },
@@ -345,7 +345,7 @@ func TestMoveToAFailedStoreEndsAndAnotherIsChosen(t *testing.T) {
 // So the store has no peer of the region, and the leader's messages can't create one. The store is
 // alive, but the scheduler must still replace the replica.
 func TestReplicaThatStaysDownOnALiveStoreIsReplaced(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{DownAfter: time.Minute}, func(s *scene) {
 		m := s.awaitStart(s.addStore())
 		empty := m.copyDisk()
@@ -362,7 +362,7 @@ func TestReplicaThatStaysDownOnALiveStoreIsReplaced(t *testing.T) {
 // follower's replica: with only two replicas the region would not survive the failure of its
 // leader.
 func TestReplicaThatOnlyItsLeaderCannotReachStays(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{DownAfter: time.Minute}, func(s *scene) {
 		s.leader.cutOff(time.Hour, s.follower)
 		time.Sleep(2 * time.Minute)
@@ -388,7 +388,7 @@ func TestReplicasLeaveAStoreThatIsOutOfSpace(t *testing.T) {
 }
 
 func TestStoreWithAStuckDiskLeadsNoRegionUntilItRecovers(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	for _, with := range [][]string{nil, {"async-log-writes"}} {
 		for _, idle := range []bool{false, true} {
 			t.Run(fmt.Sprint(with, " idle ", idle), func(t *testing.T) {
@@ -425,7 +425,7 @@ func TestStoreWithAStuckDiskLeadsNoRegionUntilItRecovers(t *testing.T) {
 }
 
 func TestSlowDiskGetsNoLeadersBack(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	for _, sync := range []time.Duration{400 * time.Millisecond, 3 * time.Second} {
 		inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 			s.splitAt("a", "b", "c", "d", "e")
@@ -487,7 +487,7 @@ func TestDrainEndsAlthoughItsSnapshotMeetsADamagedFile(t *testing.T) {
 // The leader has a corrupt file, and all disks are full. A full disk is the lesser trouble, so a
 // store without damage must take over and serve the read.
 func TestBadDiskRanksBelowAllOtherStores(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.damage(s.leader)
 		for _, m := range s.machines {
@@ -547,7 +547,7 @@ func TestLeaderRefusesATransferToAStoppedStore(t *testing.T) {
 // The regions are small enough in bytes to merge, but a merged region would exceed RegionMaxKeys.
 // Each split or merge raises a version, so equal versions show that neither has happened.
 func TestRegionsDoNotMergeIfTheyWouldSplitAgain(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	merging := balance.Options{MaxMergeMiB: 20, SplitMergeInterval: 5 * time.Second}
 	inScene(t, 3, Config{RegionMaxKeys: 30}, merging, func(s *scene) {
 		for i := range 100 {
@@ -572,7 +572,7 @@ func TestRegionsDoNotMergeIfTheyWouldSplitAgain(t *testing.T) {
 // transactions and garbage collection. Within a minute the reported sizes of the regions and the
 // files of the engines must shrink to the remaining data.
 func TestSpaceAndSizesFollowDeletions(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	const pairs, valueBytes = 800, 16 << 10
 	key := func(i int) []byte { return fmt.Appendf(nil, "key%04d", i) }
 	// inTxn calls change for key(from) to key(to-1), in one transaction.

@@ -38,7 +38,7 @@ func (s *scene) recoverScheduler() {
 // The scheduler loses its records twice. If its timestamps then began below the last commit, a new
 // transaction would read "old".
 func TestSecondRecoveryOfTheSchedulerHidesNoCommit(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.recoverScheduler()
 		s.commit("old")
@@ -53,7 +53,7 @@ func TestSecondRecoveryOfTheSchedulerHidesNoCommit(t *testing.T) {
 // the scheduler loses its records, and all stores lose power. Only two stores return. Their disks
 // alone must tell the new scheduler where to continue.
 func TestRecoveredSchedulerContinuesAboveTheDisksOfAMajority(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.clockError.Store(int64(48 * time.Hour))
 		s.recoverScheduler()
@@ -78,7 +78,7 @@ func TestRecoveredSchedulerContinuesAboveTheDisksOfAMajority(t *testing.T) {
 // the highest timestamp. It must wait, even across a restart, until a second store returns after a
 // minute.
 func TestRecoveredSchedulerGrantsNoTimestampWithoutAMajority(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.follower.takeDown(forGood, (*process).kill)
 		s.other.takeDown(time.Minute, (*process).kill)
@@ -97,7 +97,7 @@ func TestRecoveredSchedulerGrantsNoTimestampWithoutAMajority(t *testing.T) {
 // The scheduler's clock is 48 hours ahead for a while, and is then corrected. Timestamps can't go
 // back. They must still advance at almost the speed of time, or locks would never expire.
 func TestTimePassesAfterTheClockOfTheSchedulerHasJumpedAheadAndBack(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.clockError.Store(int64(48 * time.Hour))
 		s.commit("new")

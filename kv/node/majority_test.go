@@ -27,7 +27,7 @@ import (
 // two restart. The two must remember that the region has only three voters, or they would not be a
 // majority.
 func TestThreeVotersThatWereFiveSurviveARestartWithoutOneStore(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	inScene(t, 5, Config{}, balance.Options{Replicas: 5}, func(s *scene) {
 		time.Sleep(time.Minute)
 
@@ -61,7 +61,7 @@ func TestThreeVotersThatWereFiveSurviveARestartWithoutOneStore(t *testing.T) {
 // still has the uncommitted entries. Its replica must retire (stop working, because its log
 // contradicts the leader), and the scheduler must replace it.
 func TestForgetfulFollowerIsNamedAndReplaced(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	log := inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		old := s.leader
 		require.NoError(s.t, s.put("k"))
@@ -96,7 +96,7 @@ func TestRepeatedRecoveryKeepsTheSpares(t *testing.T) { loseChosenStore(t, 2) }
 
 // loseChosenStore runs a recovery, repeats it, and then loses the store that it has chosen.
 func loseChosenStore(t *testing.T, repetitions int) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	for resumed := range 3 {
 		inScene(t, 5, Config{}, balance.Options{Replicas: 5}, func(s *scene) {
 			var failed []uint64
@@ -149,7 +149,7 @@ func loseChosenStore(t *testing.T, repetitions int) {
 // store is removed, so the final plan loses more. The recovery must ask again, and the
 // administrator declines.
 func TestRecoveryAsksAgainIfItsFinalPlanLosesMore(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.other.takeDown(forGood, (*process).kill)
 		kv, network := s.connectAdministrator()
@@ -174,7 +174,7 @@ func TestRecoveryAsksAgainIfItsFinalPlanLosesMore(t *testing.T) {
 // A recovery is interrupted after it has stopped the survivor, and then the scheduler loses its
 // records. A second run of the recovery must still finish.
 func TestStoppedStoresResumeAfterTheSchedulerHasLostItsRecords(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		failed := []uint64{s.follower.id(), s.other.id()}
 		s.follower.takeDown(forGood, (*process).kill)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/txn/mvcc/memcomparable"
 	"tinykv/scheduler/balance"
 	scheduler "tinykv/scheduler/client"
@@ -71,9 +72,7 @@ func TestOrderCostsTheSameAmongManyRegions(t *testing.T) {
 }
 
 func TestStoreWithABacklogReportsAnOverloadUntilItIsDone(t *testing.T) {
-	if testing.Short() {
-		t.Skip("needs more regions than may be awake")
-	}
+	prerequisite.Long(t, "make stress NAME=large")
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.splitInto(3000)
 		s.follower.takeDown(time.Hour, (*process).kill)

@@ -120,7 +120,7 @@ func (s *scene) underLoad(call func(key func() []byte) error) int {
 }
 
 func TestTransfersBetweenRandomAccountsStayInOneRegion(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	inScene(t, 3, Config{RegionSplitQPS: 30}, balance.Options{}, func(s *scene) {
 		entriesBefore := s.leader.store().Views()[0].Last
 		transfers := s.underLoad(func(account func() []byte) error {
@@ -137,7 +137,7 @@ func TestTransfersBetweenRandomAccountsStayInOneRegion(t *testing.T) {
 }
 
 func TestPutsOfRandomKeysGetRegionsWithDifferentLeaders(t *testing.T) {
-	skipIfShort(t)
+	skipUnlessAsked(t)
 	inScene(t, 3, Config{RegionSplitQPS: 30}, balance.Options{}, func(s *scene) {
 		s.underLoad(func(key func() []byte) error { return s.kv.Raw().Put(s.ctx, key(), []byte("v")) })
 		regions := s.regions()

@@ -682,7 +682,7 @@ func TestRemediesWork(t *testing.T) {
 			t.Run(f.name+"/"+role, func(t *testing.T) {
 				isSlow := f.kind == cluster.Overloaded || f.kind == cluster.Down
 				if role == "follower" || isSlow {
-					skipIfShort(t)
+					skipUnlessAsked(t)
 				}
 				log := inScene(t, 3, Config{LogEntries: 32}, balance.Options{}, func(s *scene) {
 					p := &patient{
