@@ -114,8 +114,8 @@ func (r *Replica) StartApply() *ApplyTask {
 }
 
 // finishApply runs first in each turn. If the peer's task has ended, the task is removed, and its
-// entries count as applied for the peer, raft and the proposers. Raft learns that from
-// r.inProgress.applied; the rest is just as after [Replica.apply].
+// entries count as applied for the peer, raft and the proposers. finishApply sets
+// r.inProgress.applied, from which raft learns that. The rest is just as after [Replica.apply].
 func (r *Replica) finishApply(w *Work) {
 	t := r.queue.task
 	if t == nil || !t.ended {

@@ -80,8 +80,8 @@ func (r *Replica) Touch() { r.idle.ticks = 0 }
 // The region must have been idle for that many ticks and up to now ([idleness]), and the peer must
 // have no work left ([Replica.isSettled]). Nothing may be outstanding that only a tick would
 // repeat, end or start: replication to a silent or lagging member, a member that is reported as
-// down or pending, a transfer, or a compaction. The leader need not wait for a member whose store
-// is down, if [Replica.isExcused] allows that.
+// down or pending, a transfer, or a compaction. All conditions about members may skip a member for
+// which [Replica.isExcused] is true.
 func (r *Replica) CanHibernate() bool {
 	idleLongEnough := r.cfg.HibernateTicks != 0 && r.idle.ticks >= r.cfg.HibernateTicks
 	if !idleLongEnough || !r.node.IsLeader() || !r.isSettled() {

@@ -115,14 +115,14 @@ func (s *Store) answerHeartbeats(w *replica.Work) {
 	}
 }
 
-// wakeLeaders calls wake for the leaders that have a follower on a store. A leader that is awake
+// wakeLeaders calls wakeOne for the leaders with a follower on a store. A leader that is awake
 // postpones its hibernation, and so has the time to miss that follower.
-func (s *Store) wakeLeaders(storeID uint64, wake func(*peer)) {
+func (s *Store) wakeLeaders(storeID uint64, wakeOne func(*peer)) {
 	for _, p := range s.peers {
 		_, hasFollowerThere := p.Region().PeerOn(storeID)
 		mayLead := p.awake || p.leaderStore == s.cfg.StoreID // wake changes nothing for a follower that is awake
 		if hasFollowerThere && mayLead {
-			wake(p)
+			wakeOne(p)
 		}
 	}
 }

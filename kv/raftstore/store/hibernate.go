@@ -117,11 +117,11 @@ func (s *Store) wake(p *peer) {
 	s.setAwake(p, true)
 }
 
-// wakeFollowers calls wake for all hibernating peers whose leaders were on the given store.
-func (s *Store) wakeFollowers(storeID uint64, wake func(*peer)) {
+// wakeFollowers calls wakeOne for all hibernating peers whose leaders were on the given store.
+func (s *Store) wakeFollowers(storeID uint64, wakeOne func(*peer)) {
 	for _, p := range s.peers {
 		if !p.awake && p.leaderStore == storeID {
-			wake(p)
+			wakeOne(p)
 		}
 	}
 }
