@@ -23,6 +23,7 @@ import (
 	"tinykv/kv/client"
 	"tinykv/kv/tools/admin"
 	"tinykv/kv/tools/play"
+	"tinykv/kv/txn/mvcc/memcomparable"
 )
 
 var regionCounts = flag.String("regions", "1000,10000,30000", "the sizes of the clusters of BenchmarkIdleRegions")
@@ -149,8 +150,8 @@ func (c *largeCluster) startLoad(b *testing.B) (stop func()) {
 		calls.Wait()
 		b.ReportMetric(float64(len(failures)), "failed")
 		b.ReportMetric(slowest.Seconds(), "slowest-s")
-		if len(failures) > 0 {
-			b.Log("the first failure:", failures[0])
+		for _, err := range failures {
+			b.Log(err) // without -v, go test prints only the first few
 		}
 	}
 }
@@ -243,11 +244,19 @@ func (c *largeCluster) missSplit(b *testing.B) {
 	now := time.Now().Unix() // each round needs new keys
 	var keys [][]byte
 	for i := range missedSplit {
-		keys = append(keys, fmt.Appendf(nil, "g%d-%04d", now, i))
+		keys = append(keys, memcomparable.Encode(fmt.Appendf(nil, "g%d-%04d", now, i)))
 	}
+	before := c.countRegions(b)
 	splitAt(b, c.Cluster, keys...)
+	require.Equal(b, before+missedSplit, c.countRegions(b))
 	time.Sleep(hibernateTime)
 	require.NoError(b, c.Restart(b.Context(), c.victim))
+}
+
+func (c *largeCluster) countRegions(b *testing.B) int {
+	regions, err := c.kv.Scheduler().AllRegions(b.Context())
+	require.NoError(b, err)
+	return len(regions)
 }
 
 // collectGarbage advances the GC safe point, which visits each region twice: the client looks for
