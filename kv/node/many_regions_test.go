@@ -82,3 +82,23 @@ func TestStoreWithABacklogReportsAnOverloadUntilItIsDone(t *testing.T) {
 		assert.False(s.t, s.health().Has(cluster.Overloaded), s.health())
 	})
 }
+
+// The last region's election is at the end of the backlog, and the scheduler knows only the old
+// leader.
+func TestSplitSucceedsOnStoresWithABacklog(t *testing.T) {
+	prerequisite.Long(t, "make stress NAME=large")
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.splitInto(5000)
+		key := memcomparable.Encode([]byte("z"))
+		last, _, err := s.kv.Scheduler().Region(s.ctx, key)
+		require.NoError(s.t, err)
+		for _, m := range []*machine{s.leader, s.follower, s.other} {
+			if m.id() == last.Leader.StoreID {
+				m.takeDown(time.Hour, (*process).kill)
+			}
+		}
+		time.Sleep(2 * time.Second)
+		_, _, err = s.kv.Scheduler().SplitRegions(s.ctx, [][]byte{key})
+		assert.NoError(s.t, err)
+	})
+}

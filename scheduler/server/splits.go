@@ -174,11 +174,29 @@ func (l *leader) splitAt(ctx context.Context, keys [][]byte) (created []uint64, 
 }
 
 // splitRegion asks the store that leads a region to split it, and returns the ids of the new
-// regions.
+// regions. If that store doesn't answer, it asks the other peers, as a client would. A store with
+// many regions may delay the region's election until such a request comes.
 func (l *leader) splitRegion(ctx context.Context, split cluster.Split) ([]uint64, error) {
+	created, leaderErr := l.askToSplit(ctx, split, split.Leader)
+	if code := status.Code(leaderErr); code != codes.Unavailable && code != codes.DeadlineExceeded {
+		return created, leaderErr
+	}
+	for _, peer := range split.Region.Peers {
+		if peer == split.Leader {
+			continue
+		}
+		if created, err := l.askToSplit(ctx, split, peer); err == nil {
+			return created, nil
+		}
+	}
+	return nil, leaderErr
+}
+
+// askToSplit sends a split to a peer that may lead the region.
+func (l *leader) askToSplit(ctx context.Context, split cluster.Split, peer region.Peer) ([]uint64, error) {
 	r := split.Region
 	l.mu.RLock()
-	leaderStore, err := l.cluster.Store(split.Leader.StoreID)
+	leaderStore, err := l.cluster.Store(peer.StoreID)
 	l.mu.RUnlock()
 	if err != nil {
 		return nil, fmt.Errorf("the leader of region %d is unknown at present", r.ID)
@@ -195,7 +213,7 @@ func (l *leader) splitRegion(ctx context.Context, split cluster.Split) ([]uint64
 			ClusterId:   l.clusterID,
 			RegionId:    r.ID,
 			RegionEpoch: regionpb.FromEpoch(r.Epoch),
-			Peer:        regionpb.FromPeer(split.Leader),
+			Peer:        regionpb.FromPeer(peer),
 		},
 		SplitKeys: split.Keys,
 		IsRawKv:   true, // the keys are in their stored form, so the store must not encode them

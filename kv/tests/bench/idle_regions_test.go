@@ -92,7 +92,7 @@ func BenchmarkIdleRegions(b *testing.B) {
 
 // measure causes an event under light load, and waits until the cluster is healthy.
 func (c *largeCluster) measure(b *testing.B, name string, event func(b *testing.B)) {
-	b.Run(name, func(b *testing.B) {
+	passed := b.Run(name, func(b *testing.B) {
 		before := c.cpuByProcess(b)
 		begun := time.Now()
 		stopLoad := sync.OnceFunc(c.startLoad(b))
@@ -115,6 +115,9 @@ func (c *largeCluster) measure(b *testing.B, name string, event func(b *testing.
 		require.Equal(b, c.acknowledged, values, "each acknowledged put has written its key as its value")
 		time.Sleep(hibernateTime)
 	})
+	if !passed {
+		b.FailNow() // the next event needs a healthy cluster
+	}
 }
 
 // startLoad starts a put every putInterval, even if earlier puts have not ended. The result waits
