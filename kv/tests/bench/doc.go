@@ -41,7 +41,7 @@
 //	cd kv/tests/bench && go test -bench IdleRegions -regions 10000
 //
 // BenchmarkScaleOut grows a cluster under load from three to nine stores, and reports how evenly
-// they share the work. It is the only benchmark whose regions split by load.
+// they share the work. Its regions split by load.
 //
 //	make bench NAME=scale-out
 //
