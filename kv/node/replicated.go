@@ -151,6 +151,14 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 		return nil, adviseReplace(err)
 	}
 
+	// Serve only after the first turn. A client would take this store for one that hangs, and give
+	// its write up as undetermined. If the disk does hang, the store must go on and report that.
+	select {
+	case <-s.Started():
+	case <-time.After(stuckAfter):
+	case <-ctx.Done():
+	}
+
 	s.windows.Store(&windows{})
 	s.sizes = &regionSizes{traffic: s.Traffic, data: data, regions: map[uint64]measuredSize{}}
 	n.registry.MustRegister(metrics, transportMetrics{s.transport}, disks)

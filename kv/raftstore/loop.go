@@ -7,6 +7,7 @@ package raftstore
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"tinykv/kv/engine"
@@ -49,6 +50,7 @@ func (l *loop) run() {
 	defer close(l.stopped)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	markStarted := sync.OnceFunc(func() { close(l.started) })
 	for !l.ended {
 		if len(l.pending) == 0 {
 			l.events = l.queue.take(l.events)
@@ -57,6 +59,7 @@ func (l *loop) run() {
 		l.handleEvents()
 		hadEffects := l.turn()
 		l.copyStats()
+		markStarted()
 		if hadEffects || len(l.events) > 0 {
 			continue // the effects may cause a next turn
 		}

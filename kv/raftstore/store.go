@@ -138,6 +138,7 @@ type RaftStore struct {
 	waits      [numWaits]atomic.Int64 // see beginWait
 	lastSync   atomic.Int64           // see TakeSyncTime
 	nextID     atomic.Uint64          // numbers the requests
+	started    chan struct{}          // see Started
 	stopped    chan struct{}          // is closed when the loop has ended
 	closing    sync.Once
 }
@@ -185,11 +186,16 @@ func newRaftStore(o Options) *RaftStore {
 		proposals:  semaphore.NewWeighted(allProposals),
 		views:      newViews(),
 		background: newBackground(),
+		started:    make(chan struct{}),
 		stopped:    make(chan struct{}),
 	}
 	s.metrics.store.Store(s)
 	return s
 }
+
+// Started returns a channel that is closed after the loop's first turn. In that turn each peer
+// begins to replay its log, so with many regions it is long.
+func (s *RaftStore) Started() <-chan struct{} { return s.started }
 
 // now returns the time since Open.
 func (s *RaftStore) now() time.Duration { return s.opts.Clock() - s.opened }
