@@ -5,6 +5,7 @@ package client
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -25,6 +26,8 @@ type request struct {
 	unary  func(ctx context.Context, kv tikvpb.TikvClient, opts ...grpc.CallOption) (Response, error)
 	frame  *frameRequest                         // nil: unary only
 	unwrap func(*frameResponse) (Response, bool) // takes the response out of a frame; false: wrong type
+
+	sent *atomic.Bool // if not nil, it is set when the request leaves in a frame
 }
 
 // timeout returns the time for one attempt. It grows with the time that the call has taken.

@@ -175,6 +175,9 @@ func (f *frames) add(frame *tikvpb.BatchCommandsRequest, p *pending) int {
 	f.nextID++
 	p.id = f.nextID
 	f.inFlight[p.id] = p
+	if p.req.sent != nil {
+		p.req.sent.Store(true)
+	}
 	frame.Requests = append(frame.Requests, req)
 	frame.RequestIds = append(frame.RequestIds, p.id)
 	return len(p.encoded)

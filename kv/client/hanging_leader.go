@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"tinykv/kv/region"
@@ -35,7 +36,9 @@ var errReplaced = errors.New("the store has not answered, and the region has ano
 func (c *Client) sendToLeader(ctx context.Context, at regionLocation, addr string, req request) (Response, error) {
 	attempt, cancel := context.WithTimeout(ctx, req.timeout(ctx))
 	defer cancel()
-	watcher := time.AfterFunc(probeInterval, func() { c.cancelIfReplaced(attempt, cancel, at) })
+	sent := new(atomic.Bool)
+	req.sent = sent
+	watcher := time.AfterFunc(probeInterval, func() { c.cancelIfReplaced(attempt, cancel, at, sent) })
 	defer watcher.Stop()
 	res, err := c.stores.send(attempt, addr, req)
 
@@ -52,15 +55,18 @@ func (c *Client) sendToLeader(ctx context.Context, at regionLocation, addr strin
 }
 
 // cancelIfReplaced probes the region until ctx ends. It calls cancel if at.Peer has been replaced.
-func (c *Client) cancelIfReplaced(ctx context.Context, cancel context.CancelFunc, at regionLocation) {
+func (c *Client) cancelIfReplaced(ctx context.Context, cancel context.CancelFunc, at regionLocation, sent *atomic.Bool) {
 	begun := time.Now().Add(-probeInterval) // the attempt began one interval before this call
 	// The loop needs no pause of its own: c.replaced takes probeInterval if it returns false.
 	for c.ended(ctx) == nil {
 		overdue := time.Since(begun) >= attemptTimeout
 		check := func() (any, error) { return c.replaced(at, overdue), nil }
+		wasSent := sent.Load()
 		// The attempts at one peer share their probes.
 		replaced, _, _ := c.probes.Do(fmt.Sprint(at.Peer, overdue), check)
-		if replaced.(bool) {
+		// A store that is starting looks silent. If the request has left during the probes, that
+		// store has come up since, and giving up now would leave a write undetermined.
+		if replaced.(bool) && sent.Load() == wasSent {
 			cancel()
 		}
 	}
