@@ -3,6 +3,7 @@
 package client_test
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"testing"
@@ -135,4 +136,23 @@ func TestWriteLeavesAHangingLeaderForAPeerThatItDoesNotKnow(t *testing.T) {
 			assert.Less(t, time.Since(begun), 6*time.Second, "with %d cached peers", cachedPeers)
 		})
 	}
+}
+
+// Store 1 is starting, so it misses the first probe. It gets the put just before that probe ends.
+func TestWriteWaitsForAStoreThatHasComeUpDuringAProbe(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		missProbe := delaying("RawScan", time.Hour)
+		starting := func(ctx context.Context, rpc client.RPC) (client.Response, error) {
+			if rpc.Method != "RawPut" || rpc.Request.GetContext().GetPeer().GetStoreId() != 1 {
+				return missProbe(ctx, rpc)
+			}
+			cluster.transfer("a", 3)
+			time.Sleep(900 * time.Millisecond)
+			res, err := rpc.Send(ctx)
+			time.Sleep(200 * time.Millisecond)
+			return res, cmp.Or(ctx.Err(), err)
+		}
+		c := cluster.client(t, client.Options{Interceptor: starting})
+		assert.NoError(t, c.Raw().Put(t.Context(), []byte("a"), nil))
+	})
 }
