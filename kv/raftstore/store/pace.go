@@ -38,6 +38,7 @@ func (s *Store) wakeSoon(p *peer) {
 	switch {
 	case p.awake || !s.isCrowded():
 		s.wake(p)
+	case p.mustWake: // it waits already, and keeps its place
 	case p.leaderStore == s.cfg.StoreID:
 		s.joinBacklog(p) // the leader still hibernates, so its followers still get the store's heartbeats
 		p.mustWake = true

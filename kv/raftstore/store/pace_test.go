@@ -151,3 +151,16 @@ func TestQuickRestartOfTheLeadersStoreLeavesNoRegionWithoutALeader(t *testing.T)
 	assert.Equal(t, pacedRegions, ledBy(c.Stores...))
 	assert.Zero(t, awakePeers(c.Stores...))
 }
+
+func TestPeerKeepsItsPlaceInTheBacklog(t *testing.T) {
+	c := pacedCluster(t)
+	s := c.Store(2)
+	c.Isolate(s)
+	s.Restart(storetest.KeepAll)
+	const first = maxAwake + 10 // among the first of the backlog
+	for range 30 {
+		s.Deliver(store.UnknownRegion{RegionID: first})
+		c.Tick(1)
+	}
+	assert.Equal(t, raft.StatePreCandidate, s.View(first).State)
+}
