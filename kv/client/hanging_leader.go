@@ -65,7 +65,8 @@ func (c *Client) cancelIfReplaced(ctx context.Context, cancel context.CancelFunc
 		// The attempts at one peer share their probes.
 		replaced, _, _ := c.probes.Do(fmt.Sprint(at.Peer, overdue), check)
 		// A store that is starting looks silent. If the request has left during the probes, that
-		// store has come up since, and giving up now would leave a write undetermined.
+		// store has come up since, and giving up now would leave a write undetermined. A unary call
+		// doesn't tell when it leaves.
 		if replaced.(bool) && sent.Load() == wasSent {
 			cancel()
 		}

@@ -15,6 +15,7 @@ import (
 	"tinykv/internal/sys/virtualtime"
 	"tinykv/kv/client"
 	"tinykv/kv/region"
+	"tinykv/proto/kvrpcpb"
 )
 
 // Every request to store 1 hangs, and the caller waits only a second, less than the timeout of an
@@ -143,8 +144,11 @@ func TestWriteWaitsForAStoreThatHasComeUpDuringAProbe(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		missProbe := delaying("RawScan", time.Hour)
 		starting := func(ctx context.Context, rpc client.RPC) (client.Response, error) {
-			if rpc.Method != "RawPut" || rpc.Request.GetContext().GetPeer().GetStoreId() != 1 {
+			if rpc.Method != "RawPut" {
 				return missProbe(ctx, rpc)
+			}
+			if rpc.Request.GetContext().GetPeer().GetStoreId() == 3 {
+				return &kvrpcpb.RawPutResponse{}, nil // a txnCluster takes no write without a term
 			}
 			cluster.transfer("a", 3)
 			time.Sleep(900 * time.Millisecond)
