@@ -1,4 +1,5 @@
-// The chart at the top of the guide's page of benchmarks.
+// The charts of the guide's page of benchmarks. They are drawn from the page's tables, so the two
+// can't disagree.
 
 package study
 
@@ -12,19 +13,21 @@ import (
 	"tinykv/labs/study/chart"
 )
 
-// The chart is drawn from the page's tables, so the two can't disagree.
-func TestChartOfBenchmarksMatchesTheTables(t *testing.T) {
+// benchmarkCell finds the row that begins with head. It returns the first number in a cell after
+// head.
+func benchmarkCell(t *testing.T, head string, index int) float64 {
 	page := readPage(t, "../reference/benchmarks.md")
+	_, rest, found := strings.Cut(page, "\n| "+head+" | ")
+	require.True(t, found, "the page has no row %q", head)
+	row, _, _ := strings.Cut(rest, " |\n")
+	text, _, _ := strings.Cut(strings.Split(row, " | ")[index], "/s")
+	number, err := strconv.ParseFloat(text, 64)
+	require.NoError(t, err, "row %q", head)
+	return number
+}
 
-	// cell finds the row that begins with head. It returns the first number in a cell after head.
-	cell := func(head string, index int) float64 {
-		_, rest, found := strings.Cut(page, "\n| "+head+" | ")
-		require.True(t, found, "the page has no row %q", head)
-		text, _, _ := strings.Cut(strings.Split(rest, " | ")[index], "/s")
-		number, err := strconv.ParseFloat(text, 64)
-		require.NoError(t, err, "row %q", head)
-		return number
-	}
+func TestChartOfBenchmarksMatchesTheTables(t *testing.T) {
+	cell := func(head string, index int) float64 { return benchmarkCell(t, head, index) }
 	bar := func(name string, ratio float64) chart.BarRow {
 		return chart.BarRow{Name: name, Values: []float64{ratio}}
 	}
@@ -42,4 +45,26 @@ func TestChartOfBenchmarksMatchesTheTables(t *testing.T) {
 		"The last two banks are forced into three regions."
 	picture := chart.Bars("TinyKV beside etcd", caption, []string{"throughput, as a multiple of etcd's"}, rows)
 	checkFile(t, "../pictures/benchmarks.svg", chart.SVG(picture))
+}
+
+func TestChartOfRegionsMatchesItsTable(t *testing.T) {
+	events := []string{"a store is lost", "all stores restart"}
+	regions := chart.Axis{Name: "regions", Ticks: []chart.Tick{
+		{Value: 1000, Label: "1,000"}, {Value: 10_000, Label: "10,000"}, {Value: 30_000, Label: "30,000"},
+	}}
+	var plots []chart.Plot
+	for column, name := range []string{"slowest put, s", "until healthy, s", "CPU time, s", "peak memory, MiB"} {
+		plot := chart.Plot{X: regions, Y: chart.Axis{Name: name}}
+		for _, event := range events {
+			var curve chart.Curve
+			for _, size := range regions.Ticks {
+				curve.X = append(curve.X, size.Value)
+				curve.Y = append(curve.Y, benchmarkCell(t, event+" | "+size.Label, column))
+			}
+			plot.Curves = append(plot.Curves, curve)
+		}
+		plots = append(plots, plot)
+	}
+	const caption = "Real processes: three stores on two cores, with empty regions and 20 puts a second."
+	checkFile(t, "../pictures/regions.svg", chart.SVG(chart.Plots("the cost of a fault", caption, events, plots...)))
 }
