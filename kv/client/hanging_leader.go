@@ -55,7 +55,9 @@ func (c *Client) sendToLeader(ctx context.Context, at regionLocation, addr strin
 }
 
 // cancelIfReplaced probes the region until ctx ends. It calls cancel if at.Peer has been replaced.
-func (c *Client) cancelIfReplaced(ctx context.Context, cancel context.CancelFunc, at regionLocation, sent *atomic.Bool) {
+func (c *Client) cancelIfReplaced(
+	ctx context.Context, cancel context.CancelFunc, at regionLocation, sent *atomic.Bool,
+) {
 	begun := time.Now().Add(-probeInterval) // the attempt began one interval before this call
 	// The loop needs no pause of its own: c.replaced takes probeInterval if it returns false.
 	for c.ended(ctx) == nil {
