@@ -119,8 +119,13 @@ var regionBugs = []injectedBug{
 		},
 	},
 	{
-		name:       "readers don't notice that keys are deleted",
-		opts:       swarmed,
+		name: "readers don't notice that keys are deleted",
+		opts: Options{
+			Bias:        BiasRegions,
+			ExtraStores: 2,
+			MaxRegions:  6,
+			Raft:        raft.Config{ReadMode: raft.ReadLease},
+		},
 		invariants: []string{"view-withdrawn"},
 		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {
