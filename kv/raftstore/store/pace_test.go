@@ -164,3 +164,21 @@ func TestPeerKeepsItsPlaceInTheBacklog(t *testing.T) {
 	}
 	assert.Equal(t, raft.StatePreCandidate, s.View(first).State)
 }
+
+// Store 3 can vote in the new region only after it has applied the split, in the old region.
+func TestRegionWithARequestDoesNotWaitForAMissedSplitInTheBacklog(t *testing.T) {
+	c := pacedCluster(t)
+	const key = lastPacedKey + "x"
+	c.Store(3).Crash(storetest.LoseUnsynced)
+	c.MustSucceed(c.Store(1).Split(pacedRegions, key))
+	tickPaced(t, c)
+
+	c.Store(1).Crash(storetest.LoseUnsynced)
+	c.Store(3).Start()
+	for range 60 {
+		c.Store(2).Put(key, "v")
+		c.Tick(1)
+	}
+	c.MustSucceed(c.Store(2).Put(key, "v"))
+	assert.Greater(t, c.Store(2).Core.Stats().BacklogPeers, pacedRegions/4)
+}

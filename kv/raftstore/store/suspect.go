@@ -14,11 +14,12 @@ func (s *Store) wakeSuspect(p *peer) {
 }
 
 // wakeOverlapping wakes the peers that have keys of a refused message or snapshot. keys may be nil.
+// They skip the backlog, because the sender's region is awake, and may need this store's vote.
 func (s *Store) wakeOverlapping(keys *region.Range) {
 	if keys == nil {
 		return
 	}
 	for _, p := range s.index.overlapping(*keys) {
-		s.wakeSuspect(p)
+		s.wake(p)
 	}
 }
