@@ -87,15 +87,14 @@ func newLeader(ctx context.Context, leadership Leadership, opts *Options, m *met
 	if err != nil {
 		return nil, invalidRecords{fmt.Errorf("the scheduler's records contradict each other: %w", err)}
 	}
+	found.settings = found.settings.withPlacement(opts.Balance)
 	balancing, err := found.settings.apply(opts.Balance)
 	if err != nil {
 		return nil, invalidRecords{
 			fmt.Errorf("another version has written the scheduler's record %q: %w", recordSettings, err),
 		}
 	}
-	if len(found.settings) > 0 {
-		opts.Logger.Info("saved settings have priority over flags", "settings", found.settings)
-	}
+	logOverriddenFlags(opts.Logger, opts.Balance, balancing)
 
 	// Save the records that a recovery or a new cluster has changed.
 	err = save(leadership, map[string]any{
@@ -103,6 +102,7 @@ func newLeader(ctx context.Context, leadership Leadership, opts *Options, m *met
 		recordTimestamp:  found.timestamp,
 		recordIDs:        found.ids,
 		recordRecovering: found.recovering,
+		recordSettings:   found.settings,
 	})
 	if err != nil {
 		return nil, err

@@ -4,6 +4,8 @@ package server_test
 
 import (
 	"context"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +17,7 @@ import (
 	"tinykv/internal/sys/virtualtime"
 	"tinykv/proto/metapb"
 	"tinykv/proto/pdpb"
+	"tinykv/scheduler/balance"
 	"tinykv/scheduler/server"
 	"tinykv/scheduler/tso"
 )
@@ -193,4 +196,54 @@ func TestTemporarySettingsOutliveTheExpiryOfAnEarlierLeadership(t *testing.T) {
 			return nil
 		}))
 	})
+}
+
+// placementWith starts a scheduler with these flags, and returns the options that it uses.
+func placementWith(t *testing.T, member server.Member, flags balance.Options) (used balance.Options) {
+	t.Helper()
+	r := runWith(t, server.Options{Member: member, Balance: flags})
+	require.NoError(t, r.server.Inspect(func(s server.State) error {
+		used = s.Balancer.Options()
+		return nil
+	}))
+	require.NoError(t, r.server.Close(t.Context()))
+	return used
+}
+
+// bootstrappedWith creates a cluster whose first scheduler has these flags, and stops it.
+func bootstrappedWith(t *testing.T, flags balance.Options) server.Member {
+	t.Helper()
+	member := newMember()
+	r := runWith(t, server.Options{Member: member, Balance: flags, ClusterID: testClusterID})
+	bootstrap(t, r)
+	require.NoError(t, r.server.Close(t.Context()))
+	return member
+}
+
+func TestLeaderWithDefaultFlagsKeepsThePlacement(t *testing.T) {
+	member := bootstrappedWith(t, balance.Options{Replicas: 5, LocationLabels: []string{"zone", "host"}})
+	used := placementWith(t, member, server.DefaultBalance())
+	assert.Equal(t, 5, used.Replicas)
+	assert.Equal(t, []string{"zone", "host"}, used.LocationLabels)
+}
+
+func TestFlagGivesAClusterItsFirstLocationLabels(t *testing.T) {
+	member := bootstrappedWith(t, server.DefaultBalance())
+	used := placementWith(t, member, balance.Options{LocationLabels: []string{"zone"}})
+	assert.Equal(t, []string{"zone"}, used.LocationLabels)
+}
+
+func TestIgnoredPlacementFlagNamesTheWayToChangeIt(t *testing.T) {
+	member := bootstrappedWith(t, server.DefaultBalance())
+	var log strings.Builder
+	r := runWith(t, server.Options{
+		Member:  member,
+		Balance: balance.Options{Replicas: 5},
+		Logger:  slog.New(slog.NewTextHandler(&log, nil)),
+	})
+	require.NoError(t, r.server.Configure(server.Settings{"max-replicas": "5"}))
+	require.NoError(t, r.server.Close(t.Context()))
+
+	assert.Regexp(t, "WARN .*POST /pd/api/v1/config.* setting=max-replicas flag=5 saved=3", log.String())
+	assert.Equal(t, 5, placementWith(t, member, server.DefaultBalance()).Replicas)
 }

@@ -5,9 +5,12 @@ package server
 
 import (
 	"fmt"
+	"log/slog"
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -39,7 +42,7 @@ func DefaultBalance() balance.Options {
 // default of its flag.
 func BalanceFlags(o *balance.Options) *pflag.FlagSet {
 	flags := pflag.NewFlagSet("balance", pflag.ContinueOnError)
-	flags.IntVar(&o.Replicas, "max-replicas", o.Replicas, "replicas of each region, an odd number")
+	flags.IntVar(&o.Replicas, "max-replicas", o.Replicas, "replicas of each region of a new cluster, an odd number")
 	flags.StringSliceVar(&o.LocationLabels, "location-labels", o.LocationLabels,
 		"`KEYS` of the labels that say where a store is, such as zone,host: replicas are kept apart")
 	flags.DurationVar(&o.DownAfter, "max-store-down-time", o.DownAfter,
@@ -87,6 +90,33 @@ func (s Settings) apply(o balance.Options) (balance.Options, error) {
 		}
 	}
 	return o, nil
+}
+
+// withPlacement returns s, completed by the flags that decide which failures the data survives. A
+// leader saves them, as PD does. Otherwise a later leader that was started without these flags
+// would remove replicas, or move them into one zone.
+func (s Settings) withPlacement(flags balance.Options) Settings {
+	completed := Settings{}
+	if flags.Replicas > 0 {
+		completed["max-replicas"] = strconv.Itoa(flags.Replicas)
+	}
+	if len(flags.LocationLabels) > 0 {
+		completed["location-labels"] = strings.Join(flags.LocationLabels, ",")
+	}
+	maps.Copy(completed, s)
+	return completed
+}
+
+// logOverriddenFlags warns of each flag whose value is not the one in use.
+func logOverriddenFlags(log *slog.Logger, flags, used balance.Options) {
+	usedFlags := BalanceFlags(&used)
+	BalanceFlags(&flags).VisitAll(func(f *pflag.Flag) {
+		flag, saved := f.Value.String(), usedFlags.Lookup(f.Name).Value.String()
+		if flag != saved {
+			log.Warn("a saved setting has priority over its flag: change it with POST /pd/api/v1/config",
+				"setting", f.Name, "flag", flag, "saved", saved)
+		}
+	})
 }
 
 // check returns cluster.ErrInvalid for an unknown name or a bad value.
