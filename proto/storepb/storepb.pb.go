@@ -250,7 +250,7 @@ type Hello struct {
 	FromStore uint64 `protobuf:"varint,2,opt,name=from_store,json=fromStore,proto3" json:"from_store,omitempty"`
 	// The store that the sender wants to reach. An address may be reused by another store, but an id never is.
 	ToStore uint64 `protobuf:"varint,3,opt,name=to_store,json=toStore,proto3" json:"to_store,omitempty"`
-	// The version of this protocol that the sender speaks, currently 3.
+	// The version of this protocol that the sender speaks, currently 4.
 	Version uint32 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
 	// For how long the sender's peers grant no vote after a message from their leader, even across a restart; 0 if they
 	// promise nothing. A store that promises more takes no lease from the sender's responses.
