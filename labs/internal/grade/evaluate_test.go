@@ -245,6 +245,15 @@ func TestPrintWithoutNewlineHidesNoFigure(t *testing.T) {
 	assert.Len(t, parseFigures(got.text()), 1)
 }
 
+func TestPrintWithoutNewlineHidesNoCrash(t *testing.T) {
+	for _, crash := range []string{"fatal error: concurrent map writes", "panic: no leader"} {
+		got := transcriptOf("term 3" + crash + "\n\ngoroutine 7 [running]:\n")
+		message, _ := crashMessage(execution{output: got.text()}, place{})
+		assert.Equal(t, crash, message)
+		assert.Equal(t, "term 3", printsIn(got.text()))
+	}
+}
+
 func TestMessageThatQuotesAPositionStaysWhole(t *testing.T) {
 	got := transcriptOf("    x_test.go:5: at    a.go:1: first\n        b.go:2: second\n")
 	assert.Equal(t, []block{{"TestX", "x_test.go:5", "at    a.go:1: first\nb.go:2: second"}}, got.blocks)

@@ -72,6 +72,8 @@ var (
 	// afterPrint matches a print that lacks its newline, and the first line of a block or a figure
 	// that follows it. Its groups are the print and that line.
 	afterPrint = regexp.MustCompile(`^(.+?)( {4}\w+\.go:\d+: .*|figure ".*": measured .*)$`)
+	// crashWithTrace matches the start of a crash. The stack trace tells it from a print.
+	crashWithTrace = regexp.MustCompile(`(panic|fatal error): .*\n(\[signal .*\n|\t.*\n)*\ngoroutine `)
 	// replayLine matches "replay: make project1a SEED=7". Its group is the command.
 	replayLine = regexp.MustCompile(`(?:^|\s)replay: *(\S.*)$`)
 )
@@ -249,7 +251,21 @@ func (t *transcript) text() string {
 		fmt.Fprintf(&b, "\n… %d bytes left out …\n", t.dropped)
 	}
 	b.Write(t.tail)
-	return strings.Trim(strings.ToValidUTF8(b.String(), "\uFFFD"), "\n")
+	text := strings.ToValidUTF8(b.String(), "\uFFFD")
+	return strings.Trim(separateCrash(text), "\n")
+}
+
+// separateCrash gives a crash a line of its own, if it has continued a print without a newline.
+func separateCrash(text string) string {
+	at := crashWithTrace.FindStringIndex(text)
+	if at == nil {
+		return text
+	}
+	before, crash := text[:at[0]], text[at[0]:]
+	if strings.HasSuffix(before, "\n") {
+		return text
+	}
+	return before + "\n" + crash
 }
 
 // printable replaces unprintable characters, so that a program under test can't control the
