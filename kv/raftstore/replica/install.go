@@ -137,8 +137,15 @@ func checkHeader(header *snapshot.Header) error {
 	return nil
 }
 
-// acceptSnapshot deals with all snapshots in r.install.received, and empties that list. accepted is
-// the snapshot that raft has taken, or nil if there is none. Its Data is the name of its file. The
+// takeReceived returns the snapshots that have arrived since its last call, and forgets them.
+func (r *Replica) takeReceived() []Install {
+	received := r.install.received
+	r.install.received = nil
+	return received
+}
+
+// acceptSnapshot deals with all snapshots that [Replica.takeReceived] returns. accepted is the
+// snapshot that raft has taken, or nil if there is none. Its Data is the name of its file. The
 // files of the other snapshots are discarded.
 //
 // The installation of the accepted snapshot starts in this turn. Once w.Log is written, the old log
@@ -152,8 +159,7 @@ func checkHeader(header *snapshot.Header) error {
 // See [raftlog.Batch.Install], [Replica.ensureLogExists], [Replica.adopt], [Replica.startInstall],
 // [proposalQueue.snapshotAccepted] and [raft.RawNode.PauseApply].
 func (r *Replica) acceptSnapshot(accepted *raft.Snapshot, w *Work) error {
-	received := r.install.received
-	r.install.received = nil
+	received := r.takeReceived()
 	for i := range received {
 		in := &received[i]
 		if accepted == nil || in.File != string(accepted.Data) {

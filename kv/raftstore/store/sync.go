@@ -30,8 +30,8 @@ func (s *Store) requestDataSync(p *peer) {
 }
 
 // startDataSync appends a SyncData to effects if a peer waits for a sync or [Store.changesNeedSync]
-// asks for one, unless a sync is running. The sync follows the data writes of this turn, serves all
-// waiting peers, and counts in stats.DataSyncs.
+// asks for one, unless a sync is running. The sync follows the data writes of this turn, and serves
+// all waiting peers.
 //
 // See [dataSync] and [replica.Replica.NeedsDataSync].
 func (s *Store) startDataSync(effects []Effect) []Effect {
@@ -48,7 +48,6 @@ func (s *Store) startDataSync(effects []Effect) []Effect {
 		q.covered = append(q.covered, coveredPeer{peer: p, applied: applied})
 	}
 	q.waiting = q.waiting[:0]
-	s.stats.DataSyncs++
 	return append(effects, SyncData{Token: q.token})
 }
 
@@ -60,7 +59,7 @@ func (s *Store) wantSyncAfter(token uint64) { s.syncing.wanted = max(s.syncing.w
 func (s *Store) changesNeedSync() bool { return s.syncing.wanted > s.syncing.token }
 
 // dataSynced ends the running sync, if it has this token. Each peer that the sync serves learns how
-// far its data is certainly durable, gets a turn, and can ask for another sync.
+// far its data is certainly durable, gets a turn, and can ask for another sync (peer.syncWanted).
 //
 // See [replica.Replica.DataSynced], [Store.enqueue] and [Store.requestDataSync].
 func (s *Store) dataSynced(token uint64) {

@@ -307,7 +307,9 @@ func (s *Store) background(list []Effect, w *replica.Work) []Effect {
 	if s.ended() {
 		return list
 	}
+	syncs, length := s.stats.DataSyncs, len(list)
 	list = s.startDataSync(list)
+	s.stats.DataSyncs = syncs + uint64(len(list)-length)
 	for _, stream := range w.Streams {
 		stream.Header.Origin = s.originOf(stream.Header.RegionID)
 		list = append(list, Stream(stream))
