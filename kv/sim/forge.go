@@ -42,6 +42,7 @@ func (c *Cluster) forgeMessage(p *process, what string) {
 	case "index":
 		m.Raft.Type = raft.MsgAppResp
 		m.Raft.Index += 1 << 40
+		m.Raft.Reject = false // a rejection would pass raft's validation
 		m.Raft.Entries = nil
 	case "addressee":
 		m.To.ID += 1000

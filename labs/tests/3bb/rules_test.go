@@ -43,7 +43,7 @@ var (
 		Says: "readers have no lease from the moment in which a split is sent until it is applied"}
 	sameStores = explain.Rule{ID: "INV-3bb.9",
 		Says: "a new region has a peer on each store of the old one, in the same role; " +
-			"a removed peer gets no part of it. The lists of its ConfState are sorted"}
+			"a peer that is no member at the split gets no part of it. The lists of its ConfState are sorted"}
 	ownLog = explain.Rule{ID: "INV-3bb.10",
 		Says: "a new region has a log before it has a record, and keeps the term, " +
 			"vote and entries that the store had for it"}
