@@ -47,9 +47,9 @@
 // # Compatibility
 //
 // The exported names of this package keep their meaning within version 1.x. So do region.Range and
-// the errors of package txn. The hooks for tools and tests are exempt, with the types that only
-// they show: [Client.Scheduler], [Client.Records], [Interceptor] and [Txn.CommitAndDie]. Of the
-// other packages, only raft makes such a promise.
+// the errors of package txn, except for their field Lock. The hooks for tools and tests are exempt,
+// with the types that only they show: [Client.Scheduler], [Client.Records], [Interceptor] and
+// [Txn.CommitAndDie]. Of the other packages, only raft makes such a promise.
 //
 // # What it leaves out
 //

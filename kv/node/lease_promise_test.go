@@ -119,12 +119,15 @@ func TestStoreWaitsForOlderLeasesOnlyOnce(t *testing.T) {
 	assert.Equal(t, 1, strings.Count(log, "until older leases have expired"))
 }
 
-// This test follows doc/operations/serve.md, which allows a rolling change of these flags.
+// This test follows doc/operations/serve.md, which allows a rolling change of these flags. It also
+// changes the tick by more than that page advises.
 func TestRollingRestartChangesFlags(t *testing.T) {
 	for name, change := range map[string]func(*Config){
-		"shorter tick": func(c *Config) { c.TickInterval = 10 * time.Millisecond },
-		"longer tick":  func(c *Config) { c.TickInterval = time.Second },
-		"index reads":  shorterPromises["index reads"],
+		"shorter tick":   func(c *Config) { c.TickInterval = 10 * time.Millisecond },
+		"longer tick":    func(c *Config) { c.TickInterval = time.Second },
+		"half the tick":  func(c *Config) { c.TickInterval = 50 * time.Millisecond },
+		"twice the tick": func(c *Config) { c.TickInterval = 200 * time.Millisecond },
+		"index reads":    shorterPromises["index reads"],
 		"limits and optimizations": func(c *Config) {
 			c.LogEntries = 8
 			c.RegionMaxKeys = 30

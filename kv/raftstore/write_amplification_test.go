@@ -150,7 +150,7 @@ func putRandomKeys(t *testing.T, s *RaftStore, bytes int64) int64 {
 // Random new keys are the worst case: no version is ever dropped, and each table overlaps all
 // others.
 func TestWriteAmplification(t *testing.T) {
-	prerequisite.Long(t, "make race")
+	prerequisite.Long(t, "make race PKG=./kv/raftstore")
 	log := &countingFS{FS: vfs.Default}
 	data := &countingFS{FS: vfs.Default}
 	var clientBytes float64

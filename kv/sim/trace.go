@@ -12,7 +12,7 @@
 //	16.500 hold 3 messages of 2 for 80.000
 //	17.000 transfer region 1 at 2 to 3
 //	18.000 split region 1 at 2 keys 3,4 ids 100011
-//	19.000 merge region 1 at 2 into 100011
+//	19.000 merge region 100011 at 2 into 1
 //	20.000 replace region 2 at 1 from 3 to 4
 //	21.000 check region 2 at 1
 //	40.000 liveness without 3

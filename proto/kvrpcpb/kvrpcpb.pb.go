@@ -3275,7 +3275,7 @@ type PrewriteRequest struct {
 	StartVersion uint64 `protobuf:"varint,4,opt,name=start_version,json=startVersion,proto3" json:"start_version,omitempty"`
 	// After this many milliseconds without a heartbeat, other clients may roll the transaction back.
 	LockTtl uint64 `protobuf:"varint,5,opt,name=lock_ttl,json=lockTtl,proto3" json:"lock_ttl,omitempty"`
-	// Skip the check for write conflicts. Only for bulk imports that can rule conflicts out.
+	// Skip the check for write conflicts, in a bulk import. TinyKV ignores this, and checks.
 	SkipConstraintCheck bool `protobuf:"varint,6,opt,name=skip_constraint_check,json=skipConstraintCheck,proto3" json:"skip_constraint_check,omitempty"`
 	// For a pessimistic transaction, what to check at each mutation; same length as mutations, or empty.
 	PessimisticActions []PrewriteRequest_PessimisticAction `protobuf:"varint,7,rep,packed,name=pessimistic_actions,json=pessimisticActions,proto3,enum=kvrpcpb.PrewriteRequest_PessimisticAction" json:"pessimistic_actions,omitempty"`
@@ -3938,7 +3938,7 @@ type PessimisticLockRequest struct {
 	// How long to wait for another transaction's lock, milliseconds. 0: the server's default; -1: do not wait. Any
 	// positive number is possible, up to the greatest int64.
 	WaitTimeout int64 `protobuf:"varint,8,opt,name=wait_timeout,json=waitTimeout,proto3" json:"wait_timeout,omitempty"`
-	// Lock even if the key has a newer version.
+	// Lock even if the key has a newer version. TinyKV ignores this, and reports the write conflict.
 	Force bool `protobuf:"varint,9,opt,name=force,proto3" json:"force,omitempty"`
 	// Send back the values of the keys.
 	ReturnValues bool `protobuf:"varint,10,opt,name=return_values,json=returnValues,proto3" json:"return_values,omitempty"`

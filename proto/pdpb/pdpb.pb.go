@@ -3134,7 +3134,7 @@ type RegionHeartbeatResponse struct {
 	RegionEpoch *metapb.RegionEpoch `protobuf:"bytes,5,opt,name=region_epoch,json=regionEpoch,proto3" json:"region_epoch,omitempty"`
 	// The peer that the step is for: the leader.
 	TargetPeer *metapb.Peer `protobuf:"bytes,6,opt,name=target_peer,json=targetPeer,proto3" json:"target_peer,omitempty"`
-	// Merge the region into its neighbour.
+	// Merge the region into its left neighbour.
 	Merge *Merge `protobuf:"bytes,7,opt,name=merge,proto3" json:"merge,omitempty"`
 	// Split the region.
 	SplitRegion *SplitRegion `protobuf:"bytes,8,opt,name=split_region,json=splitRegion,proto3" json:"split_region,omitempty"`
@@ -3393,7 +3393,7 @@ func (x *TransferLeader) GetPeers() []*metapb.Peer {
 	return nil
 }
 
-// Merge into a neighbour.
+// Merge into the left neighbour.
 type Merge struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The neighbour, which survives.

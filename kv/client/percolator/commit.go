@@ -21,7 +21,7 @@ import (
 )
 
 // Mode says which commits a transaction may use. If the stores refuse a fast commit, the
-// transaction commits in two phases.
+// transaction commits in two phases. Package client exports this type, so it is stable within 1.x.
 type Mode uint8
 
 // The modes, from the fastest one.

@@ -75,7 +75,7 @@ func TestCallsOnManyRegionsSucceedWhileALeaderIsKilled(t *testing.T) {
 // Eight clients put and get their own keys, and every call must succeed. Meanwhile four regions are
 // split off, get another leader, move a replica to a fourth store, and are merged again.
 func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
-	prerequisite.Long(t, "make race")
+	prerequisite.Long(t, "make race PKG=./kv/cmd/tinykv")
 	c := newCluster(t, slowTicks)
 	fourth, err := c.AddStore(step(t))
 	require.NoError(t, err)

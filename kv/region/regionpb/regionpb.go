@@ -99,5 +99,6 @@ const KnowsUndetermined = "tinykv"
 
 // StreamDrained is the message of the gRPC status Unavailable with which a stopping store ends a
 // BatchCommands stream. The store has responded to every request that it has begun, and will begin
-// no other. So a client may send the remaining requests again, even raw writes.
+// no other. So a client may send the remaining requests again, even raw writes. The exception is an
+// undetermined commit of an old client of TiKV, whose response the store loses on purpose.
 const StreamDrained = "the store is stopping, and has not begun the requests without a response"
