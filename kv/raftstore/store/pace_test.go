@@ -9,8 +9,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
 	"tinykv/raft"
 )
 
@@ -181,4 +183,20 @@ func TestRegionWithARequestDoesNotWaitForAMissedSplitInTheBacklog(t *testing.T) 
 	}
 	c.MustSucceed(c.Store(2).Put(key, "v"))
 	assert.Greater(t, c.Store(2).Core.Stats().BacklogPeers, pacedRegions/4)
+}
+
+func TestMessageForTheKeysOfAllRegionsWakesAFew(t *testing.T) {
+	c := pacedCluster(t)
+	const wide = pacedRegions + 1
+	from, to := storetest.Peer(wide, 1), storetest.Peer(wide, 3)
+	c.Store(3).Deliver(store.Receive{Message: &replica.Message{
+		RegionID: wide,
+		From:     from,
+		To:       to,
+		Epoch:    region.Epoch{ConfVer: 1, Version: wide},
+		Range:    &region.Range{},
+		Raft:     raft.Message{Type: raft.MsgPreVote, From: from.ID, To: to.ID, Term: 9},
+	}})
+	c.Tick(1)
+	assert.Greater(t, c.Store(3).Core.Stats().BacklogPeers, pacedRegions/2)
 }

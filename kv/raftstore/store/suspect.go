@@ -14,12 +14,18 @@ func (s *Store) wakeSuspect(p *peer) {
 }
 
 // wakeOverlapping wakes the peers that have keys of a refused message or snapshot. keys may be nil.
-// They skip the backlog, because the sender's region is awake, and may need this store's vote.
+//
+// The sender's region may need this store now. After a missed split, one peer stands in its way, so
+// the first peer skips the backlog. After missed merges there can be thousands, which take turns.
 func (s *Store) wakeOverlapping(keys *region.Range) {
 	if keys == nil {
 		return
 	}
-	for _, p := range s.index.overlapping(*keys) {
-		s.wake(p)
+	for i, p := range s.index.overlapping(*keys) {
+		if i == 0 {
+			s.wake(p)
+		} else {
+			s.wakeSuspect(p)
+		}
 	}
 }
