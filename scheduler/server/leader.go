@@ -27,6 +27,7 @@ type leader struct {
 	log       *slog.Logger
 	metrics   *metrics
 	dial      []grpc.DialOption // for calls to stores
+	flags     balance.Options   // Options.Balance, with the saved placement
 
 	// clock gives the balancer a time that never goes back. If the balancer used the wall clock,
 	// and that clock jumped back, its timeouts would be late.
@@ -87,22 +88,28 @@ func newLeader(ctx context.Context, leadership Leadership, opts *Options, m *met
 	if err != nil {
 		return nil, invalidRecords{fmt.Errorf("the scheduler's records contradict each other: %w", err)}
 	}
-	found.settings = found.settings.withPlacement(opts.Balance)
-	balancing, err := found.settings.apply(opts.Balance)
+	flags := found.placement.apply(opts.Balance)
+	if flags.Replicas != opts.Balance.Replicas && found.settings["max-replicas"] == "" {
+		opts.Logger.Warn("--max-replicas can't lower the number of replicas: use POST /pd/api/v1/config",
+			"flag", opts.Balance.Replicas, "replicas", flags.Replicas)
+	}
+	balancing, err := found.settings.apply(flags)
 	if err != nil {
 		return nil, invalidRecords{
 			fmt.Errorf("another version has written the scheduler's record %q: %w", recordSettings, err),
 		}
 	}
-	logOverriddenFlags(opts.Logger, opts.Balance, balancing)
+	if len(found.settings) > 0 {
+		opts.Logger.Info("saved settings have priority over flags", "settings", found.settings)
+	}
 
 	// Save the records that a recovery or a new cluster has changed.
 	err = save(leadership, map[string]any{
 		RecordCluster:    found.meta,
 		recordTimestamp:  found.timestamp,
 		recordIDs:        found.ids,
+		recordPlacement:  placement{flags.Replicas, flags.LocationLabels},
 		recordRecovering: found.recovering,
-		recordSettings:   found.settings,
 	})
 	if err != nil {
 		return nil, err
@@ -115,6 +122,7 @@ func newLeader(ctx context.Context, leadership Leadership, opts *Options, m *met
 		log:            opts.Logger,
 		clock:          newSteadyClock(opts.Now),
 		metrics:        m,
+		flags:          flags,
 		settings:       found.settings,
 		dial:           opts.DialOptions,
 		timestamps:     newTimestamps(leadership, opts, int64(found.timestamp.Bound)),

@@ -227,23 +227,34 @@ func TestLeaderWithDefaultFlagsKeepsThePlacement(t *testing.T) {
 	assert.Equal(t, []string{"zone", "host"}, used.LocationLabels)
 }
 
-func TestFlagGivesAClusterItsFirstLocationLabels(t *testing.T) {
+func TestFlagsStrengthenThePlacement(t *testing.T) {
 	member := bootstrappedWith(t, server.DefaultBalance())
-	used := placementWith(t, member, balance.Options{LocationLabels: []string{"zone"}})
+	used := placementWith(t, member, balance.Options{Replicas: 5, LocationLabels: []string{"zone"}})
+	assert.Equal(t, 5, used.Replicas)
 	assert.Equal(t, []string{"zone"}, used.LocationLabels)
 }
 
-func TestIgnoredPlacementFlagNamesTheWayToChangeIt(t *testing.T) {
-	member := bootstrappedWith(t, server.DefaultBalance())
+func TestChangeOfAnotherSettingKeepsThePlacement(t *testing.T) {
+	member := bootstrappedWith(t, balance.Options{Replicas: 5})
+	r := runWith(t, server.Options{Member: member, Balance: server.DefaultBalance()})
+	require.NoError(t, r.server.Configure(server.Settings{"max-snapshot-count": "4"}))
+	require.NoError(t, r.server.Inspect(func(s server.State) error {
+		assert.Equal(t, 5, s.Balancer.Options().Replicas)
+		return nil
+	}))
+}
+
+func TestWarningNamesTheWayToWeakenThePlacement(t *testing.T) {
+	member := bootstrappedWith(t, balance.Options{Replicas: 5})
 	var log strings.Builder
 	r := runWith(t, server.Options{
 		Member:  member,
-		Balance: balance.Options{Replicas: 5},
+		Balance: server.DefaultBalance(),
 		Logger:  slog.New(slog.NewTextHandler(&log, nil)),
 	})
-	require.NoError(t, r.server.Configure(server.Settings{"max-replicas": "5"}))
+	require.NoError(t, r.server.Configure(server.Settings{"max-replicas": "3"}))
 	require.NoError(t, r.server.Close(t.Context()))
 
-	assert.Regexp(t, "WARN .*POST /pd/api/v1/config.* setting=max-replicas flag=5 saved=3", log.String())
-	assert.Equal(t, 5, placementWith(t, member, server.DefaultBalance()).Replicas)
+	assert.Regexp(t, "WARN .*POST /pd/api/v1/config.* flag=3 replicas=5", log.String())
+	assert.Equal(t, 3, placementWith(t, member, server.DefaultBalance()).Replicas)
 }

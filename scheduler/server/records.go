@@ -22,6 +22,7 @@ const (
 	recordIDs        = "ids"        // boundRecord: all allocated ids are below it
 	recordSafePoint  = "safepoint"  // cluster.SafePoints
 	recordSettings   = "settings"   // Settings
+	recordPlacement  = "placement"  // placement
 	recordRecovering = "recovering" // bool: see lost_records.go
 	regionPrefix     = "region/"    // region.Region, by id; may be a second out of date
 )
@@ -34,6 +35,7 @@ type records struct {
 	timestamp, ids boundRecord
 	safePoints     cluster.SafePoints
 	settings       Settings
+	placement      placement
 	recovering     bool
 	regions        []region.Region
 }
@@ -56,6 +58,7 @@ func loadRecords(ctx context.Context, m Member) (*records, error) {
 		recordIDs:        &r.ids,
 		recordSafePoint:  &r.safePoints,
 		recordSettings:   &r.settings,
+		recordPlacement:  &r.placement,
 		recordRecovering: &r.recovering,
 	}
 	for name, value := range values {

@@ -5,12 +5,9 @@ package server
 
 import (
 	"fmt"
-	"log/slog"
 	"maps"
 	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -42,7 +39,7 @@ func DefaultBalance() balance.Options {
 // default of its flag.
 func BalanceFlags(o *balance.Options) *pflag.FlagSet {
 	flags := pflag.NewFlagSet("balance", pflag.ContinueOnError)
-	flags.IntVar(&o.Replicas, "max-replicas", o.Replicas, "replicas of each region of a new cluster, an odd number")
+	flags.IntVar(&o.Replicas, "max-replicas", o.Replicas, "replicas of each region, an odd number")
 	flags.StringSliceVar(&o.LocationLabels, "location-labels", o.LocationLabels,
 		"`KEYS` of the labels that say where a store is, such as zone,host: replicas are kept apart")
 	flags.DurationVar(&o.DownAfter, "max-store-down-time", o.DownAfter,
@@ -74,6 +71,23 @@ func CheckBalance(o balance.Options) error {
 	return nil
 }
 
+// placement has the flags that decide which failures the data survives. Each leader saves them.
+// Otherwise a later leader that was started without these flags would remove replicas, or move them
+// into one zone.
+type placement struct {
+	Replicas       int
+	LocationLabels []string
+}
+
+// apply returns o with at least p's replicas, and with p's labels unless it has its own.
+func (p placement) apply(o balance.Options) balance.Options {
+	o.Replicas = max(o.Replicas, p.Replicas)
+	if len(o.LocationLabels) == 0 {
+		o.LocationLabels = p.LocationLabels
+	}
+	return o
+}
+
 // Settings are values of BalanceFlags, by name. They are durable, and have priority over
 // Options.Balance.
 type Settings map[string]string
@@ -90,33 +104,6 @@ func (s Settings) apply(o balance.Options) (balance.Options, error) {
 		}
 	}
 	return o, nil
-}
-
-// withPlacement returns s, completed by the flags that decide which failures the data survives. A
-// leader saves them, as PD does. Otherwise a later leader that was started without these flags
-// would remove replicas, or move them into one zone.
-func (s Settings) withPlacement(flags balance.Options) Settings {
-	completed := Settings{}
-	if flags.Replicas > 0 {
-		completed["max-replicas"] = strconv.Itoa(flags.Replicas)
-	}
-	if len(flags.LocationLabels) > 0 {
-		completed["location-labels"] = strings.Join(flags.LocationLabels, ",")
-	}
-	maps.Copy(completed, s)
-	return completed
-}
-
-// logOverriddenFlags warns of each flag whose value is not the one in use.
-func logOverriddenFlags(log *slog.Logger, flags, used balance.Options) {
-	usedFlags := BalanceFlags(&used)
-	BalanceFlags(&flags).VisitAll(func(f *pflag.Flag) {
-		flag, saved := f.Value.String(), usedFlags.Lookup(f.Name).Value.String()
-		if flag != saved {
-			log.Warn("a saved setting has priority over its flag: change it with POST /pd/api/v1/config",
-				"setting", f.Name, "flag", flag, "saved", saved)
-		}
-	})
 }
 
 // check returns cluster.ErrInvalid for an unknown name or a bad value.
@@ -145,7 +132,7 @@ func (s *Server) Configure(changes Settings) error {
 	settings := Settings{}
 	maps.Copy(settings, l.settings)
 	maps.Copy(settings, changes)
-	options, err := settings.apply(s.opts.Balance)
+	options, err := settings.apply(l.flags)
 	if err != nil {
 		return err
 	}
@@ -173,7 +160,7 @@ func (s *Server) ConfigureFor(changes Settings, ttl time.Duration) error {
 	}
 	l.metaMu.Lock()
 	defer l.metaMu.Unlock()
-	options, _ := l.settings.apply(s.opts.Balance) // l.settings were checked before they were saved
+	options, _ := l.settings.apply(l.flags) // l.settings were checked before they were saved
 	if l.settingsExpiry != nil {
 		l.settingsExpiry.Stop()
 	}
@@ -197,7 +184,7 @@ func (s *Server) expireSettings(l *leader, ttl time.Duration) {
 		if l.settingsExpiry != expiry {
 			return // newer temporary settings came while this function waited for the lock
 		}
-		saved, _ := l.settings.apply(s.opts.Balance)
+		saved, _ := l.settings.apply(l.flags)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.balancer.SetOptions(saved)
