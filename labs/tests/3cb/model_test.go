@@ -26,6 +26,10 @@ const clearly = 1.1
 // silentMillis is the time without a heartbeat after which a store doesn't count as responding.
 const silentMillis = 20_000
 
+// The given code puts off a leadership transfer while this many are under way to the same store, or
+// from the same store (B6 in package balance).
+const maxTransfersTo, maxTransfersFrom = 32, 64
+
 // model is a cluster under test, and what its stores will be when the running operators are done.
 type model struct {
 	harness
@@ -44,6 +48,8 @@ type store struct {
 	responds        bool // its last heartbeat is less than silentMillis old
 	lost            bool // it is drained, or has been silent for Options.DownAfter
 	accepts         bool // it can receive replicas: it is up, responds and is not busy
+
+	transfersTo, transfersFrom int // the operators whose next step is a leadership transfer
 }
 
 func (s *store) load() float64 { return s.bytes / s.capacity }
@@ -114,6 +120,10 @@ func (m *model) survey() {
 // plan updates the model's stores as if the operator had already finished.
 func (m *model) plan(o balance.Operator) {
 	r, _ := m.View.RegionByID(o.RegionID)
+	if len(o.Steps) > 0 && o.Steps[0].Kind == balance.TransferLeader {
+		m.stores[r.Leader.StoreID].transfersFrom++
+		m.stores[o.Steps[0].Store].transfersTo++
+	}
 	for _, step := range o.Steps {
 		s := m.stores[step.Store]
 		_, has := r.Region.PeerOn(s.id)
@@ -164,11 +174,21 @@ func (m *model) patrol(thorough bool) {
 		}
 	}
 	for _, r := range m.Regions() {
-		if _, has := m.Balancer.Operator(r.Region.ID); !has {
+		if _, has := m.Balancer.Operator(r.Region.ID); !has && !m.mayWaitForTransfers(r) {
 			atRest := len(running) == 0
 			m.placement(r.Region.ID).checkNoNeed(atRest)
 		}
 	}
+}
+
+// mayWaitForTransfers reports whether the given code may have put off a transfer of this region.
+func (m *model) mayWaitForTransfers(r cluster.RegionInfo) bool {
+	for _, s := range m.placement(r.Region.ID).canLead {
+		if s.transfersTo >= maxTransfersTo || m.stores[r.Leader.StoreID].transfersFrom >= maxTransfersFrom {
+			return true
+		}
+	}
+	return false
 }
 
 // placement is a region, with the stores grouped by what they can do for it.
