@@ -23,3 +23,8 @@ func (r *raft) skipTicks(ticks int) {
 	r.electionElapsed = 0
 	r.checkQuorum() // only to mark all members as inactive; the result doesn't matter
 }
+
+// MissTick replaces a Tick for which an overloaded caller has no time. The tick counts for the
+// lease, and for the time in which a follower grants no votes. It doesn't count towards the next
+// heartbeat, election or check of the quorum, so it causes no work.
+func (rn *RawNode) MissTick() { rn.r.now++ }

@@ -44,3 +44,26 @@ func TestFollowerSkipsTicks(t *testing.T) {
 	p.Tick()
 	assert.Equal(t, raft.StatePreCandidate, p.role())
 }
+
+func TestMissedTicksEndTheLease(t *testing.T) {
+	c := newCluster(t, 3, leaseReads)
+	p := c.elect(1)
+	c.tick(2)
+	require.True(t, p.InLease())
+	for range 8 { // the length of a lease
+		p.MissTick()
+	}
+	assert.False(t, p.InLease())
+}
+
+func TestMissedTicksCauseNoHeartbeatAndNoElection(t *testing.T) {
+	c := newCluster(t, 3)
+	leader, follower := c.elect(1), c.peer(2)
+	for range 100 {
+		leader.MissTick()
+		follower.MissTick()
+	}
+	assert.False(t, leader.HasReady())
+	follower.Tick()
+	assert.Equal(t, raft.StateFollower, follower.role())
+}

@@ -34,3 +34,9 @@ func (r *Replica) FindsNoLeader() bool {
 	ticks := min(r.silence.ticks, r.idle.ticks)
 	return !r.node.IsLeader() && ticks >= fruitlessElections*r.cfg.Raft.ElectionTicks
 }
+
+// MissTick replaces a Tick for which the store has no time. The lease runs on, and timeouts wait.
+func (r *Replica) MissTick(at time.Duration) {
+	r.tickedAt = at
+	r.node.MissTick()
+}

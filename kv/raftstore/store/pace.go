@@ -12,6 +12,11 @@
 //
 // A request or a message still wakes its peer immediately, so the regions that clients use go
 // first. The backlog only delays ticks, and Raft is safe without ticks.
+//
+// So more peers can be awake than the CPU can serve. If they made up for all ticks of a long turn,
+// their heartbeats would make the next turn longer still. Therefore a peer of a crowded store gets
+// at most one tick in a turn (peer.Tick). Heartbeats and election timeouts then slow down together
+// with the store. Only leases must follow the clock, so they count the missed ticks too.
 
 package store
 

@@ -5,6 +5,7 @@ package store_test
 import (
 	"math"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -32,6 +33,7 @@ func pacedCluster(t *testing.T) *storetest.Cluster {
 		hibernates(cfg)
 		checksFollowerStores(cfg)
 		cfg.Limits.MaxAwake = maxAwake
+		cfg.Raft.ReadMode = raft.ReadLease
 	}})
 	tickPaced(t, c)
 	for id := uint64(1); id <= pacedRegions; id++ {
@@ -199,4 +201,67 @@ func TestMessageForTheKeysOfAllRegionsWakesAFew(t *testing.T) {
 	}})
 	c.Tick(1)
 	assert.Greater(t, c.Store(3).Core.Stats().BacklogPeers, pacedRegions/2)
+}
+
+// runOnSlowCPU lets the stores take turns for some ticks. They share a CPU that sends one message
+// in each tick for every third region. That is a sixth of what all regions need when awake.
+func runOnSlowCPU(c *storetest.Cluster, ticks time.Duration) {
+	const timePerMessage = 3 * storetest.TickInterval / pacedRegions
+	for left := ticks * storetest.TickInterval; left > 0; {
+		c.Sent = nil
+		for _, s := range c.Stores {
+			s.Turn()
+			s.FinishTurn()
+		}
+		took := time.Duration(1+len(c.Sent)) * timePerMessage
+		for _, s := range c.Stores {
+			s.Pause(took)
+		}
+		left -= took
+	}
+}
+
+// useAll wakes all peers of a store, as requests do.
+func useAll(s *storetest.Store) {
+	for id := range uint64(pacedRegions) {
+		s.Deliver(store.Used{RegionID: id + 1})
+	}
+}
+
+func TestOverloadEndsWithItsCause(t *testing.T) {
+	c := pacedCluster(t)
+	c.Store(1).Restart(storetest.KeepAll)
+	for _, s := range c.Stores {
+		useAll(s)
+	}
+	runOnSlowCPU(c, 1000)
+	assert.Equal(t, pacedRegions, ledBy(c.Stores...))
+	assert.Zero(t, awakePeers(c.Stores...))
+}
+
+func TestCrowdedStoreDoesNotMakeUpForLateHeartbeats(t *testing.T) {
+	c := pacedCluster(t)
+	leader := c.Store(1)
+	useAll(leader)
+	c.Tick(1)
+	c.Sent = nil
+	leader.Pause(8 * storetest.TickInterval)
+	c.Run()
+	assert.LessOrEqual(t, len(c.SentBy(leader, raft.MsgHeartbeat)), 2*pacedRegions+2)
+}
+
+func TestLeaseEndsOnTimeInACrowdedStore(t *testing.T) {
+	c := pacedCluster(t)
+	leader := c.Store(1)
+	useAll(leader)
+	c.Tick(3)
+	lease := leader.View().LeaseUntil - leader.Clock()
+	require.Positive(t, lease)
+
+	c.Isolate(leader)
+	leader.Pause(lease)
+	read := leader.Read("a")
+	c.Run()
+	assert.Zero(t, leader.View().LeaseUntil)
+	assert.False(t, read.Answered())
 }

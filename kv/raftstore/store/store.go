@@ -148,6 +148,7 @@ type peer struct {
 
 	awake       bool          // in Store.awake
 	position    int           // its index in Store.awake
+	ticked      bool          // it has had a tick since its last Ready
 	leaderStore uint64        // the id of its leader's store; valid only while it hibernates
 	inBacklog   *list.Element // its place in Store.backlog, or nil
 	mustWake    bool          // it is in the backlog for another reason than the silence of a store
@@ -156,8 +157,14 @@ type peer struct {
 	entry *indexEntry // its entry in peerIndex.disjoint, or nil
 }
 
-// Tick implements Replica.Tick, and counts the tick.
+// Tick implements Replica.Tick, and counts the tick. In a crowded store, a peer gets at most one
+// tick in a turn: see pace.go.
 func (p *peer) Tick(at time.Duration) {
+	if p.ticked && p.store.isCrowded() {
+		p.MissTick(at)
+		return
+	}
+	p.ticked = true
 	p.store.stats.PeerTicks++
 	p.Replica.Tick(at)
 }
@@ -171,6 +178,7 @@ func (p *peer) Wake(latestTickAt time.Duration, silentTicks int) {
 // Ready implements Replica.Ready, and keeps the store's index up to date.
 func (p *peer) Ready(w *replica.Work) error {
 	defer p.store.index.update(p)
+	p.ticked = false
 	return p.Replica.Ready(w)
 }
 

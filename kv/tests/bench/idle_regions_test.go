@@ -30,13 +30,14 @@ var regionCounts = flag.String("regions", "1000,10000,30000", "the sizes of the 
 
 const (
 	putInterval  = 50 * time.Millisecond
+	shownErrors  = 10
 	keysPerSplit = 250
 	missedSplit  = 1000             // the regions of the split that a store misses
 	outage       = 30 * time.Second // how long a killed store stays down
 	quietTime    = 10 * time.Second // how long the CPU time of settled stores is measured
 	healthyTime  = 4 * time.Second  // health must stay ok for this long, because reports take seconds
 	healthLimit  = 5 * time.Minute
-	loopsPerCore = 8 // the busy loops that starve the cluster
+	loopsPerCore = 16 // the busy loops that starve the cluster
 )
 
 // largeCluster is three stores with default flags, and a client.
@@ -153,8 +154,8 @@ func (c *largeCluster) startLoad(b *testing.B) (stop func()) {
 		calls.Wait()
 		b.ReportMetric(float64(len(failures)), "failed")
 		b.ReportMetric(slowest.Seconds(), "slowest-s")
-		for _, err := range failures {
-			b.Log(err) // without -v, go test prints only the first few
+		for _, err := range failures[:min(len(failures), shownErrors)] {
+			b.Log(err)
 		}
 	}
 }
@@ -272,14 +273,19 @@ func (c *largeCluster) collectGarbage(b *testing.B) {
 	time.Sleep(settleTime)
 }
 
-// starve runs busy loops for a minute, in which a store is killed and returns.
+// starve runs busy loops for a minute, in which a store is killed and returns. Half of the loops go
+// on, so the cluster must recover without the CPU time to keep all regions awake.
 func (c *largeCluster) starve(b *testing.B) {
 	c.awaitLeaders(b, c.victim, hasFairShare)
 	busyLoop := launcher.Program{Command: []string{"sh", "-c", "while :; do :; done"}}
-	for range loopsPerCore * runtime.NumCPU() {
+	for i := range loopsPerCore * runtime.NumCPU() {
 		loop, err := launcher.Start(busyLoop, filepath.Join(b.TempDir(), "log"))
 		require.NoError(b, err)
-		defer loop.Kill()
+		if i%2 == 0 {
+			defer loop.Kill()
+		} else {
+			b.Cleanup(loop.Kill)
+		}
 	}
 	end := time.After(time.Minute)
 	c.killAndReturn(b)
