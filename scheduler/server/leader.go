@@ -89,10 +89,6 @@ func newLeader(ctx context.Context, leadership Leadership, opts *Options, m *met
 		return nil, invalidRecords{fmt.Errorf("the scheduler's records contradict each other: %w", err)}
 	}
 	flags := found.placement.apply(opts.Balance)
-	if flags.Replicas != opts.Balance.Replicas && found.settings["max-replicas"] == "" {
-		opts.Logger.Warn("--max-replicas can't lower the number of replicas: use POST /pd/api/v1/config",
-			"flag", opts.Balance.Replicas, "replicas", flags.Replicas)
-	}
 	balancing, err := found.settings.apply(flags)
 	if err != nil {
 		return nil, invalidRecords{
@@ -102,6 +98,7 @@ func newLeader(ctx context.Context, leadership Leadership, opts *Options, m *met
 	if len(found.settings) > 0 {
 		opts.Logger.Info("saved settings have priority over flags", "settings", found.settings)
 	}
+	found.placement.warnOfSurprises(opts.Logger, opts.Balance, balancing)
 
 	// Save the records that a recovery or a new cluster has changed.
 	err = save(leadership, map[string]any{

@@ -258,3 +258,27 @@ func TestWarningNamesTheWayToWeakenThePlacement(t *testing.T) {
 	assert.Regexp(t, "WARN .*POST /pd/api/v1/config.* flag=3 replicas=5", log.String())
 	assert.Equal(t, 3, placementWith(t, member, server.DefaultBalance()).Replicas)
 }
+
+// logOfStart returns what a leader with these flags logs.
+func logOfStart(t *testing.T, member server.Member, flags balance.Options) string {
+	var log strings.Builder
+	r := runWith(t, server.Options{Member: member, Balance: flags, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	require.NoError(t, r.server.Close(t.Context()))
+	return log.String()
+}
+
+func TestLeaderWarnsIfASettingGivesFewerReplicasThanItsFlag(t *testing.T) {
+	member := bootstrappedWith(t, server.DefaultBalance())
+	r := runWith(t, server.Options{Member: member, Balance: server.DefaultBalance()})
+	require.NoError(t, r.server.Configure(server.Settings{"max-replicas": "3"}))
+	require.NoError(t, r.server.Close(t.Context()))
+
+	assert.Regexp(t, "WARN .* flag=5 replicas=3", logOfStart(t, member, balance.Options{Replicas: 5}))
+}
+
+func TestLeaderWarnsOnceIfItsFlagReplacesTheLocationLabels(t *testing.T) {
+	member := bootstrappedWith(t, balance.Options{LocationLabels: []string{"zone"}})
+	flags := balance.Options{Replicas: 3, LocationLabels: []string{"host"}}
+	assert.Regexp(t, `WARN .* flag=\[host\] previous=\[zone\]`, logOfStart(t, member, flags))
+	assert.NotContains(t, logOfStart(t, member, flags), "WARN")
+}

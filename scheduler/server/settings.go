@@ -5,6 +5,7 @@ package server
 
 import (
 	"fmt"
+	"log/slog"
 	"maps"
 	"regexp"
 	"slices"
@@ -86,6 +87,20 @@ func (p placement) apply(o balance.Options) balance.Options {
 		o.LocationLabels = p.LocationLabels
 	}
 	return o
+}
+
+// warnOfSurprises warns if the options in use lack the replicas of a flag, or if a flag replaces
+// the labels of p. Either can change which failures the data survives.
+func (p placement) warnOfSurprises(log *slog.Logger, flags, used balance.Options) {
+	if used.Replicas != flags.Replicas {
+		log.Warn("the saved number of replicas overrides --max-replicas: change it with POST /pd/api/v1/config",
+			"flag", flags.Replicas, "replicas", used.Replicas)
+	}
+	hasBoth := len(p.LocationLabels) > 0 && len(flags.LocationLabels) > 0
+	if hasBoth && !slices.Equal(flags.LocationLabels, p.LocationLabels) {
+		log.Warn("--location-labels differs from that of the previous leader: give all schedulers the same",
+			"flag", flags.LocationLabels, "previous", p.LocationLabels, "used", used.LocationLabels)
+	}
 }
 
 // Settings are values of BalanceFlags, by name. They are durable, and have priority over
