@@ -23,7 +23,8 @@ type candidate struct {
 }
 
 // resetElectionTimer begins a new wait for a leader. Its length, r.electionTimeout, is drawn
-// uniformly from r.cfg.Rand: at least Config.ElectionTicks, and less than twice that (§5.2).
+// uniformly with one call of r.cfg.Rand: at least Config.ElectionTicks, and less than twice that
+// (§5.2).
 func (r *raft) resetElectionTimer() {
 	r.electionElapsed = 0
 	// Each wait has its own length, so nodes that have split a vote are unlikely to do so again.

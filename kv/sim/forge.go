@@ -40,6 +40,9 @@ func (c *Cluster) forgeMessage(p *process, what string) {
 	case "term":
 		m.Raft.Term += 1 << 40
 	case "index":
+		if m.Raft.Type == raft.MsgPreVote || m.Raft.Type == raft.MsgPreVoteResp {
+			return // the copy would begin a term that the original only asks about
+		}
 		m.Raft.Type = raft.MsgAppResp
 		m.Raft.Index += 1 << 40
 		m.Raft.Reject = false // a rejection would pass raft's validation

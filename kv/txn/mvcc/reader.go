@@ -58,8 +58,8 @@ func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err er
 }
 
 // Change returns the newest put or delete of key at or below ts, and never a record of another
-// kind. It does not visit the records that a [LastChange] lets it skip. It has the errors of
-// [Reader.Newest].
+// kind. It does not visit the records that a [LastChange] lets it skip. A LastChange at or above
+// its own record counts as unknown ([Version.before]). Change has the errors of [Reader.Newest].
 func (r *Reader) Change(key Key, ts uint64) (version Version, found bool, err error) {
 	for {
 		version, found, err = r.Newest(key, ts)

@@ -142,7 +142,6 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 // commands.
 func TestTransactionsUnderFaults(t *testing.T) {
 	txntest.RunSeeds(t, txntest.Scenario{
-		Options:   txntest.Options{CausalCommits: true}, // the client is the reference's
 		Seeds:     60,
 		Rules:     map[string]string{"": isolated.Headline()},
 		MustCover: []string{"crash", "late command", "rollback"},

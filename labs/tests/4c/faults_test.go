@@ -134,7 +134,6 @@ func noBatch(batch *engine.Batch, err error) error {
 // commands.
 func TestTransactionsUnderFaults(t *testing.T) {
 	txntest.RunSeeds(t, txntest.Scenario{
-		Options:   txntest.Options{CausalCommits: true}, // the client is the reference's
 		Seeds:     60,
 		Rules:     map[string]string{"": isolated.Headline()},
 		MustCover: []string{"crash", "late command", "rollback", "async commit resolved"},
