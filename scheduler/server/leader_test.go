@@ -267,13 +267,16 @@ func logOfStart(t *testing.T, member server.Member, flags balance.Options) strin
 	return log.String()
 }
 
-func TestLeaderWarnsIfASettingGivesFewerReplicasThanItsFlag(t *testing.T) {
+func TestLeaderWarnsIfASettingIsWeakerThanItsFlag(t *testing.T) {
 	member := bootstrappedWith(t, server.DefaultBalance())
 	r := runWith(t, server.Options{Member: member, Balance: server.DefaultBalance()})
-	require.NoError(t, r.server.Configure(server.Settings{"max-replicas": "3"}))
+	require.NoError(t, r.server.Configure(server.Settings{"max-replicas": "5", "location-labels": "host"}))
 	require.NoError(t, r.server.Close(t.Context()))
+	assert.NotContains(t, logOfStart(t, member, server.DefaultBalance()), "WARN")
 
-	assert.Regexp(t, "WARN .* flag=5 replicas=3", logOfStart(t, member, balance.Options{Replicas: 5}))
+	log := logOfStart(t, member, balance.Options{Replicas: 7, LocationLabels: []string{"zone"}})
+	assert.Regexp(t, "WARN .* flag=7 replicas=5", log)
+	assert.Regexp(t, `WARN .* flag=\[zone\] labels=\[host\]`, log)
 }
 
 func TestLeaderWarnsOnceIfItsFlagReplacesTheLocationLabels(t *testing.T) {

@@ -89,17 +89,22 @@ func (p placement) apply(o balance.Options) balance.Options {
 	return o
 }
 
-// warnOfSurprises warns if the options in use lack the replicas of a flag, or if a flag replaces
-// the labels of p. Either can change which failures the data survives.
+// warnOfSurprises warns if the options in use differ from a flag, or if a flag replaces the labels
+// of p. Either can change which failures the data survives.
 func (p placement) warnOfSurprises(log *slog.Logger, flags, used balance.Options) {
-	if used.Replicas != flags.Replicas {
+	// More replicas than any flag has asked for come from an administrator, and are no surprise.
+	if used.Replicas != flags.Replicas && used.Replicas <= max(flags.Replicas, p.Replicas) {
 		log.Warn("the saved number of replicas overrides --max-replicas: change it with POST /pd/api/v1/config",
 			"flag", flags.Replicas, "replicas", used.Replicas)
 	}
-	hasBoth := len(p.LocationLabels) > 0 && len(flags.LocationLabels) > 0
-	if hasBoth && !slices.Equal(flags.LocationLabels, p.LocationLabels) {
+	switch {
+	case len(flags.LocationLabels) == 0:
+	case !slices.Equal(flags.LocationLabels, used.LocationLabels):
+		log.Warn("a saved setting overrides --location-labels: change it with POST /pd/api/v1/config",
+			"flag", flags.LocationLabels, "labels", used.LocationLabels)
+	case len(p.LocationLabels) > 0 && !slices.Equal(flags.LocationLabels, p.LocationLabels):
 		log.Warn("--location-labels differs from that of the previous leader: give all schedulers the same",
-			"flag", flags.LocationLabels, "previous", p.LocationLabels, "used", used.LocationLabels)
+			"flag", flags.LocationLabels, "previous", p.LocationLabels)
 	}
 }
 
