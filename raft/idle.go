@@ -24,7 +24,11 @@ func (r *raft) skipTicks(ticks int) {
 	r.checkQuorum() // only to mark all members as inactive; the result doesn't matter
 }
 
-// MissTick replaces a Tick for which an overloaded caller has no time. The tick counts for the
-// lease, and for the time in which a follower grants no votes. It doesn't count towards the next
-// heartbeat, election or check of the quorum, so it causes no work.
-func (rn *RawNode) MissTick() { rn.r.now++ }
+// MissTick replaces a Tick for which an overloaded caller has no time. It counts only for a
+// leader's lease, which must end on time. All other waits get longer, which is safe: those for the
+// next heartbeat, election and check of the quorum, and the time in which a node grants no votes.
+func (rn *RawNode) MissTick() {
+	if rn.r.role == StateLeader {
+		rn.r.now++
+	}
+}

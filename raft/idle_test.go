@@ -67,3 +67,14 @@ func TestMissedTicksCauseNoHeartbeatAndNoElection(t *testing.T) {
 	follower.Tick()
 	assert.Equal(t, raft.StateFollower, follower.role())
 }
+
+// The leader's heartbeats may be waiting in the queue of the overloaded caller.
+func TestFollowerSticksToItsLeaderAfterMissedTicks(t *testing.T) {
+	c := newCluster(t, 3)
+	c.elect(1)
+	p := c.peer(2)
+	for range 100 {
+		p.MissTick()
+	}
+	assert.Empty(t, p.step(raft.Message{Type: raft.MsgVote, From: 3, Term: 9, Index: 9, LogTerm: 8}))
+}

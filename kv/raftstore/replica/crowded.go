@@ -18,6 +18,7 @@ func (r *Replica) HastenHibernation() {
 	if !r.node.IsLeader() || 2*r.idle.ticks < r.cfg.Raft.ElectionTicks {
 		return
 	}
+	// After missed ticks this time is too recent, which only makes the condition stricter.
 	idleSince := r.tickedAt - time.Duration(r.idle.ticks)*r.cfg.TickInterval
 	for _, p := range r.region.Peers {
 		heard := slices.ContainsFunc(r.contacts, func(c contact) bool { return c.peerID == p.ID && c.at > idleSince })

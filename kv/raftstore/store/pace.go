@@ -13,17 +13,20 @@
 // A request or a message still wakes its peer immediately, so the regions that clients use go
 // first. The backlog only delays ticks, and Raft is safe without ticks.
 //
-// So more peers can be awake than the CPU can serve. If they made up for all ticks of a long turn,
-// their heartbeats would make the next turn longer still. Therefore a peer of a crowded store gets
-// at most one tick in a turn (peer.Tick). Heartbeats and election timeouts then slow down together
-// with the store. Only leases must follow the clock, so they count the missed ticks too.
+// More peers can thus be awake than the CPU can serve. If they made up for all ticks of a long
+// turn, their heartbeats would make the next turn longer still. So a peer of a crowded store gets
+// at most one tick in a turn (peer.Tick), and its heartbeats and timeouts slow down with the store.
+// Leases still follow the clock. The price is that a slow store loses leaders to faster stores
+// sooner, and notices failures later.
 
 package store
 
 import (
 	"slices"
 
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
+	"tinykv/raft"
 )
 
 const (
@@ -87,6 +90,13 @@ func (s *Store) postpone(p *peer) {
 	s.setAwake(p, false)
 	s.joinBacklog(p)
 	p.mustWake = true
+}
+
+// hasGivenUpOn reports whether msg is a late response to the campaign of a postponed peer. The
+// store drops it. Otherwise slow voters would wake every peer that has made room for their sake.
+func (p *peer) hasGivenUpOn(msg *replica.Message) bool {
+	isPostponed := !p.awake && p.leaderStore == noLeader
+	return isPostponed && (msg.Raft.Type == raft.MsgPreVoteResp || msg.Raft.Type == raft.MsgVoteResp)
 }
 
 func (s *Store) joinBacklog(p *peer) {

@@ -3,7 +3,9 @@
 package store_test
 
 import (
+	"fmt"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -21,6 +23,8 @@ const (
 	pacedRegions = 300
 	maxAwake     = 40
 	lastPacedKey = "z00300"
+
+	heartbeatTicks = 2 // as in a real store
 )
 
 // neverCrowded lets all peers tick from the start, as Cluster.Elect expects.
@@ -34,6 +38,7 @@ func pacedCluster(t *testing.T) *storetest.Cluster {
 		checksFollowerStores(cfg)
 		cfg.Limits.MaxAwake = maxAwake
 		cfg.Raft.ReadMode = raft.ReadLease
+		cfg.Raft.HeartbeatTicks = heartbeatTicks
 	}})
 	tickPaced(t, c)
 	for id := uint64(1); id <= pacedRegions; id++ {
@@ -203,21 +208,25 @@ func TestMessageForTheKeysOfAllRegionsWakesAFew(t *testing.T) {
 	assert.Greater(t, c.Store(3).Core.Stats().BacklogPeers, pacedRegions/2)
 }
 
-// runOnSlowCPU lets the stores take turns for some ticks. They share a CPU that sends one message
-// in each tick for every third region. That is a sixth of what all regions need when awake.
-func runOnSlowCPU(c *storetest.Cluster, ticks time.Duration) {
-	const timePerMessage = 3 * storetest.TickInterval / pacedRegions
-	for left := ticks * storetest.TickInterval; left > 0; {
-		c.Sent = nil
+// tickWithSlowCPUs is Cluster.Tick, but some stores pay with time for each message that they send
+// or receive. They can keep about a sixth of the regions awake.
+func tickWithSlowCPUs(c *storetest.Cluster, ticks int, slow []*storetest.Store) {
+	const timePerMessage = 5 * storetest.TickInterval / pacedRegions
+	busyUntil := map[uint64]time.Duration{}
+	for range ticks {
 		for _, s := range c.Stores {
+			s.Tick()
+			if s.Clock() < busyUntil[s.ID] {
+				continue
+			}
+			c.Sent = nil
+			received := len(s.Inbox)
 			s.Turn()
 			s.FinishTurn()
+			if slices.Contains(slow, s) {
+				busyUntil[s.ID] = s.Clock() + time.Duration(received+len(c.Sent))*timePerMessage
+			}
 		}
-		took := time.Duration(1+len(c.Sent)) * timePerMessage
-		for _, s := range c.Stores {
-			s.Pause(took)
-		}
-		left -= took
 	}
 }
 
@@ -229,39 +238,82 @@ func useAll(s *storetest.Store) {
 }
 
 func TestOverloadEndsWithItsCause(t *testing.T) {
-	c := pacedCluster(t)
-	c.Store(1).Restart(storetest.KeepAll)
-	for _, s := range c.Stores {
-		useAll(s)
+	for slow := 1; slow <= 3; slow++ {
+		t.Run(fmt.Sprint(slow, " slow stores"), func(t *testing.T) {
+			c := pacedCluster(t)
+			c.Store(1).Restart(storetest.KeepAll)
+			for _, s := range c.Stores {
+				useAll(s)
+			}
+			tickWithSlowCPUs(c, 1500, c.Stores[:slow])
+			assert.Equal(t, pacedRegions, ledBy(c.Stores...))
+			assert.Zero(t, awakePeers(c.Stores...))
+		})
 	}
-	runOnSlowCPU(c, 1000)
-	assert.Equal(t, pacedRegions, ledBy(c.Stores...))
-	assert.Zero(t, awakePeers(c.Stores...))
 }
 
-func TestCrowdedStoreDoesNotMakeUpForLateHeartbeats(t *testing.T) {
+// crowdedLeader returns a store whose leaders are all awake, and have leases.
+func crowdedLeader(t *testing.T) (*storetest.Cluster, *storetest.Store) {
 	c := pacedCluster(t)
 	leader := c.Store(1)
 	useAll(leader)
-	c.Tick(1)
-	c.Sent = nil
+	c.Tick(heartbeatTicks + 1)
+	require.Greater(t, leader.View().LeaseUntil, leader.Clock())
+	return c, leader
+}
+
+func TestCrowdedStoreDoesNotMakeUpForLateTicks(t *testing.T) {
+	c, leader := crowdedLeader(t)
+	before := leader.Core.Stats().PeerTicks
 	leader.Pause(8 * storetest.TickInterval)
 	c.Run()
-	assert.LessOrEqual(t, len(c.SentBy(leader, raft.MsgHeartbeat)), 2*pacedRegions+2)
+	assert.EqualValues(t, pacedRegions, leader.Core.Stats().PeerTicks-before)
 }
 
-func TestLeaseEndsOnTimeInACrowdedStore(t *testing.T) {
-	c := pacedCluster(t)
-	leader := c.Store(1)
-	useAll(leader)
-	c.Tick(3)
-	lease := leader.View().LeaseUntil - leader.Clock()
-	require.Positive(t, lease)
-
+func TestMissedTicksDoNotMoveTheEndOfALease(t *testing.T) {
+	c, leader := crowdedLeader(t)
+	end := leader.View().LeaseUntil
 	c.Isolate(leader)
-	leader.Pause(lease)
+	leader.Pause(3 * storetest.TickInterval)
+	c.Run()
+	assert.Equal(t, end, leader.View().LeaseUntil)
+}
+
+func TestResponsesFromBeforeAPauseGiveACrowdedStoreNoLease(t *testing.T) {
+	c, leader := crowdedLeader(t)
+	holdMessagesTo(leader)
+	c.Tick(heartbeatTicks)
+	require.NotEmpty(t, c.Held)
+
+	leader.Pause(time.Minute)
+	c.DeliverHeld()
 	read := leader.Read("a")
 	c.Run()
+	require.True(t, leader.Leads())
 	assert.Zero(t, leader.View().LeaseUntil)
 	assert.False(t, read.Answered())
+}
+
+func TestLateVoteDoesNotWakeAPostponedCandidate(t *testing.T) {
+	c := pacedCluster(t)
+	s := c.Store(2)
+	c.Store(1).Crash(storetest.LoseUnsynced)
+	holdMessagesTo(s)
+	c.Tick(100)
+	c.Held = slices.DeleteFunc(c.Held, func(m replica.Message) bool { return m.Raft.Type != raft.MsgPreVoteResp })
+	require.NotEmpty(t, c.Held)
+
+	before := awakePeers(s)
+	c.DeliverHeld()
+	c.Run()
+	assert.Equal(t, before, awakePeers(s))
+}
+
+func holdMessagesTo(s *storetest.Store) {
+	s.Cluster.Network = func(m *replica.Message) storetest.Delivery {
+		if m.To.StoreID == s.ID {
+			return storetest.Hold
+		}
+		return storetest.Deliver
+	}
 }

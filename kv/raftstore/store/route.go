@@ -199,6 +199,9 @@ func (s *Store) receive(msg *replica.Message) {
 	// Either the store or the peer may refuse the message. Both refusals are handled alike.
 	p, err := s.targetPeer(msg)
 	if err == nil {
+		if p.hasGivenUpOn(msg) {
+			return
+		}
 		if !p.awake && p.IsWokenBy(msg) {
 			s.wake(p)
 		}
