@@ -89,8 +89,8 @@ func (p placement) apply(o balance.Options) balance.Options {
 	return o
 }
 
-// warnOfSurprises warns if the options in use differ from a flag, or if a flag replaces the labels
-// of p. Either can change which failures the data survives.
+// warnOfSurprises warns if a saved value overrides a flag, or if a flag replaces the labels of p.
+// Either can change which failures the data survives.
 func (p placement) warnOfSurprises(log *slog.Logger, flags, used balance.Options) {
 	// More replicas than any flag has asked for come from an administrator, and are no surprise.
 	if used.Replicas != flags.Replicas && used.Replicas <= max(flags.Replicas, p.Replicas) {

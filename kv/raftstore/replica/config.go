@@ -105,8 +105,7 @@ type Limits struct {
 
 	// MaxAwake is the number of peers with ticks from which a store wakes further peers only a few
 	// at a time, lets idle regions hibernate sooner, and no longer makes up for late ticks.
-	// Requests and messages wake their peers regardless. It has no effect without hibernation.
-	// Default: 1024.
+	// Requests wake their peers regardless. It has no effect without hibernation. Default: 1024.
 	MaxAwake int
 
 	// MaxUninitialized bounds the peers that wait for their first snapshot. A single message for an

@@ -10,8 +10,8 @@
 //	                         ▲                              │
 //	                         └────── finds no leader ───────┘
 //
-// A request or a message still wakes its peer immediately, so the regions that clients use go
-// first. The backlog only delays ticks, and Raft is safe without ticks.
+// A request still wakes its peer immediately, so the regions that clients use go first. So does a
+// message, except a late vote (hasGivenUpOn). Raft is safe without ticks, and with lost messages.
 //
 // More peers can thus be awake than the CPU can serve. If they made up for all ticks of a long
 // turn, their heartbeats would make the next turn longer still. So a peer of a crowded store gets

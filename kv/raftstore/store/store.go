@@ -149,7 +149,7 @@ type peer struct {
 	awake       bool          // in Store.awake
 	position    int           // its index in Store.awake
 	ticked      bool          // it has had a tick since its last Ready
-	leaderStore uint64        // the id of its leader's store; valid only while it hibernates
+	leaderStore uint64        // the id of its leader's store, or noLeader; not valid while it is awake
 	inBacklog   *list.Element // its place in Store.backlog, or nil
 	mustWake    bool          // it is in the backlog for another reason than the silence of a store
 
