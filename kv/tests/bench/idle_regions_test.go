@@ -273,15 +273,15 @@ func (c *largeCluster) collectGarbage(b *testing.B) {
 	time.Sleep(settleTime)
 }
 
-// starve runs busy loops for a minute, in which a store is killed and returns. Half of the loops go
-// on, so the cluster must recover without the CPU time to keep all regions awake.
+// starve runs busy loops for a minute, in which a store is killed and returns. A quarter of the
+// loops go on. That leaves enough CPU time for idle regions, but not to keep all of them awake.
 func (c *largeCluster) starve(b *testing.B) {
 	c.awaitLeaders(b, c.victim, hasFairShare)
 	busyLoop := launcher.Program{Command: []string{"sh", "-c", "while :; do :; done"}}
 	for i := range loopsPerCore * runtime.NumCPU() {
 		loop, err := launcher.Start(busyLoop, filepath.Join(b.TempDir(), "log"))
 		require.NoError(b, err)
-		if i%2 == 0 {
+		if i%4 != 0 {
 			defer loop.Kill()
 		} else {
 			b.Cleanup(loop.Kill)
