@@ -14,6 +14,7 @@ import (
 	"tinykv/internal/explain"
 	"tinykv/kv/engine"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/kv/txn/scripttest"
 )
 
@@ -217,6 +218,9 @@ func (s *store) commit() {
 	if s.c.OneIn(20) { // an invalid timestamp
 		commitTS = explain.Pick[uint64](s.c, start-1, 0, txn.MaxTimestamp+1, txn.Latest)
 	}
+	if s.commitsBelowOlderRecord(names, map[uint64]uint64{start: commitTS}) {
+		return
+	}
 	s.runOnEachKey(s.rules.Commit, names, keysCommand{
 		text: fmt.Sprintf("commit %d %s", start, tsText(commitTS)),
 		run: func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
@@ -224,6 +228,27 @@ func (s *store) commit() {
 		},
 		effect: func(o outcome, key string) (keyState, error) { return o.commit(key, start, commitTS) },
 	})
+}
+
+// commitsBelowOlderRecord reports whether a commit would put a change between a record and its
+// LastChange, which invariant 4 of package mvcc excludes. No client does that: such a record is
+// older than the lock, and a two-phase commit takes its timestamp after the prewrite. The argument
+// commits maps start timestamps to commit timestamps.
+func (s *store) commitsBelowOlderRecord(names []string, commits map[uint64]uint64) bool {
+	for _, name := range names {
+		lock := s.now[name].Lock
+		if lock == nil || lock.Kind != mvcc.KindPut && lock.Kind != mvcc.KindDelete {
+			continue
+		}
+		ts := commits[lock.StartTS]
+		for _, r := range s.now[name].Records {
+			isSkipped := r.LastChange.Records > 0 && r.LastChange.CommitTS < ts && ts < r.CommitTS
+			if isSkipped && !lock.AsyncCommit { // an async commit has the store's own lower bound
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (s *store) rollback() {
@@ -241,6 +266,9 @@ func (s *store) rollback() {
 func (s *store) resolve() {
 	names := s.someKeys()
 	ended, text := s.endedTransactions(names)
+	if s.commitsBelowOlderRecord(names, ended) {
+		return
+	}
 	s.runOnEachKey(s.rules.Resolve, names, keysCommand{
 		text:  "resolve " + text + " on",
 		input: ended,

@@ -20,3 +20,15 @@ func TestTimeToLiveCountsFromTheStartTimestamp(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, txn.Status{Lock: lock}, status)
 }
+
+// A pessimistic prewrite may pass a newer rollback record. Reads that follow the record's
+// LastChange would miss a commit below it, and reads that visit each record would not.
+func TestNoCommitIsGeneratedBelowARecordThatSkipsIt(t *testing.T) {
+	rollback := mvcc.Write{Kind: mvcc.KindRollback, StartTS: 20, LastChange: mvcc.LastChange{Records: 1}}
+	k := keyState{Lock: &mvcc.Lock{Kind: mvcc.KindPut, StartTS: 10}}
+	s := &store{now: state{"a": k.with(20, rollback)}}
+	for commitTS, want := range map[uint64]bool{0: false, 15: true, 20: false, 25: false} {
+		got := s.commitsBelowOlderRecord([]string{"a"}, map[uint64]uint64{10: commitTS})
+		require.Equal(t, want, got, "a commit at %d", commitTS)
+	}
+}
