@@ -28,12 +28,18 @@ func Missing(t testing.TB, format string, args ...any) {
 // longVariable is the environment variable by which make asks for the long tests.
 const longVariable = "TINYKV_LONG"
 
-// Long skips a test that takes long, unless make or the flag -run asks for it. With -short it
-// always skips the test. The reason names the command that runs the test.
+// HasTime reports whether make or the flag -run has asked for the long tests, and for the large
+// sizes of the others. It is false with -short.
+func HasTime() bool {
+	asked := os.Getenv(longVariable) != "" || flag.Lookup("test.run").Value.String() != ""
+	return asked && !testing.Short()
+}
+
+// Long skips a test that takes long, unless [HasTime]. The reason names the command that runs the
+// test.
 func Long(t testing.TB, command string) {
 	t.Helper()
-	asked := os.Getenv(longVariable) != "" || flag.Lookup("test.run").Value.String() != ""
-	if testing.Short() || !asked {
+	if !HasTime() {
 		t.Skip("takes long: run " + command)
 	}
 }

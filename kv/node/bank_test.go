@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/client"
 	"tinykv/proto/pdpb"
 )
@@ -119,7 +120,7 @@ func (s timestampCounter) SendMsg(m any) error {
 // optimistic clients, and no transfer takes as long as a lock lives.
 func TestBankInEachMixOfModesAndOrders(t *testing.T) {
 	banks := []bank{{pessimistic: 0}, {pessimistic: bankClients}, {pessimistic: bankClients / 2}}
-	if !testing.Short() {
+	if prerequisite.HasTime() {
 		for _, b := range slices.Clone(banks) {
 			banks = append(banks, bank{pessimistic: b.pessimistic, sorted: true})
 		}

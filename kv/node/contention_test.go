@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/client"
 	"tinykv/kv/txn/mvcc"
 	"tinykv/raft"
@@ -24,9 +25,7 @@ import (
 )
 
 func TestBriefWaitsSaveRequests(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: ten seconds of CPU time")
-	}
+	prerequisite.Long(t, "make race PKG=./kv/node")
 	off := updateHotKeys(t, "brief-lock-waits") // without the optimization
 	on := updateHotKeys(t)
 	for _, what := range slices.Sorted(maps.Keys(off)) {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/client"
 	"tinykv/kv/client/percolator"
 	"tinykv/kv/txn"
@@ -27,9 +28,7 @@ type largeValues struct {
 }
 
 func withLargeValues(t *testing.T, test func(c *largeValues)) {
-	if testing.Short() {
-		t.Skip("takes seconds: make stress NAME=waits")
-	}
+	prerequisite.Long(t, "make stress NAME=waits")
 	inVirtualTime(t, 1, func(cluster *virtualCluster) {
 		c := &largeValues{virtualCluster: cluster}
 		c.start(1, Config{RegionMaxSize: 1 << 30}, balance.Options{Replicas: 1})

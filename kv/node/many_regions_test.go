@@ -65,7 +65,7 @@ func bytesOfTransfer(t *testing.T, regions int) uint64 {
 
 func TestOrderCostsTheSameAmongManyRegions(t *testing.T) {
 	regions := 10_000
-	if testing.Short() {
+	if !prerequisite.HasTime() {
 		regions = 500
 	}
 	assert.LessOrEqual(t, bytesOfTransfer(t, regions), 2*bytesOfTransfer(t, 100))

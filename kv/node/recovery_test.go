@@ -27,6 +27,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/client"
 	"tinykv/kv/engine"
 	"tinykv/kv/node/tuning"
@@ -97,9 +98,7 @@ func TestLossOfAMajority(t *testing.T) {
 // replicas move there. The final plan must include the new stores. Otherwise it would take the keys
 // for lost, and create a second, empty region for them.
 func TestRecoveryIncludesStoresThatJoinWhileItAsks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a second: make stress NAME=recovery")
-	}
+	prerequisite.Long(t, "make stress NAME=recovery")
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.other.takeDown(forGood, (*process).kill)
 		kv, network := s.connectAdministrator()

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/client"
 	"tinykv/kv/sim/workload"
 	"tinykv/proto/kvrpcpb"
@@ -73,9 +74,7 @@ func TestRunReadsOneSnapshotInEveryAttempt(t *testing.T) {
 
 // Clients contend for a few keys, and half of them often lose their locks.
 func TestStalledClientsKeepSnapshotIsolation(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds: make stress NAME=waits")
-	}
+	prerequisite.Long(t, "make stress NAME=waits")
 	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
 		passed := t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			var history workload.History

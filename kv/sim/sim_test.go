@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"testing"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/sim"
 	"tinykv/raft"
@@ -184,7 +185,7 @@ func TestSeeds(t *testing.T) {
 			s.Options.AsyncLogWrites = sim.BySeed
 			s.Options.Crowded = sim.BySeed
 			s.Options.OtherLog = newSegmentDisk
-			if testing.Short() {
+			if !prerequisite.HasTime() {
 				s.Seeds = 2
 				s.MustCover = nil // too few to reach every coverage point
 			}

@@ -10,14 +10,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/internal/sys/launcher"
 )
 
 // A lease of store 1 would last for 3.6 seconds, but the other stores elect a leader earlier.
 func TestLeaderWithALongerTickServesNoStaleRead(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it waits for an election")
-	}
+	prerequisite.Long(t, "make race PKG=./kv/cmd/tinykv")
 	t.Parallel()
 	c, err := launcher.NewCluster(launcher.ClusterConfig{Dir: t.TempDir(), Program: program})
 	require.NoError(t, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/engine/open"
 	"tinykv/kv/security"
 )
@@ -64,9 +65,7 @@ func TestWebsitesCannotReachAStoreOrAScheduler(t *testing.T) {
 // The certificate files of a running store are deleted, and later created anew. In between, the
 // store must keep its old certificate and report the problem. Afterwards it must use the new files.
 func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it waits for two heartbeats")
-	}
+	prerequisite.Long(t, "make race PKG=./kv/cmd/tinykv")
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "tls")
 	files, err := security.Generate(dir, "127.0.0.1")

@@ -27,6 +27,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/internal/sys/launcher"
 	"tinykv/internal/sys/listener"
 	"tinykv/scheduler/client"
@@ -247,9 +248,7 @@ func connectToEtcd(t *testing.T, url string) *clientv3.Client {
 // is killed, so none of the client's original addresses works any more. The client must have
 // learned the new ones.
 func TestClientFollowsSchedulersAtNewAddresses(t *testing.T) {
-	if testing.Short() {
-		t.Skip("etcd waits five seconds between two changes of its members")
-	}
+	prerequisite.Long(t, "make race PKG=./kv/cmd/tinykv")
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

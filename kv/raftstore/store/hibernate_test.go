@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
@@ -55,7 +56,7 @@ func cost(c *storetest.Cluster) (messages, ticks uint64) {
 
 func TestIdleRegionsCostOneHeartbeatPerStore(t *testing.T) {
 	sizes := []int{10, 10_000}
-	if testing.Short() {
+	if !prerequisite.HasTime() {
 		sizes[1] = 1000
 	}
 	for _, regions := range sizes {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
@@ -75,7 +76,7 @@ func costsOfEvents(t *testing.T, regions int) map[string]uint64 {
 
 func TestEventInOneRegionCostsTheSameAmongManyRegions(t *testing.T) {
 	regions := 10_000
-	if testing.Short() {
+	if !prerequisite.HasTime() {
 		regions = 1000
 	}
 	few, many := costsOfEvents(t, 100), costsOfEvents(t, regions)
