@@ -21,7 +21,7 @@
 //  3. A long value exists as long as a lock or a put refers to it.
 //  4. A write record that changes no value (KindLock, KindRollback) may point to the last put or
 //     delete below it (LastChange). That pointer stays correct: no transaction later writes a put
-//     or delete between the two records.
+//     or delete between the two records, if all start timestamps come from the scheduler.
 //  5. The number of steps of a read doesn't depend on how many newer versions, or records of failed
 //     transactions, the key has.
 //  6. Results belong to the caller. A corrupt record is engine.ErrCorrupt.
