@@ -111,7 +111,9 @@ func (c *largeCluster) measure(b *testing.B, name string, event func(b *testing.
 		b.ReportMetric(peak, "peak-MiB")
 		b.ReportMetric(0, "ns/op")
 
-		values, err := c.kv.Raw().BatchGet(b.Context(), c.acknowledged)
+		ctx, cancel := context.WithTimeout(b.Context(), healthLimit) // busy loops may still run
+		defer cancel()
+		values, err := c.kv.Raw().BatchGet(ctx, c.acknowledged)
 		require.NoError(b, err)
 		require.Equal(b, c.acknowledged, values, "each acknowledged put has written its key as its value")
 		time.Sleep(hibernateTime)
