@@ -27,8 +27,8 @@ func TestNoCommitIsGeneratedBelowARecordThatSkipsIt(t *testing.T) {
 	rollback := mvcc.Write{Kind: mvcc.KindRollback, StartTS: 20, LastChange: mvcc.LastChange{Records: 1}}
 	k := keyState{Lock: &mvcc.Lock{Kind: mvcc.KindPut, StartTS: 10}}
 	s := &store{now: state{"a": k.with(20, rollback)}}
-	for commitTS, want := range map[uint64]bool{0: false, 15: true, 20: false, 25: false} {
+	for _, commitTS := range []uint64{0, 15, 20, 25} {
 		got := s.commitsBelowOlderRecord([]string{"a"}, map[uint64]uint64{10: commitTS})
-		require.Equal(t, want, got, "a commit at %d", commitTS)
+		require.Equal(t, commitTS == 15, got, "a commit at %d", commitTS)
 	}
 }
