@@ -223,6 +223,10 @@ func (c *largeCluster) settle(b *testing.B) {
 // killAndReturn kills a store that leads its share of the regions, and starts it after the outage.
 func (c *largeCluster) killAndReturn(b *testing.B) {
 	c.awaitLeaders(b, c.victim, hasFairShare)
+	c.causeOutage(b)
+}
+
+func (c *largeCluster) causeOutage(b *testing.B) {
 	require.NoError(b, c.Kill(c.victim))
 	time.Sleep(outage - quietTime)
 	c.settle(b)
@@ -290,6 +294,6 @@ func (c *largeCluster) starve(b *testing.B) {
 		}
 	}
 	end := time.After(time.Minute)
-	c.killAndReturn(b)
+	c.causeOutage(b)
 	<-end
 }
