@@ -96,7 +96,7 @@ func (c *Cluster) mergeRegions() {
 	var possible []merge
 	for i, right := range c.model.Live[1:] {
 		left := c.model.Live[i] // right is Live[i+1]; Live is in the order of the keys
-		if regionmodel.CanMerge(&left.Last().Region, &right.Last().Region) {
+		if regionmodel.CanMerge(&right.Last().Region, &left.Last().Region) {
 			possible = append(possible, merge{right.ID, left.ID})
 		}
 	}

@@ -135,7 +135,7 @@ func (c *Cluster) mergeNeighbours() {
 	c.mergeInto(c.model.Live[left+1].ID, c.model.Live[left].ID)
 }
 
-// mergeInto merges a region into a neighbour. A merge needs both regions on the same stores. If a
+// mergeInto merges a region into its left neighbour. A merge needs both on the same stores. If a
 // store has only one of them, mergeInto adds or removes the source's peer on that store instead.
 // If the source has a learner where the target has a voter, mergeInto promotes that learner.
 func (c *Cluster) mergeInto(from, into uint64) {

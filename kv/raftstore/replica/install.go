@@ -294,12 +294,8 @@ func (r *Replica) clearReplaced(w *Work) {
 	}
 	batch := w.Data.batchFor(0)
 
-	// Delete the old keys before and after the new range. An empty Start or End means that the new
-	// range is unbounded on that side, so no key lies beyond it.
-	before := old.Range.Intersect(region.Range{End: r.region.Range.Start})
-	if len(r.region.Range.Start) > 0 && !before.IsEmpty() {
-		r.deleteRange(w, batch, before)
-	}
+	// A region keeps its first key, so it can only have lost keys at its end. An empty End means
+	// that no key lies beyond the new range.
 	after := old.Range.Intersect(region.Range{Start: r.region.Range.End})
 	if len(r.region.Range.End) > 0 && !after.IsEmpty() {
 		r.deleteRange(w, batch, after)

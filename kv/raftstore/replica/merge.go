@@ -1,5 +1,5 @@
-// Region merges. A region, the source, is merged into a neighbour, the target. Both have a peer on
-// the same stores.
+// Region merges. A region, the source, is merged into its left neighbour, the target. Both have a
+// peer on the same stores. So a region keeps its first key for life, which ReplacedBy relies on.
 //
 //	source   ──► PrepareMerge ──► frozen: no reads, writes, splits, changes ──────────┬──► gone
 //	                                 │                                                │
@@ -33,8 +33,8 @@
 //     CommitMerge can never be applied.
 //   - The store has destroyed the source before the target's peer could apply the merge. The
 //     target's peer then asks for a snapshot, and acknowledges no later command meanwhile.
-//   - Two neighbours merge into each other. PrepareMerge changes the epoch, so neither merge can be
-//     committed, and both are rolled back.
+//   - The target is merged away itself. Its own PrepareMerge changes its epoch, so it can't take
+//     over the source any more, and the source rolls back.
 //   - A snapshot of the target replaces CommitMerge. The snapshot includes the source's data, and
 //     the store destroys its peer of the source.
 //
@@ -87,9 +87,9 @@ type mergeProgress struct {
 	ended         bool             // the target has taken over this region
 }
 
-// Merge proposes to merge this region, the source, into its neighbour target. This peer must lead.
-// The request id gets its answer when the merge has ended on this store. From the proposal on,
-// readers have no lease ([Replica.splitPending]).
+// Merge proposes to merge this region, the source, into its left neighbour target. This peer must
+// lead. The request id gets its answer when the merge has ended on this store. From the proposal
+// on, readers have no lease ([Replica.splitPending]).
 //
 // After an error nothing was proposed. Errors: the error of [checkMerge]; otherwise a BusyError,
 // unless every peer, voter or learner, has acknowledged this leader's whole log ([raft.Status]);
@@ -118,15 +118,11 @@ func (r *Replica) Merge(id uint64, target *region.Region) error {
 	return nil
 }
 
-// checkMerge returns ErrBadMerge unless the regions are neighbours with peers on the same stores.
-// The source may be on either side of the target, and the order of the peers doesn't matter.
+// checkMerge returns ErrBadMerge unless target is the left neighbour of source, and has its peers
+// on the same stores, in any order.
 func checkMerge(source, target *region.Region) error {
-	left, right := source.Range, target.Range
-	if bytes.Compare(left.Start, right.Start) > 0 {
-		left, right = right, left
-	}
-	if len(left.End) == 0 || !bytes.Equal(left.End, right.Start) {
-		return fmt.Errorf("%w: region %d %v and region %d %v are not neighbours",
+	if len(target.Range.End) == 0 || !bytes.Equal(target.Range.End, source.Range.Start) {
+		return fmt.Errorf("%w: the target must be the left neighbour of region %d %v, but region %d has %v",
 			ErrBadMerge, source.ID, source.Range, target.ID, target.Range)
 	}
 
@@ -257,14 +253,9 @@ func frozenEpoch(e region.Epoch) region.Epoch {
 	return region.Epoch{ConfVer: e.ConfVer + 1, Version: e.Version + 1}
 }
 
-// mergedRegion returns the target after it has taken over a frozen source, its neighbour on either
-// side.
+// mergedRegion returns the target after it has taken over a frozen source.
 func mergedRegion(target, source region.Region) region.Region {
-	if bytes.Compare(source.Range.Start, target.Range.Start) < 0 {
-		target.Range.Start = source.Range.Start
-	} else {
-		target.Range.End = source.Range.End
-	}
+	target.Range.End = source.Range.End
 	target.Epoch.Version = max(target.Epoch.Version, source.Epoch.Version) + 1
 	merged := slices.Concat(source.Merged, target.Merged, []uint64{source.ID})
 	target.Merged = merged[max(0, len(merged)-maxMerged):]

@@ -149,10 +149,6 @@ type MergeRegion struct {
 	ID uint64
 	RequestContext
 	Target uint64 // a region id
-
-	// EitherSide also allows the right neighbour, for tests of the merge protocol, which works in
-	// both directions. A driver must not set it, because a StaleCheck could then destroy a voter.
-	EitherSide bool
 }
 
 // Used reports that clients read a region without the store's loop, relying on its lease. Without

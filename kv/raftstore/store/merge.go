@@ -27,7 +27,6 @@
 package store
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
@@ -36,8 +35,8 @@ import (
 	"tinykv/kv/region"
 )
 
-// merge proposes to merge a region into its neighbour, using the neighbour's state as applied on
-// this store.
+// merge proposes to merge a region into its left neighbour, using the neighbour's state as applied
+// on this store.
 func (s *Store) merge(p *peer, e *MergeRegion) error {
 	if err := p.CheckLeader(&e.RequestContext); err != nil {
 		return err
@@ -50,12 +49,6 @@ func (s *Store) merge(p *peer, e *MergeRegion) error {
 		return err
 	}
 	into := target.Region()
-	// A region must keep its first key for life: see replica.Replica.ReplacedBy.
-	isOnTheRight := bytes.Compare(into.Range.Start, p.Region().Range.Start) > 0
-	if isOnTheRight && !e.EitherSide {
-		return fmt.Errorf("%w: the target must be the left neighbour: merge region %d into region %d",
-			ErrBadMerge, into.ID, p.RegionID())
-	}
 	if err := p.DelayMerge(&into); err != nil {
 		return err
 	}

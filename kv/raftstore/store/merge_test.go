@@ -29,16 +29,7 @@ func newMergeCluster(t *testing.T, options storetest.Options) (*storetest.Cluste
 	return c, leader
 }
 
-// dropTarget is a network that loses the messages of region 2, the target of most merges here. So
-// that region can't commit anything.
-func dropTarget(m *replica.Message) storetest.Delivery {
-	if m.RegionID == 2 {
-		return storetest.Drop
-	}
-	return storetest.Deliver
-}
-
-// Region 1 is merged into region 2, which store 3 leads. Only the source's peer on store 3 can make
+// Region 2 is merged into region 1, which store 3 leads. Only the source's peer on store 3 can make
 // that leader propose CommitMerge, and this peer misses PrepareMerge at first. A snapshot can't
 // carry the merge state. So the source's leader must keep PrepareMerge in its log, although the log
 // is too long.
@@ -47,17 +38,17 @@ func TestFrozenRegionKeepsItsLog(t *testing.T) {
 		cfg.Limits.CompactEntries = 2
 		cfg.Limits.MaxLagEntries = 1
 	}})
-	c.MustSucceed(leader.TransferLeader(c.Store(3), 2))
+	c.MustSucceed(leader.TransferLeader(c.Store(3), 1))
 	c.Tick(1)
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.RegionID == 1 && m.To.StoreID == 3 {
+		if m.RegionID == 2 && m.To.StoreID == 3 {
 			return storetest.Drop
 		}
 		return storetest.Deliver
 	}
-	merge := leader.Merge(1, 2)
+	merge := leader.Merge(2, 1)
 	for range 3 {
-		leader.Put("a", "behind PrepareMerge")
+		leader.Put("b", "behind PrepareMerge")
 	}
 	c.Run()
 	c.Tick(5)
@@ -66,11 +57,11 @@ func TestFrozenRegionKeepsItsLog(t *testing.T) {
 	assert.True(t, merge.OK(), "%v", merge)
 }
 
-// Regions 1 and 3 both try to merge into region 2. The first merge changes the target's epoch, so
-// the second merge is rolled back.
+// Region 2 is the source of the first merge, which changes its epoch. So the second merge, whose
+// target it is, is rolled back.
 func TestMergeOnSingleStoreIsRolledBack(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{Stores: 1, Regions: 3})
-	first, second := leader.Merge(1, 2), leader.Merge(3, 2)
+	first, second := leader.Merge(2, 1), leader.Merge(3, 2)
 	c.Run()
 	c.Tick(2)
 	assert.True(t, first.OK(), "%v", first)
@@ -84,33 +75,33 @@ func TestMergeIntoUnknownRegionIsRefused(t *testing.T) {
 	assert.ErrorIs(t, merge.Err(), store.ErrBadMerge)
 }
 
-// Region 2 is being merged into region 3, so it would be gone before it could take over region 1.
+// Region 2 is being merged into region 1, so it would be gone before it could take over region 3.
 func TestMergeIntoRegionThatIsBeingMergedIsRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	leader := c.Elect(1)
 	c.Tick(1)
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.RegionID == 3 {
+		if m.RegionID == 1 {
 			return storetest.Drop
 		}
 		return storetest.Deliver
 	}
-	first := leader.Merge(2, 3)
+	first := leader.Merge(2, 1)
 	c.Run()
-	c.MustWait(first, "region 3 has no quorum")
-	second := leader.Merge(1, 2)
+	c.MustWait(first, "region 1 has no quorum")
+	second := leader.Merge(3, 2)
 	c.Run()
 	assert.ErrorAs(t, second.Err(), new(*region.BusyError))
 	c.Heal()
 	c.Tick(2)
-	assert.Equal(t, map[uint64]string{1: `["", "b")`, 3: `["b", end)`}, ranges(leader))
+	assert.Equal(t, map[uint64]string{1: `["", "c")`, 3: `["c", end)`}, ranges(leader))
 }
 
-// withLearnersInRegion1 returns a cluster in which region 1 has its only voter on store 1.
-func withLearnersInRegion1(t *testing.T) (*storetest.Cluster, *storetest.Store) {
+// withLearners returns a cluster in which a region has its only voter on store 1.
+func withLearners(t *testing.T, regionID uint64) (*storetest.Cluster, *storetest.Store) {
 	c, s1 := newMergeCluster(t, storetest.Options{})
-	c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 2)))
-	c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 3)))
+	c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(regionID, 2), regionID))
+	c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(regionID, 3), regionID))
 	c.Tick(1)
 	return c, s1
 }
@@ -119,37 +110,37 @@ func withLearnersInRegion1(t *testing.T) (*storetest.Cluster, *storetest.Store) 
 // could prove that the merge has failed, and their learners can't propose a rollback. The merge
 // must not begin.
 func TestSourceWithLearnersIsNotFrozenForGood(t *testing.T) {
-	c, s1 := withLearnersInRegion1(t)
+	c, s1 := withLearners(t, 2)
 	s2 := c.Store(2)
-	c.MustSucceed(s1.TransferLeader(s2, 2))
+	c.MustSucceed(s1.TransferLeader(s2, 1))
 	c.Tick(1)
 	c.Isolate(s1)
-	c.MustSucceed(s2.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, 1), 2))
-	s1.Merge(1, 2)
+	c.MustSucceed(s2.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 1), 1))
+	s1.Merge(2, 1)
 	c.Run()
-	s1.Deliver(store.CurrentRegion{Region: s2.View(2).Region})
+	s1.Deliver(store.CurrentRegion{Region: s2.View(1).Region})
 	c.Run()
-	require.True(t, s1.View(2).Removed)
+	require.True(t, s1.View(1).Removed)
 
 	c.Heal()
 	c.Tick(300)
-	s1.MustPut("a", "served")
+	s1.MustPut("b", "served")
 }
 
 func TestMergeWaitsUntilTheSourceHasTheTargetsVoters(t *testing.T) {
-	c, s1 := withLearnersInRegion1(t)
+	c, s1 := withLearners(t, 2)
 	for _, id := range []uint64{2, 3} {
-		merge := s1.Merge(1, 2)
+		merge := s1.Merge(2, 1)
 		c.Run()
 		require.ErrorAs(t, merge.Err(), new(*region.BusyError))
 		assert.ErrorContains(t, merge.Err(), fmt.Sprintf("store %d must become a voter", id))
-		c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(1, id)))
+		c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(2, id), 2))
 	}
-	c.MustSucceed(s1.Merge(1, 2))
+	c.MustSucceed(s1.Merge(2, 1))
 }
 
 func TestTargetMayHaveLearnersWhereTheSourceHasVoters(t *testing.T) {
-	c, s1 := withLearnersInRegion1(t)
+	c, s1 := withLearners(t, 1)
 	c.MustSucceed(s1.Merge(2, 1))
 }
 
@@ -162,27 +153,27 @@ func frozenWithoutTarget(t *testing.T) *storetest.Cluster {
 		cfg.Rand = rand.New(rand.NewPCG(1, cfg.StoreID))
 	}})
 	change := func(kind raft.ConfChangeType, peer region.Peer) {
-		c.MustSucceed(s1.ChangePeer(kind, peer, 2))
+		c.MustSucceed(s1.ChangePeer(kind, peer, 1))
 		c.Tick(3)
 		tellStores(c)
 	}
-	prepare := s1.Applied(1).Index + 1
+	prepare := s1.Applied(2).Index + 1
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		sourceIsCutOff := m.RegionID == 1 && s1.Applied(1).Index >= prepare
-		targetToStore3 := m.RegionID == 2 && m.To.StoreID == 3
+		sourceIsCutOff := m.RegionID == 2 && s1.Applied(2).Index >= prepare
+		targetToStore3 := m.RegionID == 1 && m.To.StoreID == 3
 		snapshotToStore2 := m.Raft.Type == raft.MsgSnap && m.To.StoreID == 2
 		if sourceIsCutOff || targetToStore3 || snapshotToStore2 {
 			return storetest.Drop
 		}
 		return storetest.Deliver
 	}
-	s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(2, 4), 2)
-	s1.Merge(1, 2)
+	s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 4), 1)
+	s1.Merge(2, 1)
 	c.Tick(3)
-	change(raft.ConfChangeAddNode, storetest.Peer(2, 4))
-	change(raft.ConfChangeRemoveNode, storetest.Peer(2, 3))
-	change(raft.ConfChangeAddNode, storetest.Peer(2, 5))
-	change(raft.ConfChangeRemoveNode, storetest.Peer(2, 2))
+	change(raft.ConfChangeAddNode, storetest.Peer(1, 4))
+	change(raft.ConfChangeRemoveNode, storetest.Peer(1, 3))
+	change(raft.ConfChangeAddNode, storetest.Peer(1, 5))
+	change(raft.ConfChangeRemoveNode, storetest.Peer(1, 2))
 
 	// The tombstone of a peer without data replaces the one that had the target's new epoch.
 	change(raft.ConfChangeAddLearner, region.Peer{ID: 100, StoreID: 2})
@@ -190,7 +181,7 @@ func frozenWithoutTarget(t *testing.T) *storetest.Cluster {
 	s1.Crash(storetest.KeepAll)
 	c.Heal()
 	c.Tick(300)
-	put := leaderOfKey(c, "a").Put("aa", "refused")
+	put := leaderOfKey(c, "b").Put("bb", "refused")
 	c.Run()
 	require.ErrorContains(t, put.Err(), "being merged", "the outage is gone: update the fault model")
 	return c
@@ -200,38 +191,38 @@ func TestFrozenSourceServesWhenAStoreWithItsTargetReturns(t *testing.T) {
 	c := frozenWithoutTarget(t)
 	c.Store(1).Start()
 	c.Tick(60)
-	leaderOfKey(c, "a").MustPut("aa", "served")
+	leaderOfKey(c, "b").MustPut("bb", "served")
 }
 
 func TestFrozenSourceServesWhenItsTargetReturnsToOneOfItsStores(t *testing.T) {
 	c := frozenWithoutTarget(t)
-	c.MustSucceed(leaderOfKey(c, "b").ChangePeer(raft.ConfChangeAddLearner, region.Peer{ID: 101, StoreID: 2}, 2))
+	c.MustSucceed(leaderOfKey(c, "a").ChangePeer(raft.ConfChangeAddLearner, region.Peer{ID: 101, StoreID: 2}, 1))
 	c.Tick(60)
-	leaderOfKey(c, "a").MustPut("aa", "served")
+	leaderOfKey(c, "b").MustPut("bb", "served")
 }
 
 func TestRecoveryLosesNothingOfAFrozenSourceWithoutItsTarget(t *testing.T) {
 	c := frozenWithoutTarget(t)
 	plan := recoverStores(t, c.Stores[1:]...)
 	require.Len(t, plan.Rebuild, 1)
-	assert.Equal(t, `["", "b")`, plan.Rebuild[0].Range.String())
-	assert.Equal(t, "1", c.Store(plan.Rebuild[0].StoreID).Get("a"))
+	assert.Equal(t, `["b", end)`, plan.Rebuild[0].Range.String())
+	assert.Equal(t, "2", c.Store(plan.Rebuild[0].StoreID).Get("b"))
 }
 
 // A store that is cut off never sees the merge end. "Busy" would keep its clients there for ever.
 func TestFrozenPeerThatDoesNotLeadSendsClientsAway(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{})
-	c.Network = dropTarget
-	leader.Merge(1, 2)
+	c.Network = dropRegion(1)
+	leader.Merge(2, 1)
 	c.Run()
-	atLeader, atFollower := leader.Read("a"), c.Store(2).Read("a")
+	atLeader, atFollower := leader.Read("b"), c.Store(2).Read("b")
 	c.Run()
 	require.ErrorAs(t, atLeader.Err(), new(*region.BusyError))
 	assert.ErrorAs(t, atFollower.Err(), new(*region.NotLeaderError))
 
 	c.Isolate(leader)
 	c.Tick(30) // the leader steps down
-	read, put := leader.Read("a"), leader.Put("a", "3")
+	read, put := leader.Read("b"), leader.Put("b", "3")
 	c.Run()
 	assert.ErrorAs(t, read.Err(), new(*region.NotLeaderError))
 	assert.ErrorAs(t, put.Err(), new(*region.NotLeaderError))
@@ -241,11 +232,11 @@ func TestFrozenPeerThatDoesNotLeadSendsClientsAway(t *testing.T) {
 // outcome.
 func TestCancelledMergeIsAnsweredAtOnce(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{})
-	c.Network = dropTarget
-	merge := leader.Merge(1, 2)
+	c.Network = dropRegion(1)
+	merge := leader.Merge(2, 1)
 	c.Run()
-	c.MustWait(merge, "region 2 has no quorum")
-	leader.Cancel(merge)
+	c.MustWait(merge, "region 1 has no quorum")
+	leader.Cancel(merge, 2)
 	c.Run()
 	assert.ErrorAs(t, merge.Err(), new(*region.UndeterminedError))
 }
@@ -257,9 +248,9 @@ func TestSnapshotReplacesMerge(t *testing.T) {
 			c, leader := newMergeCluster(t, storetest.Options{Config: shortLogs})
 			late := c.Store(3)
 			c.Isolate(late)
-			c.MustSucceed(leader.Merge(1, 2))
+			c.MustSucceed(leader.Merge(2, 1))
 			if splitAgain {
-				c.MustSucceed(leader.Split(2, "b"))
+				c.MustSucceed(leader.Split(1, "b"))
 			}
 			for range 60 {
 				leader.MustPut("a", "3")
@@ -317,9 +308,9 @@ func TestCrashWhileSnapshotReplacesMerge(t *testing.T) {
 	create := func() (*storetest.Cluster, *storetest.Store) {
 		c, leader := newMergeCluster(t, storetest.Options{Config: shortLogs})
 		c.Isolate(c.Store(3))
-		c.MustSucceed(leader.Merge(1, 2))
+		c.MustSucceed(leader.Merge(2, 1))
 		for range 60 {
-			leader.MustPut("a", "1")
+			leader.MustPut("b", "1")
 		}
 		c.Tick(3)
 		return c, c.Store(3)
@@ -331,7 +322,7 @@ func TestCrashWhileSnapshotReplacesMerge(t *testing.T) {
 	afterCrash := func(c *storetest.Cluster, s *storetest.Store) {
 		c.Tick(60)
 		requireWhole(t, c)
-		require.Equal(t, "1", s.Get("a"))
+		require.Equal(t, "1", s.Get("b"))
 	}
 	storetest.EachCrash(create, run, afterCrash)
 }

@@ -103,33 +103,31 @@ func fill(c *storetest.Cluster, leader *storetest.Store, key string) {
 	}
 }
 
-// Region 2 leaves store 3, takes over the key "a7" by a merge, and comes back to store 3 by a
-// snapshot. Store 3 has just given up that key, because a snapshot has made its region 3 smaller. A
-// crash then loses the store's unsynced data. The replay must not delete "a7" after the snapshot of
-// region 2 has installed it.
+// Region 3 leaves store 3 while that store is away, and comes back by a snapshot. Store 3 has just
+// given up the key "a7", because a snapshot has made its region 2 smaller. A crash then loses the
+// store's unsynced data. The replay must not delete "a7" after the snapshot of region 3 has
+// installed it.
 func TestReplayDoesNotDeleteTheSnapshotOfAReturningRegion(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Regions: 2, Config: tinyLogs}) // 1: [, b), 2: [b, )
+	c := storetest.New(t, storetest.Options{Config: tinyLogs})
 	s1, s3 := c.Elect(1), c.Store(3)
 	do := func(r *storetest.Request) {
 		c.MustSucceed(r)
 		c.Tick(10)
 	}
 	s1.MustPut("a7", "precious")
-	do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, 3), 2))
-	c.Tick(50) // store 3 has a tombstone of region 2
+	c.Tick(1)
 
 	c.Isolate(s3)
-	do(s1.Split(1, "a3")) // 3: [a3, b)
-	do(s1.Split(3, "a6")) // 4: [a6, b)
-	do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(4, 3), 4))
-	do(s1.Merge(4, 2)) // 2: [a6, )
+	do(s1.Split(1, "a3")) // 2: [a3, )
+	do(s1.Split(2, "a6")) // 3: [a6, )
+	do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(3, 3), 3))
 	fill(c, s1, "a4")
 
 	s3.HoldJobs = simstore.Is[store.Install] // installations take time
 	c.Heal()
-	c.Tick(30) // store 3 applies the first split, and accepts a snapshot of region 3
+	c.Tick(30) // store 3 applies the first split, and accepts a snapshot of region 2
 	back := region.Peer{ID: 99, StoreID: 3}
-	do(s1.ChangePeer(raft.ConfChangeAddLearner, back, 2))
+	do(s1.ChangePeer(raft.ConfChangeAddLearner, back, 3))
 	require.Len(t, storetest.Jobs[store.Install](s3), 2)
 	s3.HoldJobs = nil
 	s3.LoseData() // kill -9: the engine has no log of its own
@@ -140,8 +138,8 @@ func TestReplayDoesNotDeleteTheSnapshotOfAReturningRegion(t *testing.T) {
 	}
 	c.Tick(30)
 
-	do(s1.ChangePeer(raft.ConfChangeAddNode, back, 2))
-	do(s1.TransferLeader(s3, 2))
+	do(s1.ChangePeer(raft.ConfChangeAddNode, back, 3))
+	do(s1.TransferLeader(s3, 3))
 	read := s3.Read("a7")
 	c.MustSucceed(read)
 	assert.Equal(t, []string{"precious"}, read.Values)
@@ -207,9 +205,9 @@ func TestStoreStartsAfterItsPeerIsRemovedDuringTheReplayOfAMerge(t *testing.T) {
 	assert.NoError(t, s3.TryStart())
 }
 
-// On store 3, region 1 is frozen for a merge into region 2, whose peer there never gets a snapshot.
-// Region 2 then leaves store 3, and is merged into region 3. The frozen peer must be destroyed, so
-// that a new peer of region 3 can get the keys.
+// On store 3, region 3 is frozen for a merge into region 2, whose peer there never gets a snapshot.
+// Region 2 then leaves store 3, and is merged into region 1. The frozen peer must be destroyed, so
+// that a new peer of region 1 can get the keys.
 func TestFrozenSourceIsDestroyedAlthoughItsTargetNeverGotData(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	s1, s3 := c.Elect(1), c.Store(3)
@@ -217,24 +215,24 @@ func TestFrozenSourceIsDestroyedAlthoughItsTargetNeverGotData(t *testing.T) {
 		c.MustSucceed(r)
 		c.Tick(50)
 	}
-	s1.MustPut("a", "v")
+	s1.MustPut("c", "v")
 	do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, 3), 2))
-	do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(3, 3), 3))
+	do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3), 1))
 	empty := region.Peer{ID: 98, StoreID: 3}
 	c.Network = storetest.DropTypes(raft.MsgSnap)
 	do(s1.ChangePeer(raft.ConfChangeAddLearner, empty, 2))
-	do(s1.Merge(1, 2))
+	do(s1.Merge(3, 2))
 	do(s1.ChangePeer(raft.ConfChangeRemoveNode, empty, 2))
-	do(s1.Merge(2, 3))
+	do(s1.Merge(2, 1))
 	c.Heal()
-	do(s1.ChangePeer(raft.ConfChangeAddLearner, region.Peer{ID: 99, StoreID: 3}, 3))
+	do(s1.ChangePeer(raft.ConfChangeAddLearner, region.Peer{ID: 99, StoreID: 3}, 1))
 	for range 5 { // the scheduler's answers
 		c.Tick(100)
-		s3.Deliver(store.UnknownRegion{RegionID: 1, Holders: c.Regions()},
+		s3.Deliver(store.UnknownRegion{RegionID: 3, Holders: c.Regions()},
 			store.UnknownRegion{RegionID: 2, Holders: c.Regions()})
 	}
-	assert.True(t, s3.View(1).Removed, "the source is destroyed")
-	assert.NotZero(t, s3.Applied(3).Index, "the new replica gets its data")
+	assert.True(t, s3.View(3).Removed, "the source is destroyed")
+	assert.NotZero(t, s3.Applied(1).Index, "the new replica gets its data")
 }
 
 // askForVote delivers a vote request of term 9 for region 2 ["g", end) to the store s, and reports
@@ -294,7 +292,7 @@ func TestSplitDoesNotReplaceALaterPeerWithoutData(t *testing.T) {
 		}
 		change(leader, addNode, storetest.Peer(1, 4))
 		c.Tick(5)
-		c.Network = dropTarget
+		c.Network = dropRegion(2)
 		c.MustSucceed(leader.Split(1, "g")) // names peer 24
 		c.Tick(1)
 		assert.Equal(t, storetest.NoValue, s.Get("h"))
@@ -354,40 +352,6 @@ func splitAndSnapshotInOneTurn(t *testing.T, snapshotFirst bool) {
 	require.NoError(t, s.Err)
 	assert.Equal(t, "g", string(s.View().Region.Range.End))
 	assert.Equal(t, "1", s.Get("v"))
-}
-
-// Regions 1 and 2 have tried to merge into each other. Store 3 has applied only the PrepareMerge of
-// each region. Both merges were rolled back, and both regions were later merged into region 3.
-func TestSourcesThatNameEachOtherAreDestroyed(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Regions: 3})
-	s1, s3 := c.Elect(1), c.Store(3)
-	c.Tick(1)
-	c.MustSucceed(s1.ChangePeer(removeNode, storetest.Peer(3, 3), 3))
-	c.Tick(50)
-	c.Isolate(s3)
-
-	// Write records in which region 1 is frozen with the target 2, and region 2 with the target 1.
-	var b engine.Batch
-	for id := uint64(1); id <= 2; id++ {
-		r := s3.View(id).Region
-		r.Epoch = region.Epoch{ConfVer: 2, Version: 2}
-		replica.PutRecord(&b, &replica.Record{
-			Peer:      storetest.Peer(id, 3),
-			Region:    r,
-			ConfState: raft.ConfState{Voters: []uint64{storetest.Peer(id, 1).ID}},
-			Merging:   &replica.Merging{Target: 3 - id, TargetEpoch: region.Epoch{ConfVer: 1, Version: 1}},
-		})
-	}
-	require.NoError(t, s3.Data.Write(&b, engine.Synced))
-	s3.Restart(storetest.KeepAll)
-	holders := []region.Region{{ID: 3, Epoch: region.Epoch{ConfVer: 2, Version: 9}}}
-	for range 2 {
-		c.Tick(110)
-		s3.Deliver(store.UnknownRegion{RegionID: 1, Holders: holders},
-			store.UnknownRegion{RegionID: 2, Holders: holders})
-	}
-	c.Run()
-	assert.Zero(t, s3.Core.Stats().Peers)
 }
 
 // Peers of a source that have missed its merge may be a majority, and elect a leader. Such a peer

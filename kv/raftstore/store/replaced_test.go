@@ -66,26 +66,26 @@ func forgetMerges(t *testing.T, s *storetest.Store, regionID, merges uint64) {
 	s.Start()
 }
 
-// Store 3 misses the merge of region 1 into region 2. The snapshot of region 2 no longer names
-// region 1, so store 3 refuses it because of the overlap. The scheduler's report ends that.
+// Store 3 misses the merge of region 2 into region 1. The snapshot of region 1 no longer names
+// region 2, so store 3 refuses it because of the overlap. The scheduler's report ends that.
 func TestSnapshotReplacesASourceThatItsRegionHasForgotten(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2, Config: tinyLogs})
 	s1, s3 := c.Elect(1), c.Store(3)
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.To.StoreID == 3 && m.RegionID == 2 {
+		if m.To.StoreID == 3 && m.RegionID == 1 {
 			return storetest.Drop
 		}
 		return storetest.Deliver
 	}
-	c.MustSucceed(s1.Merge(1, 2))
-	fill(c, s1, "b")
-	forgetMerges(t, s1, 2, 2000)
-	forgetMerges(t, c.Store(2), 2, 2000)
+	c.MustSucceed(s1.Merge(2, 1))
+	fill(c, s1, "a")
+	forgetMerges(t, s1, 1, 2000)
+	forgetMerges(t, c.Store(2), 1, 2000)
 	c.Heal()
 	c.Tick(150)
 	require.Positive(t, s3.Core.Stats().Refused[replica.Overlap])
 
-	s3.Deliver(store.UnknownRegion{RegionID: 1, Holders: []region.Region{c.Region(2)}})
+	s3.Deliver(store.UnknownRegion{RegionID: 2, Holders: []region.Region{c.Region(1)}})
 	c.Tick(50)
 	assert.Equal(t, s1.Pairs(), s3.Pairs())
 }
@@ -97,25 +97,25 @@ func TestMergeThatTheTargetMayHaveForgottenIsRolledBackOnlyIfAllPeersRespond(t *
 		c := storetest.New(t, storetest.Options{Regions: 2})
 		s1 := c.Elect(1)
 		c.Network = func(m *replica.Message) storetest.Delivery {
-			if m.RegionID == 2 {
+			if m.RegionID == 1 {
 				return storetest.Drop
 			}
 			return storetest.Deliver
 		}
-		s1.Merge(1, 2)
+		s1.Merge(2, 1)
 		c.Tick(5)
-		frozen := c.Region(1).Epoch
+		frozen := c.Region(2).Epoch
 		for _, s := range c.Stores {
-			forgetMerges(t, s, 2, merges)
+			forgetMerges(t, s, 1, merges)
 		}
 		c.Isolate(c.Store(3))
 		c.Tick(150)
 		remembersAll := merges <= rememberedMerges
-		rolledBack := c.Region(1).Epoch != frozen
+		rolledBack := c.Region(2).Epoch != frozen
 		assert.Equal(t, remembersAll, rolledBack, "rolled back without store 3, after %d merges", merges)
 		c.Heal()
 		c.Tick(100)
-		assert.NotEqual(t, frozen, c.Region(1).Epoch, "after %d merges", merges)
+		assert.NotEqual(t, frozen, c.Region(2).Epoch, "after %d merges", merges)
 	}
 }
 

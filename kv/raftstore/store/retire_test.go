@@ -139,27 +139,27 @@ func TestReplicaThatHasAppliedALostWriteRetiresAndKeepsItsData(t *testing.T) {
 	assert.Equal(t, "1", s1.Get("x"))
 }
 
-// Region 1 is merged into region 2. On store 3 the source's log has lost an entry from before the
+// Region 2 is merged into region 1. On store 3 the source's log has lost an entry from before the
 // merge. The target must not take over the source's incomplete data there.
 func TestTargetGetsASnapshotIfItsSourceHasLostAWrite(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2})
 	s1, s3 := c.Elect(1), c.Store(3)
 	c.Tick(1)
-	forget := rememberLog(t, s3, 1)
-	s1.MustPut("a", "lost")
+	forget := rememberLog(t, s3, 2)
+	s1.MustPut("b", "lost")
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.To.StoreID == 3 {
 			return storetest.Drop
 		}
 		return storetest.Deliver
 	}
-	c.MustSucceed(s1.Merge(1, 2))
+	c.MustSucceed(s1.Merge(2, 1))
 	c.Tick(3)
 	forget()
 	s3.Start()
 	c.Heal()
 	c.Tick(100)
-	assert.Equal(t, "lost", s3.Get("a"))
+	assert.Equal(t, "lost", s3.Get("b"))
 }
 
 // The write that store 1 forgets had replaced a tail of the same length, and the region is merged
@@ -168,19 +168,19 @@ func TestMergeDoesNotCommitTheStaleTailOfAForgetfulSource(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2})
 	s1, s2 := c.Elect(1), c.Store(2)
 	c.Isolate(s1)
-	s1.Put("a", "never committed")
-	s1.Put("a", "never committed")
+	s1.Put("b", "never committed")
+	s1.Put("b", "never committed")
 	c.Run()
 	c.ElectBehind(s1, s2)
-	s2.MustPut("a", "committed")
-	forget := rememberLog(t, s1, 1)
+	s2.MustPut("b", "committed")
+	forget := rememberLog(t, s1, 2)
 	c.Heal()
 	c.Tick(5) // one write replaces the tail of store 1
-	require.Equal(t, "committed", s1.Get("a"))
+	require.Equal(t, "committed", s1.Get("b"))
 
 	forget()
-	c.MustSucceed(s2.Merge(1, 2))
+	c.MustSucceed(s2.Merge(2, 1))
 	s1.Start()
 	c.Tick(300)
-	assert.Equal(t, "committed", s1.Get("a"))
+	assert.Equal(t, "committed", s1.Get("b"))
 }

@@ -263,7 +263,7 @@ func prepareMerge(s *State, c *command.PrepareMerge) {
 	s.Effective = true
 }
 
-// commitMerge merges the source region, a neighbour, into s. The source must be prepared for
+// commitMerge merges the source region into s, its left neighbour. The source must be prepared for
 // exactly this merge.
 //
 // Region.Merged lists the ids of the regions that were merged into a region. A store keeps only the
@@ -283,13 +283,8 @@ func (m *Model) commitMerge(s *State, c *command.CommitMerge) error {
 		return fmt.Errorf("it takes over %v, which is not prepared for that", from)
 	}
 
-	if precedes(&from.Region, &s.Region) {
-		s.Range.Start = from.Range.Start
-		s.Pairs = slices.Concat(from.Pairs, s.Pairs)
-	} else {
-		s.Range.End = from.Range.End
-		s.Pairs = slices.Concat(s.Pairs, from.Pairs)
-	}
+	s.Range.End = from.Range.End
+	s.Pairs = slices.Concat(s.Pairs, from.Pairs)
 	s.Epoch.Version = max(s.Epoch.Version, from.Epoch.Version) + 1
 	s.Merged = slices.Concat(from.Merged, s.Merged, []uint64{from.ID})
 	s.LastWrite = max(s.LastWrite, from.LastWrite)
@@ -310,14 +305,14 @@ func rollbackMerge(h *History, s *State) error {
 	return nil
 }
 
-// CanMerge reports whether two regions are neighbours with peers on the same stores.
-func CanMerge(a, b *region.Region) bool {
-	for _, p := range a.Peers {
-		if _, has := b.PeerOn(p.StoreID); !has {
+// CanMerge reports whether target is the left neighbour of source, with peers on the same stores.
+func CanMerge(source, target *region.Region) bool {
+	for _, p := range source.Peers {
+		if _, has := target.PeerOn(p.StoreID); !has {
 			return false
 		}
 	}
-	return len(a.Peers) == len(b.Peers) && (precedes(a, b) || precedes(b, a))
+	return len(source.Peers) == len(target.Peers) && precedes(target, source)
 }
 
 // precedes reports whether a is the left neighbour of b. An empty End is the end of the key space.

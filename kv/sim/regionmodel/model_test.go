@@ -48,11 +48,11 @@ func splitAt(key string, regionID, peerID uint64) command.Split {
 	return command.Split{Epoch: firstEpoch, Regions: []command.NewRegion{created}}
 }
 
-// The commands of a merge of region 1 into region 2. commit and rollback refer to prepare by its
-// index and term, so prepare must be the first entry of region 1.
+// The commands of a merge of region 2 into region 1. commit and rollback refer to prepare by its
+// index and term, so prepare must be the first entry of region 2.
 var (
-	prepare  = command.PrepareMerge{Epoch: firstEpoch, Target: 2, TargetEpoch: firstEpoch}
-	commit   = command.CommitMerge{Epoch: firstEpoch, Source: 1, Index: 6, Term: 6}
+	prepare  = command.PrepareMerge{Epoch: firstEpoch, Target: 1, TargetEpoch: firstEpoch}
+	commit   = command.CommitMerge{Epoch: firstEpoch, Source: 2, Index: 6, Term: 6}
 	rollback = command.RollbackMerge{Index: 6, Term: 6}
 )
 
@@ -65,17 +65,17 @@ func TestImpossibleEntriesAreViolations(t *testing.T) {
 		command  command.Command
 	}
 	commitAgain := commit
-	commitAgain.Epoch.Version = 3 // the version of region 2 after the first commit
+	commitAgain.Epoch.Version = 3 // the version of region 1 after the first commit
 	for name, steps := range map[string][]step{
 		"a write outside the region":      {{1, put("x")}},
 		"a split outside the region":      {{1, splitAt("x", 3, 31)}},
 		"a split at the region's start":   {{2, splitAt("m", 3, 31)}},
 		"a split with a used region id":   {{1, splitAt("c", 2, 31)}},
 		"a split with a used peer id":     {{1, splitAt("c", 3, 21)}},
-		"a merge of a region that serves": {{2, commit}},
-		"a merge after its rollback":      {{1, prepare}, {1, rollback}, {2, commit}},
-		"a rollback after the merge":      {{1, prepare}, {2, commit}, {1, rollback}},
-		"a merge that is committed twice": {{1, prepare}, {2, commit}, {2, commitAgain}},
+		"a merge of a region that serves": {{1, commit}},
+		"a merge after its rollback":      {{2, prepare}, {2, rollback}, {1, commit}},
+		"a rollback after the merge":      {{2, prepare}, {1, commit}, {2, rollback}},
+		"a merge that is committed twice": {{2, prepare}, {1, commit}, {1, commitAgain}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := twoRegions()

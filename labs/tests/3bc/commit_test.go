@@ -1,8 +1,8 @@
 // The target of a merge: how it takes over the source.
 //
-// Unless a test says otherwise, region 1 (the keys before "b") is the source, and region 2 is the
-// target. Tests that call newFollower play the leaders themselves: commit(s, 2, takeOver(6))
-// commits a CommitMerge in region 2, for a PrepareMerge at index 6 of region 1. The first entry of
+// Unless a test says otherwise, region 2 (the keys from "b" on) is the source, and region 1 is the
+// target. Tests that call newFollower play the leaders themselves: commit(s, 1, takeOver(6))
+// commits a CommitMerge in region 1, for a PrepareMerge at index 6 of region 2. The first entry of
 // each log has index 6, and the test's entries have term 7. epoch(4, 1) is ConfVer 4, Version 1.
 // The helpers are in rules_test.go.
 
@@ -33,14 +33,14 @@ func TestVersionIsHigherThanBoth(t *testing.T) {
 		{source: 3, target: 8, want: 9},
 	} {
 		c, s := newFollower(t, covered, 2)
-		restartWith(s, 1, func(rec *replica.Record) { rec.Region.Epoch = epoch(9, tt.source) })
-		restartWith(s, 2, func(rec *replica.Record) { rec.Region.Epoch = epoch(4, tt.target) })
+		restartWith(s, 2, func(rec *replica.Record) { rec.Region.Epoch = epoch(9, tt.source) })
+		restartWith(s, 1, func(rec *replica.Record) { rec.Region.Epoch = epoch(4, tt.target) })
 		merge := takeOver(6)
 		merge.Epoch = epoch(4, tt.target)
-		commit(s, 2, merge)
-		mustHave(s, `2 ["", end)`)
-		got := s.View(2).Region.Epoch
-		c.Check(got == epoch(4, tt.want), fmt.Sprint("region 2 has epoch ", epoch(4, tt.want)), "%v", got)
+		commit(s, 1, merge)
+		mustHave(s, `1 ["", end)`)
+		got := s.View(1).Region.Epoch
+		c.Check(got == epoch(4, tt.want), fmt.Sprint("region 1 has epoch ", epoch(4, tt.want)), "%v", got)
 	}
 }
 
@@ -55,13 +55,13 @@ func TestTargetNamesMergedRegions(t *testing.T) {
 		for i := range uint64(earlier) {
 			ids = append(ids, 100+i)
 		}
-		restartWith(s, 2, func(rec *replica.Record) { rec.Region.Merged = ids })
-		restartWith(s, 1, func(rec *replica.Record) { rec.Region.Merged = []uint64{50} })
-		commit(s, 2, takeOver(6))
-		want := slices.Concat([]uint64{50}, ids, []uint64{1})
+		restartWith(s, 1, func(rec *replica.Record) { rec.Region.Merged = ids })
+		restartWith(s, 2, func(rec *replica.Record) { rec.Region.Merged = []uint64{50} })
+		commit(s, 1, takeOver(6))
+		want := slices.Concat([]uint64{50}, ids, []uint64{2})
 		want = want[max(0, len(want)-maxMerged):]
-		got := record(s, 2).Region.Merged
-		c.Check(slices.Equal(got, want), "the record of region 2 has Merged "+shortList(want), "%s", shortList(got))
+		got := record(s, 1).Region.Merged
+		c.Check(slices.Equal(got, want), "the record of region 1 has Merged "+shortList(want), "%s", shortList(got))
 	}
 }
 
@@ -75,15 +75,15 @@ func shortList(ids []uint64) string {
 
 func TestSourceLeavesOnlyTombstone(t *testing.T) {
 	c, s := newFollower(t, atomic, 2)
-	commit(s, 2, takeOver(6))
-	rec := record(s, 1)
-	c.Check(rec.Tombstone && rec.Peer == storetest.Peer(1, 2) && rec.Region.Epoch == epoch(2, 2),
-		"region 1 has a tombstone of peer 12, with epoch 2/2", "%+v", rec)
-	c.Check(s.Applied(1).Index == 0 && s.LogState(1).Last.Index == 0, "region 1 has no applied position and no log",
-		"applied up to %d, a log up to %d", s.Applied(1).Index, s.LogState(1).Last.Index)
+	commit(s, 1, takeOver(6))
+	rec := record(s, 2)
+	c.Check(rec.Tombstone && rec.Peer == storetest.Peer(2, 2) && rec.Region.Epoch == epoch(2, 2),
+		"region 2 has a tombstone of peer 22, with epoch 2/2", "%+v", rec)
+	c.Check(s.Applied(2).Index == 0 && s.LogState(2).Last.Index == 0, "region 2 has no applied position and no log",
+		"applied up to %d, a log up to %d", s.Applied(2).Index, s.LogState(2).Last.Index)
 	s.Restart(storetest.KeepAll)
 	c.Run()
-	mustHave(s, `2 ["", end)`)
+	mustHave(s, `1 ["", end)`)
 }
 
 // The target's epoch has changed since the CommitMerge was proposed at 1/1, so the command has no
@@ -91,15 +91,15 @@ func TestSourceLeavesOnlyTombstone(t *testing.T) {
 func TestStaleCommitMergeChangesNothing(t *testing.T) {
 	for _, now := range []region.Epoch{epoch(2, 1), epoch(1, 2)} {
 		_, s := newFollower(t, stale, 2)
-		restartWith(s, 2, func(rec *replica.Record) { rec.Region.Epoch = now })
-		commit(s, 2, takeOver(6))
+		restartWith(s, 1, func(rec *replica.Record) { rec.Region.Epoch = now })
+		commit(s, 1, takeOver(6))
 		mustHave(s, separate)
 		mustBe(s, first, wantNotFrozen)
 
 		current := takeOver(6)
 		current.Epoch = now
-		commit(s, 2, current)
-		mustHave(s, `2 ["", end)`)
+		commit(s, 1, current)
+		mustHave(s, `1 ["", end)`)
 	}
 }
 
@@ -108,9 +108,9 @@ func TestStaleCommitMergeChangesNothing(t *testing.T) {
 func TestRemovedPeerTakesOverNothing(t *testing.T) {
 	_, s := newFollower(t, stale, 2)
 	// Store 2 has the second of the region's peers.
-	restartWith(s, 2, func(rec *replica.Record) { rec.Region.Peers = slices.Delete(rec.Region.Peers, 1, 2) })
-	commit(s, 2, takeOver(6))
-	mustHave(s, `1 ["", "b")`)
+	restartWith(s, 1, func(rec *replica.Record) { rec.Region.Peers = slices.Delete(rec.Region.Peers, 1, 2) })
+	commit(s, 1, takeOver(6))
+	mustHave(s, `2 ["b", end)`)
 	mustBe(s, first, wantNotFrozen)
 	replaysDespiteLaterRemoval(t)
 }
@@ -120,14 +120,14 @@ func TestRemovedPeerTakesOverNothing(t *testing.T) {
 func replaysDespiteLaterRemoval(t *testing.T) {
 	c, s := newFollower(t, covered, 2)
 	s.HoldJobs = simstore.Is[store.SyncData]
-	commit(s, 2, takeOver(6))
-	mustHave(s, `2 ["", end)`)
+	commit(s, 1, takeOver(6))
+	mustHave(s, `1 ["", end)`)
 	created := command.NewRegion{ID: 9, Start: []byte("m"), PeerIDs: []uint64{91, 92, 93}}
-	commit(s, 2, command.Split{Epoch: record(s, 2).Region.Epoch, Regions: []command.NewRegion{created}})
+	commit(s, 1, command.Split{Epoch: record(s, 1).Region.Epoch, Regions: []command.NewRegion{created}})
 
 	s.LoseData()
-	c.Logf("the scheduler reports that region 2 has since removed peer 22; at the CommitMerge, isMember is still true")
-	later := region.Region{ID: 2, Epoch: epoch(9, 9), Peers: []region.Peer{storetest.Peer(2, 1)}}
+	c.Logf("the scheduler reports that region 1 has since removed peer 12; at the CommitMerge, isMember is still true")
+	later := region.Region{ID: 1, Epoch: epoch(9, 9), Peers: []region.Peer{storetest.Peer(1, 1)}}
 	s.Deliver(store.CurrentRegion{Region: later})
 	c.Tick(1)
 	mustHave(s, `9 ["m", end)`)
@@ -141,16 +141,16 @@ func replaysDespiteLaterRemoval(t *testing.T) {
 func TestSourceCatchesUpWithoutLeader(t *testing.T) {
 	for _, knownCommit := range []uint64{5, 6} {
 		_, s := newFollower(t, complete, 2)
-		replicate(s, 1, knownCommit, put(first, "a", "6"), put(first, "aa", "7"))
-		stray := storetest.Message(1, s.ID, raft.Message{
+		replicate(s, 2, knownCommit, put(first, "b", "6"), put(first, "bb", "7"))
+		stray := fromLeader(s, 2, raft.Message{
 			Type: raft.MsgApp, Term: 8, Index: 7, LogTerm: 7, Entries: []raft.Entry{{Index: 8, Term: 8}},
 		})
 		s.Cluster.Logf("%s", storetest.FormatMessage(&stray))
 		s.Cluster.Deliver(stray)
 		s.Cluster.Run()
-		commit(s, 2, takeOver(8))
-		mustHave(s, `2 ["", end)`)
-		mustHold(s, "a=6 aa=7")
+		commit(s, 1, takeOver(8))
+		mustHave(s, `1 ["", end)`)
+		mustHold(s, "b=6 bb=7")
 	}
 }
 
@@ -165,19 +165,19 @@ func TestTargetWaitsForSourceWithoutData(t *testing.T) {
 // has no data.
 func waitsForFirstSnapshot(t *testing.T) {
 	c, s := newFollower(t, complete, 2)
-	restartWith(s, 1, func(rec *replica.Record) { rec.Tombstone = true })
-	m := storetest.Message(1, 2, raft.Message{Type: raft.MsgHeartbeat, Term: 7})
+	restartWith(s, 2, func(rec *replica.Record) { rec.Tombstone = true })
+	m := fromLeader(s, 2, raft.Message{Type: raft.MsgHeartbeat, Term: 7})
 	m.To.ID = 99
 	m.Raft.To = 99
-	m.Range.End = []byte("b")
-	c.Logf("a heartbeat creates peer 99 of region 1, without data")
+	m.Range = &region.Range{Start: []byte("b")}
+	c.Logf("a heartbeat creates peer 99 of region 2, without data")
 	c.Deliver(m)
 	c.Run()
 
-	// Region 2 must stay at its initial applied index, 5.
-	commit(s, 2, takeOver(9))
-	c.Check(s.Applied(2).Index == 5 && s.LogState(1).Hard.Commit == 0,
-		"region 2 waits, and region 1 commits nothing", "%s", s)
+	// Region 1 must stay at its initial applied index, 5.
+	commit(s, 1, takeOver(9))
+	c.Check(s.Applied(1).Index == 5 && s.LogState(2).Hard.Commit == 0,
+		"region 1 waits, and region 2 commits nothing", "%s", s)
 }
 
 // waitsForInstallation checks that the target waits while the source installs a snapshot, and
@@ -188,11 +188,11 @@ func waitsForInstallation(t *testing.T) {
 		cfg.Limits.MaxLagEntries = 3
 	}})
 
-	// Store 3 falls behind the short log of region 1, and starts to install a snapshot.
+	// Store 3 falls behind the short log of region 2, and starts to install a snapshot.
 	s := c.Store(3)
 	c.Isolate(s)
 	for range 8 {
-		leader.MustPut("a", "old")
+		leader.MustPut("b", "old")
 	}
 	c.Tick(3)
 	c.Logf("store 3 installs snapshots slowly")
@@ -200,26 +200,26 @@ func waitsForInstallation(t *testing.T) {
 	c.Heal()
 	c.Tick(5)
 	jobs := storetest.Jobs[store.Install](s)
-	c.Check(len(jobs) == 1, "store 3 installs a snapshot of region 1", "%s", s)
+	c.Check(len(jobs) == 1, "store 3 installs a snapshot of region 2", "%s", s)
 
 	// The other stores write once more and merge the regions.
-	putIndex := leader.LogState(1).Last.Index + 1
-	c.Logf("the network drops all that tells store 3 that entry %d of region 1 is committed", putIndex)
+	putIndex := leader.LogState(2).Last.Index + 1
+	c.Logf("the network drops all that tells store 3 that entry %d of region 2 is committed", putIndex)
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.RegionID == 1 && m.To.StoreID == s.ID && m.Raft.Commit >= putIndex {
+		if m.RegionID == 2 && m.To.StoreID == s.ID && m.Raft.Commit >= putIndex {
 			return storetest.Drop
 		}
 		return storetest.Deliver
 	}
-	leader.MustPut("a", "new")
-	c.MustSucceed(leader.Merge(1, 2))
+	leader.MustPut("b", "new")
+	c.MustSucceed(leader.Merge(2, 1))
 	c.Tick(1)
-	c.Check(s.LogState(1).Hard.Commit < putIndex, "on store 3 region 2 waits, and region 1 commits nothing", "%s", s)
+	c.Check(s.LogState(2).Hard.Commit < putIndex, "on store 3 region 1 waits, and region 2 commits nothing", "%s", s)
 
 	jobs[0].Finish()
-	c.Tick(1)
-	mustHave(s, `2 ["", end)`)
-	mustHold(s, "a=new b=2")
+	c.Tick(2) // the source applies its log, and then the target merges
+	mustHave(s, `1 ["", end)`)
+	mustHold(s, "a=1 b=new")
 }
 
 // On this store the source has applied the PrepareMerge at index 6, and is frozen: it serves
@@ -229,10 +229,10 @@ func TestEarlierPrepareMergeDoesNotCount(t *testing.T) {
 	_, s := newFollower(t, complete, 2)
 	const knownCommit = 6
 	rollback := command.RollbackMerge{Index: 6, Term: 7}
-	replicate(s, 1, knownCommit, prepare(first), rollback, put(epoch(2, 3), "a", "between"))
-	commit(s, 2, takeOver(9))
-	mustHave(s, `2 ["", end)`)
-	mustHold(s, "a=between")
+	replicate(s, 2, knownCommit, prepare(first), rollback, put(epoch(2, 3), "b", "between"))
+	commit(s, 1, takeOver(9))
+	mustHave(s, `1 ["", end)`)
+	mustHold(s, "b=between")
 }
 
 // No correct leader proposes these merges. Continuing would give some keys to two regions.
@@ -245,22 +245,19 @@ func TestImpossibleCommitMergeStopsStore(t *testing.T) {
 			"error %v, regions %s", s.Err, ranges(s))
 	}
 	_, s := newFollower(t, covered, 3)
-	stops(s, 3, "regions 1 and 3 are not neighbours")
+	stops(s, 3, "region 3 is not the left neighbour of region 2")
 	_, s = newFollower(t, covered, 2)
-	commit(s, 1, prepare(first), command.RollbackMerge{Index: 6, Term: 7})
-	stops(s, 2, "this merge was rolled back")
+	commit(s, 2, prepare(first), command.RollbackMerge{Index: 6, Term: 7})
+	stops(s, 1, "this merge was rolled back")
 }
 
-// A region merges into its right or its left neighbour. All stores then have the same regions and
-// data.
+// A region merges into its left neighbour. All stores then have the same regions and data.
 func TestMergeReachesAllStores(t *testing.T) {
 	for _, tt := range []struct {
 		source, target uint64
 		want           string
 	}{
-		{1, 2, `2 ["", "c"), 3 ["c", end)`},
 		{2, 1, `1 ["", "c"), 3 ["c", end)`},
-		{2, 3, `1 ["", "b"), 3 ["b", end)`},
 		{3, 2, `1 ["", "b"), 2 ["b", end)`},
 	} {
 		c, leader := newCluster(t, covered, storetest.Options{Regions: 3})
@@ -280,10 +277,10 @@ func TestMergeReachesAllStores(t *testing.T) {
 // Store 1 leads the source and store 2 leads the target. Store 2 merges them without a tick.
 func TestTargetLedElsewhereMergesAtOnce(t *testing.T) {
 	c, leader := newCluster(t, ends, storetest.Options{})
-	c.MustSucceed(leader.TransferLeader(c.Store(2), 2))
-	merge := leader.Merge(1, 2)
+	c.MustSucceed(leader.TransferLeader(c.Store(2), 1))
+	merge := leader.Merge(2, 1)
 	c.Run()
-	mustHave(c.Store(2), `2 ["", end)`)
+	mustHave(c.Store(2), `1 ["", end)`)
 	c.Tick(1)
 	c.MustSucceed(merge)
 }
@@ -294,8 +291,8 @@ func TestTargetLedElsewhereMergesAtOnce(t *testing.T) {
 func TestHibernatingTargetWakesUp(t *testing.T) {
 	c, leader := newCluster(t, ends, storetest.Options{Config: func(cfg *store.Config) { cfg.HibernateTicks = 5 }})
 	c.Tick(20)
-	c.Network = lose(2, 2, 3)
-	merge := leader.Merge(1, 2)
+	c.Network = lose(1, 2, 3)
+	merge := leader.Merge(2, 1)
 	c.Run()
 	c.Heal()
 	c.Tick(4)
@@ -311,27 +308,27 @@ func TestCrashLeavesWholeMergeOrNothing(t *testing.T) {
 			return c, c.Store(id)
 		}
 		run := func(c *storetest.Cluster, _ *storetest.Store) {
-			c.Store(1).Merge(1, 2)
+			c.Store(1).Merge(2, 1)
 			c.Tick(1)
 		}
 		afterCrash := func(c *storetest.Cluster, s *storetest.Store) {
-			source, target := record(s, 1), record(s, 2)
+			source, target := record(s, 2), record(s, 1)
 			sourceHasKey := !source.Tombstone
-			targetHasKey := target.Region.Range.Contains([]byte("a"))
+			targetHasKey := target.Region.Range.Contains([]byte("b"))
 			c.Check(sourceHasKey != targetHasKey,
-				`exactly one region has recorded the key "a"`,
+				`exactly one region has recorded the key "b"`,
 				"%+v and %+v", source, target)
 
 			c.Tick(15, s) // so that the election timeouts of the stores end at different times
 			c.Tick(5, c.Store(3))
 			c.Tick(40)
 			for _, other := range c.Stores {
-				other.Put("aa", "3") // one of them leads
+				other.Put("bb", "3") // one of them leads
 			}
 			c.Tick(2)
 			for _, other := range c.Stores {
 				mustHave(other, ranges(s))
-				mustHold(other, "a=1 aa=3 b=2")
+				mustHold(other, "a=1 b=2 bb=3")
 			}
 		}
 		storetest.EachCrash(create, run, afterCrash)
@@ -345,6 +342,6 @@ func TestCrashLeavesWholeMergeOrNothing(t *testing.T) {
 func mergesOtherwise(t *testing.T) {
 	t.Helper()
 	_, s := newFollower(t, covered, 2)
-	commit(s, 2, takeOver(6))
-	mustHave(s, `2 ["", end)`)
+	commit(s, 1, takeOver(6))
+	mustHave(s, `1 ["", end)`)
 }

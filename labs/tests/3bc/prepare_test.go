@@ -1,9 +1,9 @@
 // The source of a merge: when its leader proposes PrepareMerge, and how that command freezes it. A
 // frozen region serves no requests until the merge ends.
 //
-// leader.Merge(1, 2) merges region 1, the source, into region 2, the target. epoch(2, 1) is ConfVer
-// 2, Version 1, and an applied PrepareMerge adds 1 to both. lose(2, 1, 2, 3) loses the messages of
-// region 2 to the stores 1, 2 and 3, so the target can't commit and the source stays frozen. The
+// leader.Merge(2, 1) merges region 2, the source, into region 1, the target. epoch(2, 1) is ConfVer
+// 2, Version 1, and an applied PrepareMerge adds 1 to both. lose(1, 1, 2, 3) loses the messages of
+// region 1 to the stores 1, 2 and 3, so the target can't commit and the source stays frozen. The
 // helpers are in rules_test.go.
 
 package stage3bc_test
@@ -19,7 +19,7 @@ import (
 	"tinykv/raft"
 )
 
-// Source and target must be neighbours, and have their peers on the same stores.
+// The target must be the source's left neighbour, and have its peers on the same stores.
 func TestImpossibleMergesAreRefused(t *testing.T) {
 	refused := func(leader *storetest.Store, source, target uint64, why string) {
 		t.Helper()
@@ -34,14 +34,15 @@ func TestImpossibleMergesAreRefused(t *testing.T) {
 	refused(single.Elect(1), 1, 1, "the only region has no neighbour")
 
 	c, leader := newCluster(t, possible, storetest.Options{Regions: 3})
-	refused(leader, 1, 3, "region 2 is between them")
-	refused(leader, 3, 1, "the last region is no neighbour of the first one")
+	refused(leader, 1, 2, "region 2 is the right neighbour")
+	refused(leader, 3, 1, "region 2 is between them")
+	refused(leader, 1, 3, "the last region is no neighbour of the first one")
 	refused(leader, 2, 2, "a region is not its own neighbour")
 	c.MustSucceed(leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, 3), 2))
-	refused(leader, 1, 2, "only the source has a peer on store 3")
+	refused(leader, 3, 2, "only the source has a peer on store 3")
 	refused(leader, 2, 1, "only the target has a peer on store 3")
 	c.MustSucceed(leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 2), 1))
-	refused(leader, 1, 2, "both have two peers, but on different stores")
+	refused(leader, 2, 1, "both have two peers, but on different stores")
 }
 
 // The leader refuses a merge while a peer lacks an entry of its log.
@@ -49,24 +50,24 @@ func TestMergeNeedsWholeLogOnAllPeers(t *testing.T) {
 	// The peer on store 3, a voter or a learner, misses a write.
 	for _, role := range []raft.ConfChangeType{raft.ConfChangeAddNode, raft.ConfChangeAddLearner} {
 		c, leader := newCluster(t, possible, storetest.Options{})
-		c.MustSucceed(leader.ChangePeer(role, storetest.Peer(1, 3)))
 		c.MustSucceed(leader.ChangePeer(role, storetest.Peer(2, 3), 2))
+		c.MustSucceed(leader.ChangePeer(role, storetest.Peer(1, 3), 1))
 		c.Isolate(c.Store(3))
-		leader.MustPut("a", "3")
-		mustFail[*region.BusyError](leader.Merge(1, 2))
+		leader.MustPut("b", "3")
+		mustFail[*region.BusyError](leader.Merge(2, 1))
 	}
 
 	// The leader has not sent its last entry yet.
 	_, leader := newCluster(t, possible, storetest.Options{})
-	leader.Put("a", "only the leader has it")
-	mustFail[*region.BusyError](leader.Merge(1, 2))
+	leader.Put("b", "only the leader has it")
+	mustFail[*region.BusyError](leader.Merge(2, 1))
 }
 
 func TestMergeDuringLeadershipTransferIsRefused(t *testing.T) {
 	c, leader := newCluster(t, possible, storetest.Options{})
 	c.Network = storetest.DropAll
-	leader.TransferLeader(c.Store(2))
-	mustFail[*region.BusyError](leader.Merge(1, 2))
+	leader.TransferLeader(c.Store(2), 2)
+	mustFail[*region.BusyError](leader.Merge(2, 1))
 }
 
 // Once PrepareMerge is sent, the other stores may complete the merge and change the source's keys
@@ -74,15 +75,15 @@ func TestMergeDuringLeadershipTransferIsRefused(t *testing.T) {
 func TestLeaseEndsBeforePrepareMergeIsSent(t *testing.T) {
 	c, leader := newCluster(t, leaseEnds,
 		storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
-	c.Check(leader.View().LeaseUntil > 0, "store 1 has a lease before the merge", "%s", leader)
+	c.Check(leader.View(2).LeaseUntil > 0, "store 1 has a lease before the merge", "%s", leader)
 	sent := false
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		sent = sent || len(m.Raft.Entries) > 0
-		c.Check(!sent || leader.View().LeaseUntil == 0,
-			"region 1 has no lease when PrepareMerge is sent, and afterwards", "%s", leader)
+		c.Check(!sent || leader.View(2).LeaseUntil == 0,
+			"region 2 has no lease when PrepareMerge is sent, and afterwards", "%s", leader)
 		return storetest.Drop
 	}
-	leader.Merge(1, 2)
+	leader.Merge(2, 1)
 	c.Tick(2)
 	c.Check(sent, "store 1 sends PrepareMerge", "it sends no entry")
 }
@@ -92,52 +93,52 @@ func TestLeaseEndsBeforePrepareMergeIsSent(t *testing.T) {
 func TestStalePrepareMergeChangesNothing(t *testing.T) {
 	_, s := newFollower(t, stale, 2)
 	// First ConfVer differs, and then Version.
-	restartWith(s, 1, func(rec *replica.Record) { rec.Region.Epoch = epoch(2, 2) })
-	commit(s, 1, prepare(epoch(1, 2)), prepare(epoch(2, 1)))
+	restartWith(s, 2, func(rec *replica.Record) { rec.Region.Epoch = epoch(2, 2) })
+	commit(s, 2, prepare(epoch(1, 2)), prepare(epoch(2, 1)))
 	mustBe(s, epoch(2, 2), wantNotFrozen)
 
 	// The epoch fits, but the configuration is joint.
-	restartWith(s, 1, func(rec *replica.Record) { rec.ConfState.VotersOutgoing = []uint64{11, 12} })
-	commit(s, 1, prepare(epoch(2, 2)))
+	restartWith(s, 2, func(rec *replica.Record) { rec.ConfState.VotersOutgoing = []uint64{21, 22} })
+	commit(s, 2, prepare(epoch(2, 2)))
 	mustBe(s, epoch(2, 2), wantNotFrozen)
 
 	// Nothing is in the way.
-	restartWith(s, 1, func(rec *replica.Record) { rec.ConfState.VotersOutgoing = nil })
-	commit(s, 1, prepare(epoch(2, 2)))
+	restartWith(s, 2, func(rec *replica.Record) { rec.ConfState.VotersOutgoing = nil })
+	commit(s, 2, prepare(epoch(2, 2)))
 	s.Cluster.Rule = frozen
-	s.Cluster.Check(record(s, 1).Merging != nil, "a PrepareMerge that is not stale freezes region 1", "%s", s)
+	s.Cluster.Check(record(s, 2).Merging != nil, "a PrepareMerge that is not stale freezes region 2", "%s", s)
 }
 
 func TestEntriesBehindPrepareMergeChangeNothing(t *testing.T) {
 	_, s := newFollower(t, frozen, 2)
-	commit(s, 1, put(first, "a", "before"), prepare(first), put(first, "a", "behind"), prepare(first))
+	commit(s, 2, put(first, "b", "before"), prepare(first), put(first, "b", "behind"), prepare(first))
 	mustBe(s, epoch(2, 2), wantFrozen)
-	mustHold(s, "a=before")
+	mustHold(s, "b=before")
 }
 
 func TestFrozenSourceRefusesRequests(t *testing.T) {
 	c, leader := newCluster(t, frozen, storetest.Options{})
-	c.Network = lose(2, 1, 2, 3)
-	merge := leader.Merge(1, 2)
+	c.Network = lose(1, 1, 2, 3)
+	merge := leader.Merge(2, 1)
 	c.Run()
-	c.MustWait(merge, "region 2 has no quorum")
+	c.MustWait(merge, "region 1 has no quorum")
 	// The second round checks the same after a restart.
 	for range 2 {
-		mustFail[*region.BusyError](leader.Put("a", "3"))
-		mustFail[*region.BusyError](leader.Read("a"))
-		mustFail[*region.BusyError](leader.Split(1, "aa"))
+		mustFail[*region.BusyError](leader.Put("b", "3"))
+		mustFail[*region.BusyError](leader.Read("b"))
+		mustFail[*region.BusyError](leader.Split(2, "bb"))
 		leader.Restart(storetest.KeepAll)
-		c.Campaign(leader.ID)
+		c.Campaign(leader.ID, 2)
 	}
 }
 
 func TestPendingReadsFailAtPrepareMerge(t *testing.T) {
 	c, leader := newCluster(t, frozen, storetest.Options{})
 	c.Network = storetest.DropAll
-	read := leader.Read("a")
+	read := leader.Read("b")
 	c.Run()
 	c.MustWait(read, "no follower confirms the leader")
-	c.Network = lose(2, 1, 2, 3)
-	leader.Merge(1, 2)
+	c.Network = lose(1, 1, 2, 3)
+	leader.Merge(2, 1)
 	mustFail[*region.BusyError](read)
 }

@@ -1,8 +1,8 @@
 // Merges that can never be committed, and merges that only appear to have failed.
 //
-// Region 1 is the source and region 2 the target. epoch(2, 3) is ConfVer 2, Version 3. The source
+// Region 2 is the source and region 1 the target. epoch(2, 3) is ConfVer 2, Version 3. The source
 // starts at 1/1, has 2/2 after PrepareMerge, and 2/3 after RollbackMerge. Between the two commands
-// it is frozen, and serves no requests. lose(2, 1) loses the messages of region 2 to store 1. The
+// it is frozen, and serves no requests. lose(1, 1) loses the messages of region 1 to store 1. The
 // helpers are in rules_test.go.
 
 package stage3bc_test
@@ -25,31 +25,37 @@ import (
 func TestRollbackEndsOnlyItsOwnMerge(t *testing.T) {
 	_, s := newFollower(t, stale, 2)
 	rollback := command.RollbackMerge{Index: 6, Term: 7}
-	commit(s, 1, prepare(first), rollback, rollback)
+	commit(s, 2, prepare(first), rollback, rollback)
 	mustBe(s, epoch(2, 3), wantNotFrozen)
-	commit(s, 1, prepare(epoch(2, 3)), rollback)
+	commit(s, 2, prepare(epoch(2, 3)), rollback)
 	mustBe(s, epoch(3, 4), wantFrozen)
 }
 
 // The target's epoch changes right after the merge was requested for its old epoch: by a split, by
-// a membership change, or by a merge in the other direction. The merge is rolled back, and both
-// regions serve again.
+// a membership change, or by a merge of its own. The merge is rolled back, and all keys are served
+// again.
 func TestMergeIsRolledBackIfTargetChanges(t *testing.T) {
 	for _, change := range []func(leader *storetest.Store){
-		func(leader *storetest.Store) { leader.Split(2, "m") },
-		func(leader *storetest.Store) { leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, 3), 2) },
-		func(leader *storetest.Store) { leader.Merge(2, 1) },
+		func(leader *storetest.Store) { leader.Split(1, "am") },
+		func(leader *storetest.Store) { leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3), 1) },
 	} {
 		c, leader := newCluster(t, ends, storetest.Options{})
 		change(leader)
-		merge := leader.Merge(1, 2)
+		merge := leader.Merge(2, 1)
 		current := mustFail[*region.EpochNotMatchError](merge).Current
 		c.Check(len(current) > 0 && current[0].Epoch == epoch(2, 3),
-			"the error names region 1 at epoch 2/3", "%+v", current)
-		leader.MustPut("a", "3")
-		leader.MustPut("b", "4")
+			"the error names region 2 at epoch 2/3", "%+v", current)
+		leader.MustPut("b", "3")
+		leader.MustPut("a", "4")
 		mustBe(c.Store(2), epoch(2, 3), wantNotFrozen)
 	}
+
+	// Region 2 is the source of one merge, and the target of another one.
+	c, leader := newCluster(t, ends, storetest.Options{Regions: 3})
+	earlier, later := leader.Merge(2, 1), leader.Merge(3, 2)
+	c.MustSucceed(earlier)
+	mustFail[*region.EpochNotMatchError](later)
+	leader.MustPut("c", "3")
 }
 
 // Store 2 misses a membership change of the target, and then becomes the leader of the frozen
@@ -57,56 +63,56 @@ func TestMergeIsRolledBackIfTargetChanges(t *testing.T) {
 // doesn't mean that the merge has failed, so store 2 must wait.
 func TestSourceWaitsForLaggingTarget(t *testing.T) {
 	c, leader := newCluster(t, decided, storetest.Options{})
-	c.Network = lose(2, 2)
-	c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(2, 2), 2))
-	c.Network = lose(2, 1, 2, 3)
-	leader.Merge(1, 2)
+	c.Network = lose(1, 2)
+	c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 2), 1))
+	c.Network = lose(1, 1, 2, 3)
+	leader.Merge(2, 1)
 	c.Run()
-	next := c.CampaignBehind(leader, c.Store(2))
+	next := c.CampaignBehind(leader, c.Store(2), 2)
 	c.Tick(2)
 	mustWaitAsLeader(next)
 }
 
-// mustWaitAsLeader ends the test unless region 1 is still frozen, and the store has not tried to
+// mustWaitAsLeader ends the test unless region 2 is still frozen, and the store has not tried to
 // transfer its leadership.
 func mustWaitAsLeader(s *storetest.Store) {
 	s.Cluster.T.Helper()
 	mustBe(s, epoch(2, 2), wantFrozen)
-	s.Cluster.Check(len(s.Cluster.SentBy(s, raft.MsgTimeoutNow)) == 0, "the leader of region 1 waits",
+	s.Cluster.Check(len(s.Cluster.SentBy(s, raft.MsgTimeoutNow)) == 0, "the leader of region 2 waits",
 		"it transfers its leadership")
 }
 
-// withoutTarget returns the leader of region 1, which is frozen. Its store has only a tombstone of
+// withoutTarget returns the leader of region 2, which is frozen. Its store has only a tombstone of
 // the target, with a newer epoch. The argument merged lists the regions that the target had taken
 // over, as the tombstone records them.
 func withoutTarget(t *testing.T, merged ...uint64) *storetest.Store {
 	t.Helper()
 	c, s := newFollower(t, decided, 2)
-	restartWith(s, 2, func(rec *replica.Record) {
+	restartWith(s, 1, func(rec *replica.Record) {
 		rec.Tombstone = true
 		rec.Region.Epoch = epoch(2, 3)
 		rec.Region.Merged = merged
 	})
-	restartWith(s, 1, func(rec *replica.Record) {
+	restartWith(s, 2, func(rec *replica.Record) {
 		rec.Region.Epoch = epoch(2, 2)
-		rec.Merging = &replica.Merging{Target: 2, TargetEpoch: first, Prepared: raftlog.Position{Index: 5, Term: 5}}
+		rec.Merging = &replica.Merging{Target: 1, TargetEpoch: first, Prepared: raftlog.Position{Index: 5, Term: 5}}
 	})
 	c.Heal()
-	return c.Campaign(2)
+	return c.Campaign(2, 2)
 }
 
 // A newer epoch of the target doesn't prove that the merge has failed: the target's epoch also
 // grows when it takes over this very source (tikv/tikv#6584). So the leader rolls the merge back
-// only if the target's Merged doesn't list region 1. Region 7 stands for some other region.
+// only if the target's Merged doesn't list region 2. Region 7 stands for some other region.
 func TestCommittedMergeIsNotRolledBack(t *testing.T) {
-	mustWaitAsLeader(withoutTarget(t, 1, 7))
+	mustWaitAsLeader(withoutTarget(t, 2, 7))
 	mustBe(withoutTarget(t, 7), epoch(2, 3), wantNotFrozen)
 }
 
 // The store can't read the target's tombstone. It must stop, and not guess how the merge has ended.
 func TestUnreadableTombstoneStopsStore(t *testing.T) {
 	mustBe(withoutTarget(t, 7), epoch(2, 3), wantNotFrozen) // a readable tombstone decides the merge
-	s := withoutTarget(t, 1)
+	s := withoutTarget(t, 2)
 	s.MayFail = true
 	s.Data.FailRead = errors.New("the disk fails")
 	s.Cluster.Tick(1)
@@ -119,15 +125,15 @@ func TestUnreadableTombstoneStopsStore(t *testing.T) {
 func TestAnotherStoreDecidesIfTargetIsGone(t *testing.T) {
 	c, leader := newCluster(t, ends, storetest.Options{})
 	other := c.Store(2)
-	c.MustSucceed(leader.TransferLeader(other, 2))
-	c.Network = lose(2, 1)
-	c.MustSucceed(other.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, 1), 2))
-	merge := leader.Merge(1, 2)
+	c.MustSucceed(leader.TransferLeader(other, 1))
+	c.Network = lose(1, 1)
+	c.MustSucceed(other.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 1), 1))
+	merge := leader.Merge(2, 1)
 	c.Run()
-	c.MustWait(merge, "store 1 has not heard that region 2 has changed")
-	leader.Deliver(store.CurrentRegion{Region: other.View(2).Region})
+	c.MustWait(merge, "store 1 has not heard that region 1 has changed")
+	leader.Deliver(store.CurrentRegion{Region: other.View(1).Region})
 	c.Tick(5)
 	mustFail[*region.EpochNotMatchError](merge)
 	c.Rule = decided
-	c.Check(!leader.Leads(1), "another store leads region 1 and rolls the merge back", "store 1 has done it")
+	c.Check(!leader.Leads(2), "another store leads region 2 and rolls the merge back", "store 1 has done it")
 }

@@ -24,7 +24,7 @@ import (
 // The rules of the handout 3bc.
 var (
 	possible = explain.Rule{ID: "INV-3bc.1",
-		Says: "the leader proposes a merge only into a neighbour on the same stores, " +
+		Says: "the leader proposes a merge only into the left neighbour, on the same stores, " +
 			"and only if all peers have its whole log"}
 	frozen = explain.Rule{ID: "INV-3bc.2",
 		Says: "from PrepareMerge until the merge ends, the source serves nothing and doesn't change, " +
@@ -98,21 +98,13 @@ func replicate(s *storetest.Store, regionID, committed uint64, commands ...comma
 	c := s.Cluster
 	last := s.LogState(regionID).Last
 	c.T.Helper()
-	m := replica.Message{
-		RegionID: regionID,
-		From:     storetest.Peer(regionID, 1),
-		To:       storetest.Peer(regionID, s.ID),
-		Epoch:    first,
-	}
-	m.Raft = raft.Message{
+	m := fromLeader(s, regionID, raft.Message{
 		Type:    raft.MsgApp,
-		From:    m.From.ID,
-		To:      m.To.ID,
 		Term:    7,
 		Index:   last.Index,
 		LogTerm: last.Term,
 		Commit:  committed,
-	}
+	})
 	for i, cmd := range commands {
 		data, err := command.Encode(cmd)
 		c.Must("encoding a command", err)
@@ -123,15 +115,23 @@ func replicate(s *storetest.Store, regionID, committed uint64, commands ...comma
 	c.Run()
 }
 
-// prepare returns the command that prepares region 1, at an epoch, for a merge into region 2.
-func prepare(e region.Epoch) command.PrepareMerge {
-	return command.PrepareMerge{Epoch: e, Target: 2, TargetEpoch: first}
+// fromLeader addresses m from a region's peer on store 1 to its peer on s.
+func fromLeader(s *storetest.Store, regionID uint64, m raft.Message) replica.Message {
+	from, to := storetest.Peer(regionID, 1), storetest.Peer(regionID, s.ID)
+	m.From = from.ID
+	m.To = to.ID
+	return replica.Message{RegionID: regionID, From: from, To: to, Epoch: first, Raft: m}
 }
 
-// takeOver returns the command by which a target takes over region 1. The argument is the index of
-// the PrepareMerge in the log of region 1.
+// prepare returns the command that prepares region 2, at an epoch, for a merge into region 1.
+func prepare(e region.Epoch) command.PrepareMerge {
+	return command.PrepareMerge{Epoch: e, Target: 1, TargetEpoch: first}
+}
+
+// takeOver returns the command by which a target takes over region 2. The argument is the index of
+// the PrepareMerge in the log of region 2.
 func takeOver(index uint64) command.CommitMerge {
-	return command.CommitMerge{Epoch: first, Source: 1, Index: index, Term: 7}
+	return command.CommitMerge{Epoch: first, Source: 2, Index: index, Term: 7}
 }
 
 // put returns a command that writes one pair, proposed at the epoch e.
@@ -194,17 +194,17 @@ const (
 	wantNotFrozen = false
 )
 
-// mustBe ends the test unless a store has published and recorded region 1 with this epoch, and as
+// mustBe ends the test unless a store has published and recorded region 2 with this epoch, and as
 // frozen or not.
 func mustBe(s *storetest.Store, e region.Epoch, isFrozen bool) {
 	s.Cluster.T.Helper()
-	rec := record(s, 1)
-	rightEpoch := s.View().Region.Epoch == e && rec.Region.Epoch == e
+	rec := record(s, 2)
+	rightEpoch := s.View(2).Region.Epoch == e && rec.Region.Epoch == e
 	merging := rec.Merging != nil
 	s.Cluster.Check(rightEpoch && merging == isFrozen && len(rec.ConfState.Voters) > 0,
-		fmt.Sprintf("region 1 on store %d has epoch %v and its voters; frozen: %t", s.ID, e, isFrozen),
+		fmt.Sprintf("region 2 on store %d has epoch %v and its voters; frozen: %t", s.ID, e, isFrozen),
 		"it has published epoch %v, and recorded epoch %v, voters %v and the merge %+v",
-		s.View().Region.Epoch, rec.Region.Epoch, rec.ConfState.Voters, rec.Merging)
+		s.View(2).Region.Epoch, rec.Region.Epoch, rec.ConfState.Voters, rec.Merging)
 }
 
 // mustFail calls Run, and ends the test unless the request has failed with an E.

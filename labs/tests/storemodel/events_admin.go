@@ -318,7 +318,7 @@ func (n *node) merge(h, target *regionmodel.History) {
 		q.impossible = refuseWith("3bc.1", store.ErrBadMerge)
 	}
 	r := n.request(q, func(id uint64) store.Event {
-		return store.MergeRegion{ID: id, RequestContext: rc, Target: target.ID, EitherSide: true}
+		return store.MergeRegion{ID: id, RequestContext: rc, Target: target.ID}
 	})
 	r.answered = func(a *replica.Answer) {
 		n.check(a.Err != nil || h.IsMerged(), "3bc.9", "%s succeeds only if it is committed", r.Name)

@@ -176,10 +176,10 @@ func (s *Store) Split(regionID uint64, keys ...string) *Request {
 	})
 }
 
-// Merge requests to merge a region into another one.
+// Merge requests to merge a region into its left neighbour.
 func (s *Store) Merge(regionID, target uint64) *Request {
 	return s.Request(fmt.Sprintf("merge region %d into region %d", regionID, target), func(id uint64) store.Event {
-		return store.MergeRegion{ID: id, RequestContext: s.Context(regionID), Target: target, EitherSide: true}
+		return store.MergeRegion{ID: id, RequestContext: s.Context(regionID), Target: target}
 	})
 }
 

@@ -88,11 +88,11 @@ func (c *Cluster) Elect(id uint64) *Store {
 	return c.elect(id, (*Store).leadsAll)
 }
 
-// Campaign is Elect, but returns as soon as the store leads region 1. It may not have committed
-// anything in its term.
-func (c *Cluster) Campaign(id uint64) *Store {
+// Campaign is Elect, but returns as soon as the store leads one region, by default region 1. It may
+// not have committed anything in its term.
+func (c *Cluster) Campaign(id uint64, regionID ...uint64) *Store {
 	c.T.Helper()
-	return c.elect(id, func(s *Store) bool { return s.Leads() })
+	return c.elect(id, func(s *Store) bool { return s.Leads(regionID...) })
 }
 
 // elect lets time pass until the function elected returns true for the store with this id. At first
@@ -148,9 +148,9 @@ func (c *Cluster) ElectBehind(old, next *Store) *Store {
 }
 
 // CampaignBehind is ElectBehind, but returns as soon as the store leads region 1.
-func (c *Cluster) CampaignBehind(old, next *Store) *Store {
+func (c *Cluster) CampaignBehind(old, next *Store, regionID ...uint64) *Store {
 	c.T.Helper()
-	c.electBehind(old, next, func(s *Store) bool { return s.Leads() })
+	c.electBehind(old, next, func(s *Store) bool { return s.Leads(regionID...) })
 	return next
 }
 
