@@ -148,18 +148,17 @@ type RaftStore struct {
 func Open(o Options) (*RaftStore, error) {
 	o = o.withDefaults()
 	c, err := store.Open(store.Config{
-		ClusterID:           o.ClusterID,
-		StoreID:             o.StoreID,
-		Log:                 o.Log,
-		Data:                o.Data,
-		Rand:                rand.New(rand.NewPCG(o.Seed, o.StoreID)),
-		TickInterval:        o.TickInterval,
-		Raft:                o.Raft,
-		Limits:              o.Limits,
-		HibernateTicks:      o.HibernateTicks,
-		CheckFollowerStores: true,
-		AsyncApply:          o.AsyncApply,
-		AsyncLogWrites:      o.SyncLog != nil,
+		ClusterID:      o.ClusterID,
+		StoreID:        o.StoreID,
+		Log:            o.Log,
+		Data:           o.Data,
+		Rand:           rand.New(rand.NewPCG(o.Seed, o.StoreID)),
+		TickInterval:   o.TickInterval,
+		Raft:           o.Raft,
+		Limits:         o.Limits,
+		HibernateTicks: o.HibernateTicks,
+		AsyncApply:     o.AsyncApply,
+		AsyncLogWrites: o.SyncLog != nil,
 		// Heartbeats between stores are half as frequent as Raft's. They renew no lease, so they
 		// can be rare, and they are most of the work of an idle store.
 		StoreHeartbeatTicks: 2 * o.Raft.HeartbeatTicks,

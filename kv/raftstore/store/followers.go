@@ -1,6 +1,6 @@
-// How a store checks the stores of its followers (Config.CheckFollowerStores). A leader that
-// hibernates doesn't check its quorum, so its store watches the responses of the other stores, to
-// its own heartbeats and to the messages of all its leaders.
+// How a store checks the stores of its followers. A leader that hibernates doesn't check its
+// quorum, so its store watches the responses of the other stores, to its own heartbeats and to the
+// messages of all its leaders.
 //
 //	the other store                         the leaders with a follower there
 //	is silent for an election timeout       wake up, and step down if they have no majority
@@ -8,7 +8,10 @@
 //	responds again, or has restarted        wake up, and bring the follower up to date
 //
 // The store keeps sending its heartbeats to a store that is down, so it notices the return.
-// CockroachDB quiesces a range with a replica on a dead node in the same way.
+//
+// CockroachDB also quiesces a range with a replica on a dead node, but its nodes share one view of
+// which nodes are dead. Here each store judges alone, so a broken link between two stores can
+// depose idle leaders: see doc/optimizations/hibernation.md.
 
 package store
 
@@ -60,7 +63,7 @@ func (s *Store) noteResponse(msg *replica.Message) {
 }
 
 // unanswered returns the ticks since the last response of a store, or since Open. It is always 0
-// for this store, and without Config.CheckFollowerStores.
+// for this store.
 func (s *Store) unanswered(storeID uint64) int {
 	if storeID == s.cfg.StoreID {
 		return 0
@@ -81,9 +84,6 @@ func (s *Store) isDown(storeID uint64) bool { return s.unanswered(storeID) >= s.
 // The peers that wait in the backlog since earlier turns wake up first.
 func (s *Store) checkFollowerStores(w *replica.Work) {
 	s.pace()
-	if !s.cfg.CheckFollowerStores {
-		return
-	}
 	s.answerHeartbeats(w)
 	if s.followersAt == s.nextTick {
 		return

@@ -25,7 +25,7 @@ func awakePeers(stores ...*storetest.Store) (n int) {
 
 func TestMessagesDoNotGrowWithTheRegionsWhileAStoreIsDown(t *testing.T) {
 	for _, regions := range []int{10, 500} {
-		c, leader := idleCluster(t, storetest.Options{Regions: regions, Quiet: true, Config: checksFollowerStores})
+		c, leader := idleCluster(t, storetest.Options{Regions: regions, Quiet: true})
 		c.Store(3).Crash(storetest.LoseUnsynced)
 		c.Tick(outageTicks)
 		c.Sent = nil
@@ -36,7 +36,7 @@ func TestMessagesDoNotGrowWithTheRegionsWhileAStoreIsDown(t *testing.T) {
 }
 
 func TestNewLeaderHibernatesAndReportsTheLostStore(t *testing.T) {
-	c, old := idleCluster(t, storetest.Options{Config: checksFollowerStores})
+	c, old := idleCluster(t, storetest.Options{})
 	old.Crash(storetest.LoseUnsynced)
 	c.Tick(outageTicks)
 	assert.Zero(t, awakePeers(c.Others(old)...))
@@ -44,7 +44,7 @@ func TestNewLeaderHibernatesAndReportsTheLostStore(t *testing.T) {
 }
 
 func TestStoreThatRespondsAgainCatchesUp(t *testing.T) {
-	c, leader := idleCluster(t, storetest.Options{Config: checksFollowerStores})
+	c, leader := idleCluster(t, storetest.Options{})
 	c.Isolate(c.Store(3))
 	leader.MustPut("k", "v")
 	c.Tick(outageTicks)
@@ -59,7 +59,7 @@ func TestStoreThatRespondsAgainCatchesUp(t *testing.T) {
 }
 
 func TestLeaderThatHibernatesWithoutAMemberStepsDownWithoutAMajority(t *testing.T) {
-	c, leader := idleCluster(t, storetest.Options{Config: checksFollowerStores})
+	c, leader := idleCluster(t, storetest.Options{})
 	c.Store(3).Crash(storetest.LoseUnsynced)
 	c.Tick(outageTicks)
 	require.Zero(t, awakePeers(leader))
@@ -70,7 +70,7 @@ func TestLeaderThatHibernatesWithoutAMemberStepsDownWithoutAMajority(t *testing.
 
 // No event of the store would wake the leader when this peer responds again.
 func TestSilentPeerOnAStoreThatRespondsKeepsItsRegionAwake(t *testing.T) {
-	c, leader := idleCluster(t, storetest.Options{Regions: 2, Config: checksFollowerStores})
+	c, leader := idleCluster(t, storetest.Options{Regions: 2})
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.RegionID == 1 && m.To.StoreID == 3 {
 			return storetest.Drop

@@ -64,7 +64,7 @@ func TestIdleRegionsCostOneHeartbeatPerStore(t *testing.T) {
 		messages, ticks := cost(c)
 		c.Tick(100)
 		messagesAfter, ticksAfter := cost(c)
-		assert.Equal(t, uint64(100), messagesAfter-messages, "%d regions, led by one of two stores", regions)
+		assert.Equal(t, uint64(200), messagesAfter-messages, "heartbeats and responses for %d regions", regions)
 		assert.Zero(t, ticksAfter-ticks, "%d regions", regions)
 	}
 }
@@ -82,7 +82,7 @@ func TestRarerStoreHeartbeatsTolerateOneLoss(t *testing.T) {
 	c.Heal()
 	c.Tick(96)
 	messagesAfter, ticksAfter := cost(c)
-	assert.Equal(t, uint64(25), messagesAfter-messages)
+	assert.Equal(t, uint64(25+24), messagesAfter-messages, "heartbeats and responses")
 	assert.Zero(t, ticksAfter-ticks, "no peer wakes up")
 }
 
@@ -126,10 +126,17 @@ func TestRequestToHibernatingFollower(t *testing.T) {
 func TestHibernatingLeaderHasNoLease(t *testing.T) {
 	c, old := idleCluster(t, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
 	assert.Less(t, old.View().LeaseUntil, old.Clock())
-	c.Isolate(old)
-	c.Tick(30)
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.RegionID == 1 && (m.From.StoreID == old.ID || m.To.StoreID == old.ID) {
+			return storetest.Drop
+		}
+		return storetest.Deliver // the stores still respond, so nothing wakes the leader
+	}
+	c.Store(2).Read("k") // wakes a follower, which then misses its leader
+	c.Tick(60)
 	next := c.WaitForLeader()
 	next.MustPut("k", "2")
+	require.Zero(t, awakePeers(old))
 	stale := old.Read("k")
 	c.Run()
 	assert.False(t, stale.Answered(), "no quorum has confirmed the old leader")
@@ -222,17 +229,15 @@ func answerAsRestarted(c *storetest.Cluster) {
 	c.Run()
 }
 
-func checksFollowerStores(cfg *store.Config) { cfg.CheckFollowerStores = true }
-
 func TestAnswerOfRestartedStoreWakesLeaders(t *testing.T) {
-	c, leader := idleCluster(t, storetest.Options{Regions: 3, Config: checksFollowerStores})
+	c, leader := idleCluster(t, storetest.Options{Regions: 3})
 	answerAsRestarted(c)
 	assert.Equal(t, 3, leader.Core.Stats().AwakePeers)
 }
 
 // For up to an election timeout, the leader still counts the follower on that store as active.
 func TestAnswerOfRestartedStorePostponesHibernation(t *testing.T) {
-	c, leader := idleCluster(t, storetest.Options{Config: checksFollowerStores})
+	c, leader := idleCluster(t, storetest.Options{})
 	leader.MustPut("a", "1")
 	c.Tick(hibernateTicks - 2)
 	answerAsRestarted(c)
@@ -297,13 +302,12 @@ func TestRestartedLearnerWakesItsRegion(t *testing.T) {
 	assert.Zero(t, learner.Core.Stats().AwakePeers, "it follows the leader again")
 }
 
-func TestRegionWithUnreachableMemberStaysAwake(t *testing.T) {
+func TestRegionWithUnreachableMemberStaysAwakeUntilThatStoreIsDown(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: hibernates})
 	leader := c.Elect(1)
 	c.Isolate(c.Store(3))
-	c.Tick(10 * hibernateTicks)
+	c.Tick(3 * hibernateTicks)
 	assert.Equal(t, 1, leader.Core.Stats().AwakePeers)
-	c.Heal()
 	c.Tick(5 * hibernateTicks)
 	assert.Zero(t, leader.Core.Stats().AwakePeers)
 }

@@ -35,7 +35,6 @@ func neverCrowded(cfg *store.Config) { cfg.Limits.MaxAwake = math.MaxInt }
 func pacedCluster(t *testing.T) *storetest.Cluster {
 	c := storetest.New(t, storetest.Options{Regions: pacedRegions, Quiet: true, Config: func(cfg *store.Config) {
 		hibernates(cfg)
-		checksFollowerStores(cfg)
 		cfg.Limits.MaxAwake = maxAwake
 		cfg.Raft.ReadMode = raft.ReadLease
 		cfg.Raft.HeartbeatTicks = heartbeatTicks

@@ -51,9 +51,6 @@ type Config struct {
 	// regions. It should be less than half of ElectionTicks, so that the loss of one heartbeat does
 	// no harm. Default: raft.Config.HeartbeatTicks, but at least 1.
 	StoreHeartbeatTicks int
-	// CheckFollowerStores makes stores answer these heartbeats, so that a leader that hibernates
-	// notices a lost follower (followers.go). All stores of a cluster need the same value.
-	CheckFollowerStores bool
 
 	// AsyncApply applies the writes of clients in the background (effect Apply), and AsyncLogWrites
 	// syncs the log in the background (effect SyncLog). The loop continues meanwhile.

@@ -6,10 +6,8 @@
 package stage5e_test
 
 import (
-	"slices"
 	"testing"
 
-	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/labs/tests/budget"
@@ -34,18 +32,30 @@ func TestBudgetOfIdleLeader(t *testing.T) {
 	}.Count(t, int(leader.Core.Stats().PeerTicks-before))
 }
 
+// heartbeatsOf counts the heartbeats that a store has sent to other stores.
+func heartbeatsOf(s *storetest.Store) (n int) {
+	for _, m := range s.Cluster.SentBy(s) {
+		if m.IsStoreHeartbeat() && m.Raft.Type == raft.MsgHeartbeat {
+			n++
+		}
+	}
+	return n
+}
+
+// Each heartbeat of a store counts as two messages, because the given code responds to it.
 func TestBudgetOfIdleMessages(t *testing.T) {
-	c, _ := idle(t, failover, 20)
+	c, leader := idle(t, failover, 20)
 	c.Tick(40)
 	budget.Budget{
 		What:      "messages, 20 idle regions, 40 ticks",
-		Max:       40,
-		Reference: 40,
-		Limit:     8,
+		Max:       80,
+		Reference: 80,
+		Limit:     16,
 		Advice: "One heartbeat for each store can replace the heartbeats of all regions: " +
 			"see tickRemotes and heardFrom.",
 	}.Count(t, len(c.Sent))
-	c.Check(len(c.Sent) == 40, "40 heartbeats: one for each of two stores, every second tick", "%d", len(c.Sent))
+	sent := heartbeatsOf(leader)
+	c.Check(sent == 40, "40 heartbeats: one for each of two stores, every second tick", "%d", sent)
 }
 
 // One of 20 regions gets writes all the time. Only its three peers may be awake.
@@ -63,10 +73,9 @@ func TestBudgetOfOneBusyRegion(t *testing.T) {
 		Advice:    "The other regions can go on hibernating, and still need their store's heartbeats: see wake.",
 	}.Count(t, awake(c.Stores...))
 	c.Rule = failover
-	heartbeats := slices.DeleteFunc(c.Sent, func(m replica.Message) bool { return !m.IsStoreHeartbeat() })
-	c.Check(len(heartbeats) == 20,
+	c.Check(heartbeatsOf(leader) == 20,
 		"20 heartbeats of store 1 in 30 ticks with a StoreHeartbeatTicks of 3, however many turns it takes",
-		"%d", len(heartbeats))
+		"%d", heartbeatsOf(leader))
 }
 
 // Store 1 is isolated, so the three regions wake up and elect other leaders. Then they must
@@ -81,12 +90,12 @@ func TestBudgetOfSecondHibernation(t *testing.T) {
 	c.Tick(40)
 	budget.Budget{
 		What:      "messages, 40 ticks, after a failover",
-		Max:       80,
-		Reference: 40,
-		Limit:     8,
+		Max:       160,
+		Reference: 80,
+		Limit:     16,
 		Advice:    "Regions can hibernate again with their new leaders: see wake and Wake.",
 	}.Count(t, len(c.Sent))
-	c.Check(len(c.SentBy(leader)) == 0, "no heartbeats from store 1: it leads no region", "%d", len(c.SentBy(leader)))
+	c.Check(heartbeatsOf(leader) == 0, "no heartbeats from store 1: it leads no region", "%d", heartbeatsOf(leader))
 }
 
 func TestBudgetOfHarmlessMessages(t *testing.T) {

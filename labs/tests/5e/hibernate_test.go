@@ -160,7 +160,6 @@ func TestLeaderWaitsForSilentMember(t *testing.T) {
 	// A store that is down excuses only its own member.
 	c = storetest.New(t, storetest.Options{Rule: members, Stores: 5, Config: func(cfg *store.Config) {
 		cfg.HibernateTicks = hibernateTicks
-		cfg.CheckFollowerStores = true
 	}})
 	leader = c.Elect(1)
 	c.Isolate(c.Store(2))

@@ -137,8 +137,14 @@ func TestLastAppendRevealsRestart(t *testing.T) {
 
 func TestLeaseEndsDuringHibernation(t *testing.T) {
 	c, old := idle(t, clock, 1)
-	c.Isolate(old)
-	c.Tick(3 * electionTicks)
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.RegionID == 1 && (m.From.StoreID == old.ID || m.To.StoreID == old.ID) {
+			return storetest.Drop
+		}
+		return storetest.Deliver // the stores still respond, so nothing wakes the leader
+	}
+	c.Store(2).Read("k") // wakes a follower, which then misses its leader
+	c.Tick(6 * electionTicks)
 	c.WaitForLeader().MustPut("k", "new")
 	read := old.Read("k")
 	c.Run()

@@ -115,7 +115,7 @@ func (n *node) mayLoseKeys(v *replica.View) bool {
 }
 
 // checkHibernation checks a leader that sends its last append before it hibernates. The leader must
-// have no work left, and its followers must have its whole log.
+// have no work left, and its followers must have its whole log, except a minority that is down.
 func (n *node) checkHibernation(h *regionmodel.History, term uint64) {
 	applied := max(n.records[h.ID].applied, replica.InitialPosition.Index)
 	s := h.At(applied)
@@ -125,7 +125,7 @@ func (n *node) checkHibernation(h *regionmodel.History, term uint64) {
 	for _, p := range s.Peers {
 		follower := n.nodeOf(p)
 		follows := h.HasMember(p) && follower.promised[h.ID].Term <= term
-		n.check(!follows || follower.logs[h.ID].Last.Index >= last, "5e.2",
+		n.check(!follows || n.mayHibernateWithout(s, p) || follower.logs[h.ID].Last.Index >= last, "5e.2",
 			"region %d stays awake while peer %v lacks entries", h.ID, p)
 	}
 }

@@ -1,11 +1,13 @@
 // The end of a case whose regions hibernate. A hibernating region sends no messages. Instead, the
-// store of its leader sends one heartbeat in each tick to the stores of its followers.
+// store of its leader sends one heartbeat in each tick to the stores of its followers, and these
+// stores respond.
 
 package storemodel
 
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"tinykv/internal/explain"
 	"tinykv/kv/raftstore/replica"
@@ -32,6 +34,27 @@ func (w *world) checkHibernating() {
 	w.crashHibernating(n)
 }
 
+// recordResponse notes the arrival of m, if it shows that its sender hears this store.
+func (n *node) recordResponse(m *replica.Message) {
+	if m.Raft.Type == raft.MsgHeartbeatResp {
+		n.responses[m.From.StoreID] = n.Clock()
+	}
+}
+
+// mayBeDown reports whether another store may have been silent for long enough to count as down.
+// The tick of its last response can count too.
+func (n *node) mayBeDown(storeID uint64) bool {
+	const limit = time.Duration(replica.DownElections*electionTicks-1) * storetest.TickInterval
+	return storeID != n.ID && n.Clock()-n.handledResponses[storeID] >= limit
+}
+
+// mayHibernateWithout reports whether a member's store may be down, and the region can do without
+// that member.
+func (n *node) mayHibernateWithout(s *regionmodel.State, member region.Peer) bool {
+	isNeeded := len(s.Conf.Voters) <= 2 && slices.Contains(s.Conf.Voters, member.ID)
+	return n.mayBeDown(member.StoreID) && !isNeeded
+}
+
 // storePair is the sender and the receiver of a heartbeat of stores.
 type storePair struct{ from, to uint64 }
 
@@ -42,9 +65,9 @@ func (w *world) listen(except uint64) (talking uint64, heartbeats []storePair) {
 	sentBefore := len(w.Sent)
 	w.tick(1)
 	for _, m := range w.Sent[sentBefore:] {
-		if m.IsStoreHeartbeat() {
+		if m.IsStoreHeartbeat() && m.Raft.Type == raft.MsgHeartbeat {
 			heartbeats = append(heartbeats, storePair{from: m.From.StoreID, to: m.To.StoreID})
-		} else if m.RegionID != except {
+		} else if !m.IsStoreHeartbeat() && m.RegionID != except {
 			talking = m.RegionID
 		}
 	}

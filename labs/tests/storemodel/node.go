@@ -45,6 +45,10 @@ type node struct {
 	promised map[uint64]promise          // what the store's peer has promised in its messages
 	sent     map[uint64]raftlog.Position // the last split or PrepareMerge that the store has sent
 	gone     map[uint64]uint64           // peers up to this id are destroyed
+
+	// By store id, the time of the last response that has arrived, and of the last one that this
+	// store has certainly handled.
+	responses, handledResponses map[uint64]time.Duration
 }
 
 // record is what the data store says about a region.
@@ -76,6 +80,8 @@ func (n *node) checkStart() {
 	n.files = nil
 	n.oldFiles = nil
 	n.filesAt = 0
+	n.responses = map[uint64]time.Duration{}
+	n.handledResponses = nil
 	n.readLogs()
 	n.checkData()
 	n.durableLogs = n.logs

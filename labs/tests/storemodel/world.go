@@ -6,6 +6,7 @@ package storemodel
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 
@@ -192,6 +193,7 @@ func (w *world) deliver(m *replica.Message) storetest.Delivery {
 			return l.delivery
 		}
 	}
+	w.nodeOf(m.To).recordResponse(m)
 	return storetest.Deliver
 }
 
@@ -239,6 +241,7 @@ func (w *world) checkAllIdle() {
 	for _, n := range w.nodes {
 		n.idle = n.Running() && !n.paused
 		if n.idle {
+			n.handledResponses = maps.Clone(n.responses)
 			n.checkIdle()
 		}
 	}
