@@ -137,6 +137,23 @@ func checkMerge(source, target *region.Region) error {
 	return nil
 }
 
+// checkMergeRoles returns a BusyError unless this region, the source of a merge, has a voter on
+// each store where the target has one. The target can change without its learners or a removed peer
+// hearing how. To roll the merge back, the source needs a leader on a store that has heard it. TiKV
+// demands equal roles (region_on_same_stores).
+func (r *Replica) checkMergeRoles(target *Replica) error {
+	for _, p := range target.region.Peers {
+		if slices.Contains(target.conf.Learners, p.ID) {
+			continue
+		}
+		if own, has := r.region.PeerOn(p.StoreID); has && !slices.Contains(r.conf.Voters, own.ID) {
+			reason := fmt.Sprintf("its peer on store %d must become a voter, as in region %d", p.StoreID, target.id)
+			return &region.BusyError{Reason: reason}
+		}
+	}
+	return nil
+}
+
 // allHaveLog reports whether every peer has this leader's whole log, durably.
 func (r *Replica) allHaveLog() bool {
 	status := r.node.Status()

@@ -35,12 +35,11 @@ func (s *Store) receiveStoreMessage(msg *replica.Message) {
 // leaders themselves. But a follower that the disk has forgotten can't, and its region would
 // hibernate with one replica less than the health report says.
 func (s *Store) receiveAnswer(msg *replica.Message) {
-	from := msg.From.StoreID
-	previous := s.lastIncarnations[from]
-	restarted := previous != 0 && previous != msg.Incarnation
-	s.lastIncarnations[from] = msg.Incarnation
+	remote := s.remote(msg.From.StoreID)
+	restarted := remote.answeredAs != 0 && remote.answeredAs != msg.Incarnation
+	remote.answeredAs = msg.Incarnation
 	if restarted {
-		s.wakeLeaders(from, s.wakeSoon)
+		s.wakeLeaders(remote.storeID, s.wakeSoon)
 	}
 }
 
@@ -59,7 +58,7 @@ func (s *Store) noteResponse(msg *replica.Message) {
 			}
 		})
 	}
-	s.lastResponses[from] = s.followerChecks
+	s.remote(from).respondedAt = s.followerChecks
 }
 
 // unanswered returns the ticks since the last response of a store, or since Open. It is always 0
@@ -68,7 +67,7 @@ func (s *Store) unanswered(storeID uint64) int {
 	if storeID == s.cfg.StoreID {
 		return 0
 	}
-	return s.followerChecks - s.lastResponses[storeID]
+	return s.followerChecks - s.remote(storeID).respondedAt
 }
 
 // downTicks returns the number of ticks without a response after which a store is down.
@@ -80,10 +79,7 @@ func (s *Store) isDown(storeID uint64) bool { return s.unanswered(storeID) >= s.
 // checkFollowerStores answers heartbeats, and wakes the leaders whose followers are on a store that
 // has just become silent or down. If several ticks have passed since the last call, they count as
 // one tick: this store was slow itself, and the answers may be waiting in its queue.
-//
-// The peers that wait in the backlog since earlier turns wake up first.
 func (s *Store) checkFollowerStores(w *replica.Work) {
-	s.pace()
 	s.answerHeartbeats(w)
 	if s.followersAt == s.nextTick {
 		return
@@ -101,8 +97,7 @@ func (s *Store) checkFollowerStores(w *replica.Work) {
 
 // answerHeartbeats answers the stores that have sent a heartbeat since the last turn.
 func (s *Store) answerHeartbeats(w *replica.Work) {
-	for i := range s.remotes {
-		remote := &s.remotes[i]
+	for _, remote := range s.remotes {
 		if remote.asks {
 			remote.asks = false
 			w.Immediate = append(w.Immediate, replica.Message{

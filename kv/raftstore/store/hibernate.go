@@ -24,7 +24,7 @@ import (
 	"tinykv/raft"
 )
 
-// remoteStore is another store that shares hibernating regions with this store.
+// remoteStore is another store that shares regions with this store.
 type remoteStore struct {
 	storeID     uint64
 	followers   int    // followers there whose leaders hibernate here; that store gets heartbeats unless this is 0
@@ -33,18 +33,20 @@ type remoteStore struct {
 	silent      int    // ticks since its last heartbeat, or the last append of one of these leaders
 
 	// Only for followers.go.
-	asks bool // it has sent a heartbeat, and gets an answer in the next turn
+	asks        bool   // it has sent a heartbeat, and gets an answer in the next turn
+	answeredAs  uint64 // the incarnation in its last answer to a heartbeat, or 0
+	respondedAt int    // the value of Store.followerChecks at its last response
 }
 
 // remote returns the remote store with this id, which it adds if necessary.
 func (s *Store) remote(storeID uint64) *remoteStore {
-	i, found := slices.BinarySearchFunc(s.remotes, storeID, func(remote remoteStore, id uint64) int {
+	i, found := slices.BinarySearchFunc(s.remotes, storeID, func(remote *remoteStore, id uint64) int {
 		return cmp.Compare(remote.storeID, id)
 	})
 	if !found {
-		s.remotes = slices.Insert(s.remotes, i, remoteStore{storeID: storeID})
+		s.remotes = slices.Insert(s.remotes, i, &remoteStore{storeID: storeID})
 	}
-	return &s.remotes[i]
+	return s.remotes[i]
 }
 
 // setAwake adds a peer to s.awake, the peers that get ticks, or removes it.
@@ -101,6 +103,7 @@ func (s *Store) wake(p *peer) {
 	if p.awake {
 		return
 	}
+	s.leaveBacklog(p)
 	silent := 0 // ticks since the last message from the leader's store; 0 if p is the leader
 	switch p.leaderStore {
 	case s.cfg.StoreID:
@@ -164,8 +167,7 @@ func (s *Store) tickRemotes(w *replica.Work) {
 	if due {
 		s.heartbeatElapsed = 0
 	}
-	for i := range s.remotes {
-		remote := &s.remotes[i]
+	for _, remote := range s.remotes {
 		if due && remote.followers > 0 {
 			w.Immediate = append(w.Immediate, replica.Message{
 				From: region.Peer{StoreID: s.cfg.StoreID}, To: region.Peer{StoreID: remote.storeID},

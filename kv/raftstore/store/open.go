@@ -30,11 +30,9 @@ func Open(cfg Config) (*Store, error) {
 	}
 	s := &Store{
 		cfg: cfg, nextTick: cfg.TickInterval,
-		slots:            slots{byRegion: map[uint64]*slot{}},
-		index:            peerIndex{parents: map[uint64]uint64{}},
-		newestSplits:     map[uint64]*snapshot.Origin{},
-		lastIncarnations: map[uint64]uint64{},
-		lastResponses:    map[uint64]int{},
+		slots:        slots{byRegion: map[uint64]*slot{}},
+		index:        peerIndex{parents: map[uint64]uint64{}},
+		newestSplits: map[uint64]*snapshot.Origin{},
 	}
 	if cfg.HibernateTicks > 0 {
 		s.incarnation = cfg.Rand.Uint64() | 1 // an incarnation must not be 0
@@ -211,22 +209,4 @@ func (s *Store) SnapshotFiles() []string {
 		}
 	}
 	return names
-}
-
-// hasCommitted implements replica.Config.HasCommitted.
-func (s *Store) hasCommitted(regionID uint64) (committed, known bool) {
-	sl := s.slot(regionID)
-	if sl.peer != nil {
-		return sl.peer.HardState().Commit > replica.InitialPosition.Index, true
-	}
-	if sl.pending() {
-		return false, true
-	}
-	// Only a committed entry or a recovery leads to a tombstone.
-	last, err := s.lastRegion(regionID)
-	if err != nil {
-		s.fail(err)
-	}
-	ended := sl.occupied() || last.ID == regionID
-	return ended, ended
 }

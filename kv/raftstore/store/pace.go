@@ -15,7 +15,7 @@
 //
 // More peers can thus be awake than the CPU can serve. If they made up for all ticks of a long
 // turn, their heartbeats would make the next turn longer still. So a peer of a crowded store gets
-// at most one tick in a turn (peer.Tick), and its heartbeats and timeouts slow down with the store.
+// at most one tick in a turn (tickAwake), and its heartbeats and timeouts slow down with the store.
 // Leases still follow the clock. The price is that a slow store loses leaders to faster stores
 // sooner, and notices failures later.
 
@@ -105,9 +105,9 @@ func (s *Store) joinBacklog(p *peer) {
 	}
 }
 
-func (p *peer) leaveBacklog() {
+func (s *Store) leaveBacklog(p *peer) {
 	if p.inBacklog != nil {
-		p.store.backlog.Remove(p.inBacklog)
+		s.backlog.Remove(p.inBacklog)
 		p.inBacklog = nil
 		p.mustWake = false
 	}
@@ -139,6 +139,6 @@ func (s *Store) pace() {
 			s.wake(p)
 			room--
 		}
-		p.leaveBacklog()
+		s.leaveBacklog(p)
 	}
 }

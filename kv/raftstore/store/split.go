@@ -48,6 +48,24 @@ func (s *Store) split(p *peer, e *SplitRegion) error {
 	return p.Split(e.ID, e.Regions)
 }
 
+// hasCommitted implements replica.Config.HasCommitted.
+func (s *Store) hasCommitted(regionID uint64) (committed, known bool) {
+	sl := s.slot(regionID)
+	if sl.peer != nil {
+		return sl.peer.HardState().Commit > replica.InitialPosition.Index, true
+	}
+	if sl.pending() {
+		return false, true
+	}
+	// Only a committed entry or a recovery leads to a tombstone.
+	last, err := s.lastRegion(regionID)
+	if err != nil {
+		s.fail(err)
+	}
+	ended := sl.occupied() || last.ID == regionID
+	return ended, ended
+}
+
 // pending reports whether the region has a peer on this store that does not run yet.
 func (sl *slot) pending() bool { return sl.state == creating || sl.state == waiting }
 

@@ -104,19 +104,16 @@ type Store struct {
 	written  uint64        // bytes proposed since limitLogs last added up the logs
 	hasRoom  bool          // from the last DiskSpace
 
-	awake            []*peer       // the peers that get ticks; the others hibernate
-	remotes          []remoteStore // the stores that share hibernating regions with this one, ascending by id
-	remotesAt        time.Duration // the value of nextTick when tickRemotes last counted a tick
-	followersAt      time.Duration // the value of nextTick when checkFollowerStores last counted a tick
-	heartbeatElapsed int           // ticks since the last heartbeats to remote stores
-	incarnation      uint64        // a random number, not 0, that tells other stores that this one has restarted
+	awake            []*peer        // the peers that get ticks; the others hibernate
+	remotes          []*remoteStore // the stores that share regions with this one, ascending by id
+	remotesAt        time.Duration  // the value of nextTick when tickRemotes last counted a tick
+	followersAt      time.Duration  // the value of nextTick when checkFollowerStores last counted a tick
+	followerChecks   int            // the ticks that checkFollowerStores has counted
+	heartbeatElapsed int            // ticks since the last heartbeats to remote stores
+	incarnation      uint64         // a random number, not 0, that tells other stores that this one has restarted
 
 	backlog list.List     // the region ids of the peers that wait to wake up, oldest first: see pace.go
 	pacedAt time.Duration // the value of nextTick when pace last acted
-
-	lastIncarnations map[uint64]uint64 // by store id: the incarnation in its last answer to a heartbeat
-	lastResponses    map[uint64]int    // by store id: the value of followerChecks at its last response
-	followerChecks   int               // the ticks that checkFollowerStores has counted
 
 	queue   []*peer          // peers whose Ready the next turn takes, oldest first
 	answers []replica.Answer // answers that need no Ready, such as refusals; the next turn sends them
@@ -150,33 +147,7 @@ type peer struct {
 	inBacklog   *list.Element // its place in Store.backlog, or nil
 	mustWake    bool          // it is in the backlog for another reason than the silence of a store
 
-	store *Store
 	entry *indexEntry // its entry in peerIndex.disjoint, or nil
-}
-
-// Tick implements Replica.Tick, and counts the tick. In a crowded store, a peer gets at most one
-// tick in a turn: see pace.go.
-func (p *peer) Tick(at time.Duration) {
-	if p.ticked && p.store.isCrowded() {
-		p.MissTick(at)
-		return
-	}
-	p.ticked = true
-	p.store.stats.PeerTicks++
-	p.Replica.Tick(at)
-}
-
-// Wake implements Replica.Wake. A peer that wakes up for any reason leaves the backlog.
-func (p *peer) Wake(latestTickAt time.Duration, silentTicks int) {
-	p.leaveBacklog()
-	p.Replica.Wake(latestTickAt, silentTicks)
-}
-
-// Ready implements Replica.Ready, and keeps the store's index up to date.
-func (p *peer) Ready(w *replica.Work) error {
-	defer p.store.index.update(p)
-	p.ticked = false
-	return p.Replica.Ready(w)
 }
 
 // enqueue adds a peer to the queue: the next turn takes its Ready.
@@ -201,6 +172,19 @@ func (s *Store) enqueueAll() {
 	}
 }
 
+// tickAwake gives each awake peer one tick, which was due at the given time.
+func (s *Store) tickAwake(at time.Duration) {
+	for _, p := range s.awake {
+		if p.ticked && s.isCrowded() {
+			p.MissTick(at) // pace.go says why one tick in a turn must do
+			continue
+		}
+		p.ticked = true
+		s.stats.PeerTicks++
+		p.Tick(at)
+	}
+}
+
 // add makes a replica a running peer of this store. The region's state becomes normal or
 // uninitialized. A store has one peer of a region at a time, so add also records that all peers of
 // the region with lower ids were removed.
@@ -211,7 +195,7 @@ func (s *Store) add(r *replica.Replica) *peer {
 		state = normal
 	}
 	s.setState(sl, state)
-	p := &peer{Replica: r, regionID: r.RegionID(), store: s}
+	p := &peer{Replica: r, regionID: r.RegionID()}
 	sl.peer = p
 	sl.removed = max(sl.removed, r.Peer().ID-1)
 	s.peers = slices.Insert(s.peers, s.positionOf(p), p)

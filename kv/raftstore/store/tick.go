@@ -12,14 +12,14 @@ import (
 // or Turn.
 func (s *Store) NextTick() time.Duration { return s.nextTick }
 
-// tick gives the peers in s.awake the ticks that are due at the time now, and queues them for a
+// tick gives the awake peers the ticks that are due at the time now, and queues them for a
 // turn. A tick is due at s.nextTick, and then every TickInterval. Afterwards s.nextTick is later
 // than now. A late call must neither shift that schedule nor lengthen a lease.
 //
 // After a long pause the peers get only the newest [maxTicks] ticks. A store that has ended gives
 // no ticks.
 //
-// See [replica.Replica.Tick] and [Store.enqueueAll].
+// See [Store.tickAwake] and [Store.enqueueAll].
 func (s *Store) tick(now time.Duration) {
 	if now < s.nextTick || s.ended() {
 		return
@@ -30,9 +30,7 @@ func (s *Store) tick(now time.Duration) {
 	for n := min(due, int64(maxTicks(&s.cfg.Raft))); n > 0; n-- {
 		// Leases count from the time of a tick, so it must be the due time, and not now.
 		at := s.nextTick - time.Duration(n)*interval
-		for _, p := range s.awake {
-			p.Tick(at)
-		}
+		s.tickAwake(at)
 	}
 	s.enqueueAll()
 }

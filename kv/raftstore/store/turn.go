@@ -146,6 +146,7 @@ func (s *Store) takePending(w *replica.Work) {
 	w.Discards, s.turn.refused = s.turn.refused, nil
 	w.Immediate = append(w.Immediate, s.splitNotices...)
 	s.splitNotices = nil
+	s.pace() // the peers that have waited since earlier turns wake up first
 	s.checkFollowerStores(w)
 	s.tickRemotes(w)
 	s.releasePromises(w)
@@ -191,7 +192,7 @@ func (s *Store) takeReadies(queue []*peer, w *replica.Work) error {
 //   - If the peer is the target of a merge, the source ends right after the Ready (removeMerged).
 //     The source must have no further Ready once its data belongs to the target.
 func (s *Store) takeReady(p *peer, w *replica.Work) error {
-	p.queued = false
+	p.queued, p.ticked = false, false
 	if p.awake && p.CanHibernate() {
 		s.hibernateLeader(p)
 	}
@@ -199,6 +200,7 @@ func (s *Store) takeReady(p *peer, w *replica.Work) error {
 	if err := p.Ready(w); err != nil {
 		return err
 	}
+	s.index.update(p)
 	for i := answered; i < len(w.Answers); i++ {
 		w.Answers[i].RegionID = p.RegionID()
 	}
@@ -307,9 +309,10 @@ func (s *Store) background(list []Effect, w *replica.Work) []Effect {
 	if s.ended() {
 		return list
 	}
-	syncs, length := s.stats.DataSyncs, len(list)
 	list = s.startDataSync(list)
-	s.stats.DataSyncs = syncs + uint64(len(list)-length)
+	if slices.ContainsFunc(list, is[SyncData]) {
+		s.stats.DataSyncs++
+	}
 	for _, stream := range w.Streams {
 		stream.Header.Origin = s.originOf(stream.Header.RegionID)
 		list = append(list, Stream(stream))

@@ -366,6 +366,7 @@ func TestStoppedStoreGivesNoTicks(t *testing.T) {
 	s.Deliver(store.Stop{})
 	c.Run()
 	before := s.Core.Stats().PeerTicks
+	c.Check(before > 0, "a running store gives its peers ticks through Store.tickAwake", "no call of it")
 	c.Tick(3)
 	ticks := s.Core.Stats().PeerTicks - before
 	c.Check(ticks == 0, "a store that has ended gives its peers no ticks", "%d ticks", ticks)
