@@ -79,7 +79,7 @@ var (
 	regionsDesc = prometheus.NewDesc("tikv_raftstore_region_count",
 		"Peers on this store: region (all), leader.", []string{"type"}, nil)
 	wakingDesc = prometheus.NewDesc(prefix+"active_peers",
-		"Peers that don't hibernate: awake, or in the backlog of a crowded store.", []string{"type"}, nil)
+		"Peers that don't hibernate: awake, or in the backlog of an overloaded store.", []string{"type"}, nil)
 	termDesc    = prometheus.NewDesc(prefix+"region_term", "Raft term of a peer.", []string{"region"}, nil)
 	appliedDesc = prometheus.NewDesc(prefix+"region_applied_index",
 		"Index of the last applied log entry of a peer.", []string{"region"}, nil)

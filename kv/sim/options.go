@@ -36,8 +36,8 @@ type Options struct {
 
 	AsyncApply, AsyncLogWrites Switch // see store.Config
 
-	// Crowded sets Limits.MaxAwake to a few peers, so that the stores pace their waking.
-	Crowded Switch
+	// Overloaded sets Limits.MaxAwake to a few peers, so that the stores pace their waking.
+	Overloaded Switch
 
 	// OtherLog returns an empty disk with another implementation of the raft log. Half of the seeds
 	// use it; nil: none does.

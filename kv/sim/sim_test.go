@@ -183,7 +183,7 @@ func TestSeeds(t *testing.T) {
 			s.Seeds = cmp.Or(s.Seeds, 6)
 			s.Options.AsyncApply = sim.BySeed
 			s.Options.AsyncLogWrites = sim.BySeed
-			s.Options.Crowded = sim.BySeed
+			s.Options.Overloaded = sim.BySeed
 			s.Options.OtherLog = newSegmentDisk
 			if !prerequisite.HasTime() {
 				s.Seeds = 2

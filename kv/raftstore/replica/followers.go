@@ -76,10 +76,10 @@ func (r *Replica) AllRespond() bool {
 // HasDownPeers reports whether this leader reports a member as down.
 func (r *Replica) HasDownPeers() bool { return len(r.followers.down) > 0 }
 
-// isExcused reports whether this leader may hibernate without the member with this id. That is so
-// if the member's whole store is down, and the voters on the other stores are a majority. This
-// store wakes the leader when the member's store returns.
-func (r *Replica) isExcused(id uint64) bool {
+// canHibernateWithout reports whether this leader may hibernate without the member with this id.
+// That is so if the member's whole store is down, and the voters on the other stores are a
+// majority. This store wakes the leader when the member's store returns.
+func (r *Replica) canHibernateWithout(id uint64) bool {
 	isDown := func(id uint64) bool {
 		return slices.ContainsFunc(r.region.Peers, func(p region.Peer) bool {
 			return p.ID == id && r.cfg.IsDown(p.StoreID)

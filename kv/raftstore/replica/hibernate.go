@@ -8,7 +8,7 @@
 //	any peer      gets a request, or another message
 //	                ──► it wakes up (Wake)
 //
-// The leader need not wait for a member whose whole store is down (isExcused).
+// The leader need not wait for a member whose whole store is down (canHibernateWithout).
 //
 // The incarnation is a random number that a store chooses each time it starts.
 //
@@ -81,7 +81,7 @@ func (r *Replica) Touch() { r.idle.ticks = 0 }
 // have no work left ([Replica.isSettled]). Nothing may be outstanding that only a tick would
 // repeat, end or start: replication to a silent or lagging member, a member that is reported as
 // down or pending, a transfer, or a compaction. All conditions about members may skip a member for
-// which [Replica.isExcused] is true.
+// which [Replica.canHibernateWithout] is true.
 func (r *Replica) CanHibernate() bool {
 	idleLongEnough := r.cfg.HibernateTicks != 0 && r.idle.ticks >= r.cfg.HibernateTicks
 	if !idleLongEnough || !r.node.IsLeader() || !r.isSettled() {
@@ -94,12 +94,12 @@ func (r *Replica) CanHibernate() bool {
 	for i := range status.Progress {
 		p := &status.Progress[i]
 		caughtUp := p.Active && p.Match == status.LastIndex
-		if p.ID != r.peer.ID && !caughtUp && !r.isExcused(p.ID) {
+		if p.ID != r.peer.ID && !caughtUp && !r.canHibernateWithout(p.ID) {
 			return false
 		}
 	}
 	for _, id := range slices.Concat(r.followers.down, r.followers.pending) {
-		if !r.isExcused(id) { // only ticks take members off these lists
+		if !r.canHibernateWithout(id) { // only ticks take members off these lists
 			return false
 		}
 	}

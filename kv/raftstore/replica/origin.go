@@ -18,7 +18,7 @@ func (r *Replica) OriginOf(regionID uint64) *snapshot.Origin {
 	if !slices.Contains(r.LastSplitRegions(), regionID) {
 		return nil
 	}
-	return r.LastSplit()
+	return r.LastSplitOrigin()
 }
 
 // LastSplitRegions returns the ids of the regions that this peer's last split has created.
@@ -29,9 +29,9 @@ func (r *Replica) LastSplitRegions() []uint64 {
 	return r.lastSplit.Regions
 }
 
-// LastSplit returns the origin of the regions that this peer's last split has created; nil if its
-// region was never split.
-func (r *Replica) LastSplit() *snapshot.Origin {
+// LastSplitOrigin returns the origin of the regions that this peer's last split has created; nil if
+// its region was never split.
+func (r *Replica) LastSplitOrigin() *snapshot.Origin {
 	if r.lastSplit == nil {
 		return nil
 	}

@@ -53,7 +53,7 @@
 // now is the time since Open on a monotonic clock. Ticks are due at multiples of TickInterval and
 // are processed when the store is called next. Leases start when a tick was due, not when it was
 // processed, so a late loop never extends a lease. After a long pause the store processes only as
-// many ticks as all timeouts need, or fewer if it is crowded (pace.go).
+// many ticks as all timeouts need, or fewer if it is overloaded (pace.go).
 //
 // # Splits
 //

@@ -115,7 +115,8 @@ func (s *Store) answerHeartbeats(w *replica.Work) {
 func (s *Store) wakeLeaders(storeID uint64, wakeOne func(*peer)) {
 	for _, p := range s.peers {
 		_, hasFollowerThere := p.Region().PeerOn(storeID)
-		mayLead := p.awake || p.leaderStore == s.cfg.StoreID // wake changes nothing for a follower that is awake
+		// Waking changes nothing for a follower that is awake.
+		mayLead := p.activity == awake || p.leaderStore == s.cfg.StoreID
 		if hasFollowerThere && mayLead {
 			wakeOne(p)
 		}

@@ -49,81 +49,45 @@ func (s *Store) remote(storeID uint64) *remoteStore {
 	return s.remotes[i]
 }
 
-// setAwake adds a peer to s.awake, the peers that get ticks, or removes it.
-func (s *Store) setAwake(p *peer, awake bool) {
-	switch {
-	case awake == p.awake:
-		return
-	case awake:
-		p.position = len(s.awake)
-		s.awake = append(s.awake, p)
-	default:
-		last := s.awake[len(s.awake)-1] // takes the place of p
-		s.awake[p.position] = last
-		last.position = p.position
-		s.awake = s.awake[:len(s.awake)-1]
-	}
-	p.awake = awake
-}
-
 // hibernateLeader makes the leader of an idle region hibernate. Its next Ready tells the followers,
 // whose stores get heartbeats from now on.
 func (s *Store) hibernateLeader(p *peer) {
 	p.Hibernate(s.incarnation)
 	p.leaderStore = s.cfg.StoreID
-	s.countFollowers(p, 1)
-	s.setAwake(p, false)
-}
-
-// countFollowers adds n to remoteStore.followers for each other store of p's region. The peers of a
-// region don't change while it hibernates.
-func (s *Store) countFollowers(p *peer, n int) {
-	for _, other := range p.Region().Peers {
-		if other.StoreID != s.cfg.StoreID {
-			s.remote(other.StoreID).followers += n
-		}
-	}
+	s.setActivity(p, hibernating)
 }
 
 // hibernateFollower makes a follower hibernate after msg, the last append of its leader. That
 // message also shows that the leader's store is alive, and whether that store has restarted.
 func (s *Store) hibernateFollower(p *peer, msg *replica.Message) {
 	s.heardFrom(msg)
-	remote := s.remote(msg.From.StoreID)
-	remote.leaders++
-	remote.incarnation = msg.Incarnation
+	s.remote(msg.From.StoreID).incarnation = msg.Incarnation
 	p.leaderStore = msg.From.StoreID
-	s.setAwake(p, false)
+	s.setActivity(p, hibernating)
 }
 
 // wake marks a peer as in use, before it gets a request or a message. A peer that hibernates gets
 // ticks again, and learns how much time has passed.
 func (s *Store) wake(p *peer) {
 	p.Touch()
-	if p.awake {
-		return
-	}
-	s.leaveBacklog(p)
 	silent := 0 // ticks since the last message from the leader's store; 0 if p is the leader
-	switch p.leaderStore {
-	case s.cfg.StoreID:
-		s.countFollowers(p, -1)
-	case noLeader:
+	switch {
+	case p.activity == awake:
+		return
+	case p.activity == waitingWithoutLeader:
 		silent = maxTicks(&s.cfg.Raft)
-	default:
-		remote := s.remote(p.leaderStore)
-		remote.leaders--
-		silent = remote.silent
+	case p.leaderStore != s.cfg.StoreID:
+		silent = s.remote(p.leaderStore).silent
 	}
 	lastTickAt := s.nextTick - s.cfg.TickInterval
 	p.Wake(lastTickAt, silent)
-	s.setAwake(p, true)
+	s.setActivity(p, awake)
 }
 
 // wakeFollowers calls wakeOne for all hibernating peers whose leaders were on the given store.
 func (s *Store) wakeFollowers(storeID uint64, wakeOne func(*peer)) {
 	for _, p := range s.peers {
-		if !p.awake && p.leaderStore == storeID {
+		if p.leaderStore == storeID {
 			wakeOne(p)
 		}
 	}

@@ -60,7 +60,7 @@ func TestIdleRegionsCostOneHeartbeatPerStore(t *testing.T) {
 		sizes[1] = 1000
 	}
 	for _, regions := range sizes {
-		c, _ := idleCluster(t, storetest.Options{Stores: 2, Regions: regions, Config: neverCrowded})
+		c, _ := idleCluster(t, storetest.Options{Stores: 2, Regions: regions, Config: neverOverloaded})
 		messages, ticks := cost(c)
 		c.Tick(100)
 		messagesAfter, ticksAfter := cost(c)

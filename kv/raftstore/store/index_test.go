@@ -19,7 +19,7 @@ import (
 // costsOfEvents causes events in the regions 10 and 11, which begin at "j" and "k". It returns the
 // stores' allocations for each event. A store that looks at a distant region panics.
 func costsOfEvents(t *testing.T, regions int) map[string]uint64 {
-	c, leader := idleCluster(t, storetest.Options{Regions: regions, Quiet: true, Config: neverCrowded})
+	c, leader := idleCluster(t, storetest.Options{Regions: regions, Quiet: true, Config: neverOverloaded})
 	costs := map[string]uint64{}
 	var event string
 	for _, s := range c.Stores {

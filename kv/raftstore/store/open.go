@@ -189,12 +189,12 @@ func (s *Store) opened(r *replica.Replica, err error) error {
 		return fmt.Errorf("%w: region %d belongs to store %d, this is store %d: start it with the id it had before",
 			ErrCorrupt, r.RegionID(), r.Peer().StoreID, s.cfg.StoreID)
 	}
-	crowded := s.isCrowded()
+	overloaded := s.isOverloaded()
 	p := s.add(r)
 	if r.IsOnlyVoter() {
 		p.Campaign() // no other peer can lead
-	} else if crowded {
-		s.postpone(p)
+	} else if overloaded {
+		s.setActivity(p, waitingWithoutLeader)
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func (s *Store) sendSplitNotice(msg *replica.Message) {
 	}
 	split := s.newestSplits[msg.RegionID]
 	if p := s.peer(msg.RegionID); p != nil && p.Region().Epoch.Version > msg.Epoch.Version {
-		split = newerSplit(split, p.LastSplit())
+		split = newerSplit(split, p.LastSplitOrigin())
 	}
 	// The Version is needed because a heartbeat's Commit covers only what its receiver has.
 	if split == nil || msg.Epoch.Version >= split.Version || msg.Raft.Commit >= split.Position.Index {

@@ -3,21 +3,17 @@
 // The elections that follow would keep the regions awake, so the overload would outlast its cause
 // (Bronson and others, "Metastable Failures in Distributed Systems", HotOS 2021).
 //
-// So beyond Limits.MaxAwake, the peers that the store itself wakes wait in a backlog:
-//
-//	            wakeSoon            a few at each tick
-//	hibernates ─────────► backlog ──────────────────────► awake ──► hibernates
-//	                         ▲                              │
-//	                         └────── finds no leader ───────┘
+// So a store with Limits.MaxAwake awake peers counts as overloaded, and the peers that the store
+// itself wakes wait in a backlog. activity.go has their states.
 //
 // A request still wakes its peer immediately, so the regions that clients use go first. So does a
 // message, except a late vote (hasGivenUpOn). Raft is safe without ticks, and with lost messages.
 //
 // More peers can thus be awake than the CPU can serve. If they made up for all ticks of a long
-// turn, their heartbeats would make the next turn longer still. So a peer of a crowded store gets
-// at most one tick in a turn (tickAwake), and its heartbeats and timeouts slow down with the store.
-// Leases still follow the clock. The price is that a slow store loses leaders to faster stores
-// sooner, and notices failures later.
+// turn, their heartbeats would make the next turn longer still. So a peer of an overloaded store
+// gets at most one tick in a turn (tickAwake), and its heartbeats and timeouts slow down with the
+// store. Leases still follow the clock. The price is that a slow store loses leaders to faster
+// stores sooner, and notices failures later.
 
 package store
 
@@ -35,24 +31,20 @@ const (
 	// so that no peer waits for ever while clients keep many regions awake.
 	fastestPace = 10
 	slowestPace = 40
-
-	// noLeader is the leaderStore of a peer that waits in the backlog without a leader.
-	noLeader = 0
 )
 
 // wakeSoon is wake for an event that concerns many regions. If too many peers are awake already, p
 // wakes up at a later tick. A follower stops relying on its leader's store immediately.
 func (s *Store) wakeSoon(p *peer) {
 	switch {
-	case p.awake || !s.isCrowded():
+	case p.activity == awake || !s.isOverloaded():
 		s.wake(p)
-	case p.mustWake: // it waits already, and keeps its place
+	case p.activity == waitingWithoutLeader: // it waits already, and keeps its place
 	case p.leaderStore == s.cfg.StoreID:
-		s.joinBacklog(p) // the leader still hibernates, so its followers still get the store's heartbeats
-		p.mustWake = true
+		s.setActivity(p, waitingAsLeader) // its followers still get the store's heartbeats
 	default:
 		s.wake(p)
-		s.postpone(p)
+		s.setActivity(p, waitingWithoutLeader)
 	}
 }
 
@@ -60,11 +52,11 @@ func (s *Store) wakeSoon(p *peer) {
 // is back before it is the peer's turn, the peer goes on hibernating. So a store that was only slow
 // doesn't get an election in each region as further work.
 func (s *Store) wakeForSilence(p *peer) {
-	if p.awake || !s.isCrowded() {
+	if p.activity == awake || !s.isOverloaded() {
 		s.wake(p)
-		return
+	} else if p.activity == hibernating {
+		s.setActivity(p, waitingAfterSilence)
 	}
-	s.joinBacklog(p)
 }
 
 // missesStore reports whether a hibernating peer relies on a store that is silent.
@@ -77,56 +69,34 @@ func (s *Store) missesStore(p *peer) bool {
 	})
 }
 
-// isCrowded reports whether more peers need ticks than should get them. Without hibernation all
+// isOverloaded reports whether more peers need ticks than should get them. Without hibernation all
 // peers get ticks, because none would ever make room.
-func (s *Store) isCrowded() bool {
+func (s *Store) isOverloaded() bool {
 	isFull := len(s.awake) >= s.shared.Limits.MaxAwake
 	return s.cfg.HibernateTicks > 0 && (isFull || s.backlog.Len() > 0)
 }
 
-// postpone moves a peer that is awake, and has no leader, to the end of the backlog.
-func (s *Store) postpone(p *peer) {
-	p.leaderStore = noLeader
-	s.setAwake(p, false)
-	s.joinBacklog(p)
-	p.mustWake = true
-}
-
-// hasGivenUpOn reports whether msg is a late response to the campaign of a postponed peer. The
-// store drops it. Otherwise slow voters would wake every peer that has made room for their sake.
+// hasGivenUpOn reports whether msg is a late response to the campaign of a peer in the backlog.
+// The store drops it. Otherwise slow voters would wake every peer that has made room for them.
 func (p *peer) hasGivenUpOn(msg *replica.Message) bool {
-	isPostponed := !p.awake && p.leaderStore == noLeader
-	return isPostponed && (msg.Raft.Type == raft.MsgPreVoteResp || msg.Raft.Type == raft.MsgVoteResp)
+	isVote := msg.Raft.Type == raft.MsgPreVoteResp || msg.Raft.Type == raft.MsgVoteResp
+	return isVote && p.activity == waitingWithoutLeader
 }
 
-func (s *Store) joinBacklog(p *peer) {
-	if p.inBacklog == nil {
-		p.inBacklog = s.backlog.PushBack(p.regionID)
-	}
-}
-
-func (s *Store) leaveBacklog(p *peer) {
-	if p.inBacklog != nil {
-		s.backlog.Remove(p.inBacklog)
-		p.inBacklog = nil
-		p.mustWake = false
-	}
-}
-
-// pace makes room in a crowded store, and wakes the next peers of the backlog. It acts once in a
-// tick, and several late ticks count as one. So a store that is short of CPU time goes slower.
+// pace makes room in an overloaded store, and wakes the next peers of the backlog. It acts once in
+// a tick, and several late ticks count as one. So a store that is short of CPU time goes slower.
 func (s *Store) pace() {
-	if s.pacedAt == s.nextTick || !s.isCrowded() {
+	if s.pacedAt == s.nextTick || !s.isOverloaded() {
 		return
 	}
 	s.pacedAt = s.nextTick
 
-	// Go backwards, because postpone moves the last peer into the gap.
+	// Go backwards, because setActivity moves the last peer into the gap.
 	for i := len(s.awake) - 1; i >= 0; i-- {
 		p := s.awake[i]
 		p.HastenHibernation()
 		if p.FindsNoLeader() {
-			s.postpone(p)
+			s.setActivity(p, waitingWithoutLeader)
 		}
 	}
 
@@ -135,10 +105,11 @@ func (s *Store) pace() {
 	room = max(room, limit/slowestPace, 1)
 	for room > 0 && s.backlog.Len() > 0 {
 		p := s.peer(s.backlog.Front().Value.(uint64))
-		if p.mustWake || s.missesStore(p) {
-			s.wake(p)
-			room--
+		if p.activity == waitingAfterSilence && !s.missesStore(p) {
+			s.setActivity(p, hibernating)
+			continue
 		}
-		s.leaveBacklog(p)
+		s.wake(p)
+		room--
 	}
 }

@@ -27,8 +27,8 @@ const (
 	heartbeatTicks = 2 // as in a real store
 )
 
-// neverCrowded lets all peers tick from the start, as Cluster.Elect expects.
-func neverCrowded(cfg *store.Config) { cfg.Limits.MaxAwake = math.MaxInt }
+// neverOverloaded lets all peers tick from the start, as Cluster.Elect expects.
+func neverOverloaded(cfg *store.Config) { cfg.Limits.MaxAwake = math.MaxInt }
 
 // pacedCluster returns a cluster that has far more regions than may be awake. They hibernate, and
 // store 1 leads them.
@@ -124,7 +124,7 @@ func TestPeersWithoutAMajorityTakeTurns(t *testing.T) {
 	assert.Equal(t, pacedRegions, len(campaigned))
 }
 
-func TestBacklogMovesWhileClientsKeepTheStoreCrowded(t *testing.T) {
+func TestBacklogMovesWhileClientsKeepTheStoreOverloaded(t *testing.T) {
 	c := pacedCluster(t)
 	leader := c.Store(1)
 	c.Store(3).Crash(storetest.LoseUnsynced)
@@ -251,8 +251,8 @@ func TestOverloadEndsWithItsCause(t *testing.T) {
 	}
 }
 
-// crowdedLeader returns a store whose leaders are all awake, and have leases.
-func crowdedLeader(t *testing.T) (*storetest.Cluster, *storetest.Store) {
+// overloadedLeader returns a store whose leaders are all awake, and have leases.
+func overloadedLeader(t *testing.T) (*storetest.Cluster, *storetest.Store) {
 	c := pacedCluster(t)
 	leader := c.Store(1)
 	useAll(leader)
@@ -261,8 +261,8 @@ func crowdedLeader(t *testing.T) (*storetest.Cluster, *storetest.Store) {
 	return c, leader
 }
 
-func TestCrowdedStoreDoesNotMakeUpForLateTicks(t *testing.T) {
-	c, leader := crowdedLeader(t)
+func TestOverloadedStoreDoesNotMakeUpForLateTicks(t *testing.T) {
+	c, leader := overloadedLeader(t)
 	before := leader.Core.Stats().PeerTicks
 	leader.Pause(8 * storetest.TickInterval)
 	c.Run()
@@ -270,7 +270,7 @@ func TestCrowdedStoreDoesNotMakeUpForLateTicks(t *testing.T) {
 }
 
 func TestMissedTicksDoNotMoveTheEndOfALease(t *testing.T) {
-	c, leader := crowdedLeader(t)
+	c, leader := overloadedLeader(t)
 	end := leader.View().LeaseUntil
 	c.Isolate(leader)
 	leader.Pause(3 * storetest.TickInterval)
@@ -278,8 +278,8 @@ func TestMissedTicksDoNotMoveTheEndOfALease(t *testing.T) {
 	assert.Equal(t, end, leader.View().LeaseUntil)
 }
 
-func TestResponsesFromBeforeAPauseGiveACrowdedStoreNoLease(t *testing.T) {
-	c, leader := crowdedLeader(t)
+func TestResponsesFromBeforeAPauseGiveAnOverloadedStoreNoLease(t *testing.T) {
+	c, leader := overloadedLeader(t)
 	holdMessagesTo(leader)
 	c.Tick(heartbeatTicks)
 	require.NotEmpty(t, c.Held)
@@ -293,7 +293,7 @@ func TestResponsesFromBeforeAPauseGiveACrowdedStoreNoLease(t *testing.T) {
 	assert.False(t, read.Answered())
 }
 
-func TestLateVoteDoesNotWakeAPostponedCandidate(t *testing.T) {
+func TestLateVoteDoesNotWakeACandidateInTheBacklog(t *testing.T) {
 	c := pacedCluster(t)
 	s := c.Store(2)
 	c.Store(1).Crash(storetest.LoseUnsynced)

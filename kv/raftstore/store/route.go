@@ -202,7 +202,7 @@ func (s *Store) receive(msg *replica.Message) {
 		if p.hasGivenUpOn(msg) {
 			return
 		}
-		if !p.awake && p.IsWokenBy(msg) {
+		if p.activity != awake && p.IsWokenBy(msg) {
 			s.wake(p)
 		}
 		s.enqueue(p)
@@ -216,7 +216,7 @@ func (s *Store) receive(msg *replica.Message) {
 		s.countRefusal(err)
 		return
 	}
-	if p.awake && p.CanFollow(msg) {
+	if p.activity == awake && p.CanFollow(msg) {
 		s.hibernateFollower(p, msg)
 	}
 }

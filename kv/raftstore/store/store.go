@@ -104,7 +104,7 @@ type Store struct {
 	written  uint64        // bytes proposed since limitLogs last added up the logs
 	hasRoom  bool          // from the last DiskSpace
 
-	awake            []*peer        // the peers that get ticks; the others hibernate
+	awake            []*peer        // the peers that get ticks
 	remotes          []*remoteStore // the stores that share regions with this one, ascending by id
 	remotesAt        time.Duration  // the value of nextTick when tickRemotes last counted a tick
 	followersAt      time.Duration  // the value of nextTick when checkFollowerStores last counted a tick
@@ -140,12 +140,11 @@ type peer struct {
 	staysHere   bool   // if replaced: the region that has its first key now has a member on this store
 	mergedSeen  uint64 // the Version that its region had at the last check by removeMerged
 
-	awake       bool          // in Store.awake
-	position    int           // its index in Store.awake
+	activity    activity      // see activity.go
+	position    int           // its index in Store.awake, while it is awake
+	place       *list.Element // its place in Store.backlog, while it waits
+	leaderStore uint64        // the id of its leader's store while it hibernates; otherwise 0
 	ticked      bool          // it has had a tick since its last Ready
-	leaderStore uint64        // the id of its leader's store, or noLeader; not valid while it is awake
-	inBacklog   *list.Element // its place in Store.backlog, or nil
-	mustWake    bool          // it is in the backlog for another reason than the silence of a store
 
 	entry *indexEntry // its entry in peerIndex.disjoint, or nil
 }
@@ -175,7 +174,7 @@ func (s *Store) enqueueAll() {
 // tickAwake gives each awake peer one tick, which was due at the given time.
 func (s *Store) tickAwake(at time.Duration) {
 	for _, p := range s.awake {
-		if p.ticked && s.isCrowded() {
+		if p.ticked && s.isOverloaded() {
 			p.MissTick(at) // pace.go says why one tick in a turn must do
 			continue
 		}
@@ -203,7 +202,7 @@ func (s *Store) add(r *replica.Replica) *peer {
 	if p.Replaying() {
 		s.replaying = append(s.replaying, p)
 	}
-	s.setAwake(p, true)
+	s.setActivity(p, awake)
 	s.enqueue(p)
 	return p
 }
@@ -211,8 +210,7 @@ func (s *Store) add(r *replica.Replica) *peer {
 // remove takes a peer out of the loop, even if its Ready is in the current turn. Only setState
 // calls it.
 func (s *Store) remove(p *peer) {
-	s.wake(p) // takes a hibernating peer out of the counters in s.remotes
-	s.setAwake(p, false)
+	s.setActivity(p, inactive)
 	s.index.remove(p)
 	i := s.positionOf(p)
 	s.peers = slices.Delete(s.peers, i, i+1)

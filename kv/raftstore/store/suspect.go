@@ -8,7 +8,7 @@ import "tinykv/kv/region"
 // wakeSuspect lets a peer find out whether it still has a leader. It leaves a peer alone that has
 // found out already, because each round of a StaleCheck reports all such peers.
 func (s *Store) wakeSuspect(p *peer) {
-	if !p.awake && !p.Leaderless() {
+	if p.activity != awake && !p.Leaderless() {
 		s.wakeSoon(p)
 	}
 }

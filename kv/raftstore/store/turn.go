@@ -55,7 +55,7 @@ func (s *Store) Turn(now time.Duration) []Effect {
 			// effects, so the driver doesn't call Done for them.
 			s.advanceMerges()
 		}
-		s.closeTurn() // the Ready of the peers had no effects
+		s.finishAndResetTurn() // the Ready of the peers had no effects
 	}
 	panic("store: the turn never ends: a peer has no effects, and is queued again and again")
 }
@@ -69,13 +69,13 @@ const maxRoundsWithoutEffects = 10_000
 func (s *Store) Done(now time.Duration) {
 	s.turn.running = false
 	s.advanceMerges()
-	s.closeTurn()
+	s.finishAndResetTurn()
 	s.runCreated()
 	s.tick(now)
 }
 
-// closeTurn finishes a turn and forgets its work, so that no later turn repeats that work.
-func (s *Store) closeTurn() {
+// finishAndResetTurn also forgets the work of the turn, so that no later turn repeats that work.
+func (s *Store) finishAndResetTurn() {
 	s.finishTurn()
 	s.turn.processed = s.turn.processed[:0]
 	s.turn.work.Reset()
@@ -193,7 +193,7 @@ func (s *Store) takeReadies(queue []*peer, w *replica.Work) error {
 //     The source must have no further Ready once its data belongs to the target.
 func (s *Store) takeReady(p *peer, w *replica.Work) error {
 	p.queued, p.ticked = false, false
-	if p.awake && p.CanHibernate() {
+	if p.activity == awake && p.CanHibernate() {
 		s.hibernateLeader(p)
 	}
 	answered := len(w.Answers)

@@ -157,7 +157,7 @@ func TestLeaderWaitsForSilentMember(t *testing.T) {
 	c.Isolate(c.Store(3))
 	checkAwake(leader, 3*hibernateTicks, "store 3 doesn't respond")
 
-	// A store that is down excuses only its own member.
+	// The leader may skip only the member whose own store is down.
 	c = storetest.New(t, storetest.Options{Rule: members, Stores: 5, Config: func(cfg *store.Config) {
 		cfg.HibernateTicks = hibernateTicks
 	}})

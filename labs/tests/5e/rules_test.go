@@ -12,7 +12,7 @@ var (
 		Says: "Only a leader begins a hibernation, after HibernateTicks without a request or a new entry"}
 	members = explain.Rule{ID: "INV-5e.2",
 		Says: "A leader hibernates only if every member responds and has its whole log. " +
-			"An optional exception is a member whose store is down, if Replica.isExcused allows it"}
+			"An optional exception is a member whose store is down, if Replica.canHibernateWithout allows it"}
 	unfinished = explain.Rule{ID: "INV-5e.3",
 		Says: "A leader doesn't hibernate while it has work that only ticks finish"}
 	follows = explain.Rule{ID: "INV-5e.4",
