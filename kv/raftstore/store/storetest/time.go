@@ -147,7 +147,7 @@ func (c *Cluster) ElectBehind(old, next *Store) *Store {
 	return next
 }
 
-// CampaignBehind is ElectBehind, but returns as soon as the store leads region 1.
+// CampaignBehind is ElectBehind, but returns as early as Campaign does.
 func (c *Cluster) CampaignBehind(old, next *Store, regionID ...uint64) *Store {
 	c.T.Helper()
 	c.electBehind(old, next, func(s *Store) bool { return s.Leads(regionID...) })
