@@ -152,7 +152,7 @@ func TestMessagesThatNoPeerSentAreRefused(t *testing.T) {
 			}},
 	} {
 		// The template is a heartbeat in the name of peer 1, the leader of region 1.
-		const protocolVersion = 4
+		const protocolVersion = 5
 		hello := &storepb.Hello{ClusterId: n.ClusterID(), FromStore: 9, ToStore: n.StoreID(), Version: protocolVersion}
 		message := &storepb.Message{
 			RegionId: 1,

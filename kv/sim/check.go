@@ -36,7 +36,7 @@ func (p *process) checkSent(m *replica.Message) {
 	if p.Failed() {
 		p.c.fail("fail-stop", "store %d sends %s after its disk has failed", p.id, p.c.describeMessage(m))
 	}
-	if m.IsStoreHeartbeat() {
+	if m.Kind == replica.KindStoreHeartbeat || m.Kind == replica.KindStoreHeartbeatResp {
 		if p.Core.Stats().BacklogPeers > 0 {
 			p.c.cover("waking is paced")
 		}
@@ -46,7 +46,7 @@ func (p *process) checkSent(m *replica.Message) {
 	if p.c.model.Region(m.RegionID) == nil {
 		p.c.fail("address", "store %d sends a message of the unknown region %d", p.id, m.RegionID)
 	}
-	if m.IsSplitNotice() {
+	if m.Kind == replica.KindSplitNotice {
 		p.checkSplitNotice(m)
 		return
 	}
@@ -55,7 +55,7 @@ func (p *process) checkSent(m *replica.Message) {
 		p.c.cover("region hibernates without a member")
 	}
 	r.checkNotRemoved(m.From.ID, "sends a message")
-	if m.Raft.Type == raft.MsgPreVote || m.Raft.Type == raft.MsgPreVoteResp {
+	if m.Kind == replica.KindWakeUp || m.Raft.Type == raft.MsgPreVote || m.Raft.Type == raft.MsgPreVoteResp {
 		return // it promises nothing, so its sender may have no log yet
 	}
 	r.peer = m.From.ID
@@ -68,8 +68,8 @@ func (p *process) checkSent(m *replica.Message) {
 // entry.
 func (p *process) checkSplitNotice(m *replica.Message) {
 	p.c.cover("split notice")
-	applied := p.c.model.Region(m.RegionID).At(m.Raft.Commit)
-	if applied == nil || applied.Entry.Term != m.Raft.LogTerm {
+	applied := p.c.model.Region(m.RegionID).At(m.Split.Index)
+	if applied == nil || applied.Entry.Term != m.Split.Term {
 		p.c.fail("state-machine-safety", "store %d sends %s, but no store has applied that entry",
 			p.id, p.c.describeMessage(m))
 	}

@@ -51,7 +51,8 @@ func (p *process) commitHeldFor(m *replica.Message) time.Duration {
 		return 0
 	}
 	r := p.replica(m.RegionID)
-	committed := r.history().At(min(m.Raft.Commit, r.history().Last().Entry.Index))
+	commit := max(m.Raft.Commit, m.Split.Index)
+	committed := r.history().At(min(commit, r.history().Last().Entry.Index))
 	if committed == nil || committed.Epoch.Version <= r.record.Region.Epoch.Version {
 		return 0
 	}

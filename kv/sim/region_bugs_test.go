@@ -56,7 +56,7 @@ var regionBugs = []injectedBug{
 		store: faultyStore{
 			event: func(f *faultyStore, e store.Event) eventList {
 				m, ok := e.(store.Receive)
-				if !ok || m.IsStoreHeartbeat() {
+				if !ok || m.Kind != replica.KindRaft {
 					return eventList{e}
 				}
 				own := f.p.replica(m.RegionID).view.Region

@@ -20,9 +20,12 @@ import (
 func (c *Cluster) describeMessage(m *replica.Message) string {
 	r := m.Raft
 	r.From, r.To = m.From.StoreID, m.To.StoreID
-	if m.IsSplitNotice() {
+	if m.Kind == replica.KindSplitNotice {
 		return fmt.Sprintf("region %d: %d->%d the split %d/%d is committed",
-			m.RegionID, r.From, r.To, r.Commit, r.LogTerm)
+			m.RegionID, r.From, r.To, m.Split.Index, m.Split.Term)
+	}
+	if m.Kind != replica.KindRaft {
+		return fmt.Sprintf("region %d: %d->%d %v", m.RegionID, r.From, r.To, m.Kind)
 	}
 	r.Entries = make([]raft.Entry, len(m.Raft.Entries))
 	for i := range r.Entries {
@@ -136,7 +139,7 @@ func (c *Cluster) describe() string {
 // hashMessage adds a delivered message to the hash of the run, and to the event log.
 func (c *Cluster) hashMessage(p *process, m *replica.Message) {
 	r := &m.Raft
-	c.hash = simkit.Mix(c.hash, uint64(c.now), uint64(r.Type), m.RegionID, r.From, r.To, r.Term)
+	c.hash = simkit.Mix(c.hash, uint64(c.now), uint64(m.Kind), uint64(r.Type), m.RegionID, r.From, r.To, r.Term)
 	c.hash = simkit.Mix(c.hash, r.LogTerm, r.Index, r.Commit, r.Hint, r.Context, uint64(len(r.Entries)))
 	if c.opts.LogEvents {
 		c.logf(p, "receives %s", c.describeMessage(m))

@@ -154,12 +154,24 @@ func (k *Sketch) event(s *sim.Span, regions int) (e chart.Event, shown bool) {
 	case sim.SpanFrame:
 		e.Shape = either(s.Lost, chart.Lost, chart.Message)
 		for i := range s.Messages {
-			if m := &s.Messages[i]; k.Only == nil || slices.Contains(k.Only, m.Raft.Type) {
+			if m := &s.Messages[i]; k.shows(m) {
 				e.Labels = append(e.Labels, messageLabel(m, regions))
 			}
 		}
 	}
 	return e, len(e.Labels) > 0
+}
+
+// shows reports whether the drawing has a message. The heartbeats of stores go with raft's.
+func (k Sketch) shows(m *replica.Message) bool {
+	t := m.Raft.Type
+	switch m.Kind {
+	case replica.KindStoreHeartbeat:
+		t = raft.MsgHeartbeat
+	case replica.KindStoreHeartbeatResp:
+		t = raft.MsgHeartbeatResp
+	}
+	return k.Only == nil || slices.Contains(k.Only, t)
 }
 
 // foldRepetitions keeps the first of equal messages, and adds their number to its label. A fault or
@@ -201,8 +213,12 @@ func faultLabel(d sim.Decision) string {
 // messageLabel names a message, and its region if there are several.
 func messageLabel(m *replica.Message, regions int) string {
 	switch {
-	case m.IsStoreHeartbeat():
-		return "store " + raftLabel(&m.Raft)
+	case m.Kind == replica.KindStoreHeartbeat:
+		return "store heartbeat"
+	case m.Kind == replica.KindStoreHeartbeatResp:
+		return "store ack"
+	case m.Kind != replica.KindRaft:
+		return m.Kind.String()
 	case regions > 1:
 		return fmt.Sprintf("r%d %s", m.RegionID, raftLabel(&m.Raft))
 	}

@@ -38,11 +38,72 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// What a message is. Raft gets only the first kind.
+type MessageKind int32
+
+const (
+	// A raft message between two peers of one region.
+	MessageKind_RAFT MessageKind = 0
+	// A heartbeat for all hibernating regions that the sender leads. It has only an incarnation.
+	MessageKind_STORE_HEARTBEAT MessageKind = 1
+	// The response to such a heartbeat. It has only an incarnation.
+	MessageKind_STORE_HEARTBEAT_RESPONSE MessageKind = 2
+	// A store tells a peer that its region has committed a split.
+	MessageKind_SPLIT_NOTICE MessageKind = 3
+	// A learner that misses its leader ends the hibernation of another peer.
+	MessageKind_WAKE_UP MessageKind = 4
+)
+
+// Enum value maps for MessageKind.
+var (
+	MessageKind_name = map[int32]string{
+		0: "RAFT",
+		1: "STORE_HEARTBEAT",
+		2: "STORE_HEARTBEAT_RESPONSE",
+		3: "SPLIT_NOTICE",
+		4: "WAKE_UP",
+	}
+	MessageKind_value = map[string]int32{
+		"RAFT":                     0,
+		"STORE_HEARTBEAT":          1,
+		"STORE_HEARTBEAT_RESPONSE": 2,
+		"SPLIT_NOTICE":             3,
+		"WAKE_UP":                  4,
+	}
+)
+
+func (x MessageKind) Enum() *MessageKind {
+	p := new(MessageKind)
+	*p = x
+	return p
+}
+
+func (x MessageKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (MessageKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_storepb_proto_enumTypes[0].Descriptor()
+}
+
+func (MessageKind) Type() protoreflect.EnumType {
+	return &file_storepb_proto_enumTypes[0]
+}
+
+func (x MessageKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use MessageKind.Descriptor instead.
+func (MessageKind) EnumDescriptor() ([]byte, []int) {
+	return file_storepb_proto_rawDescGZIP(), []int{0}
+}
+
 // The type of a raft message. The numbers are part of the wire format and don't change with the constants in the code.
 type MessageType int32
 
 const (
-	// Invalid; never sent.
+	// Not a raft message.
 	MessageType_UNKNOWN MessageType = 0
 	// Propose these entries: a follower forwards them to the leader.
 	MessageType_PROPOSE MessageType = 1
@@ -119,11 +180,11 @@ func (x MessageType) String() string {
 }
 
 func (MessageType) Descriptor() protoreflect.EnumDescriptor {
-	return file_storepb_proto_enumTypes[0].Descriptor()
+	return file_storepb_proto_enumTypes[1].Descriptor()
 }
 
 func (MessageType) Type() protoreflect.EnumType {
-	return &file_storepb_proto_enumTypes[0]
+	return &file_storepb_proto_enumTypes[1]
 }
 
 func (x MessageType) Number() protoreflect.EnumNumber {
@@ -132,7 +193,7 @@ func (x MessageType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MessageType.Descriptor instead.
 func (MessageType) EnumDescriptor() ([]byte, []int) {
-	return file_storepb_proto_rawDescGZIP(), []int{0}
+	return file_storepb_proto_rawDescGZIP(), []int{1}
 }
 
 // The type of an entry's data.
@@ -168,11 +229,11 @@ func (x EntryType) String() string {
 }
 
 func (EntryType) Descriptor() protoreflect.EnumDescriptor {
-	return file_storepb_proto_enumTypes[1].Descriptor()
+	return file_storepb_proto_enumTypes[2].Descriptor()
 }
 
 func (EntryType) Type() protoreflect.EnumType {
-	return &file_storepb_proto_enumTypes[1]
+	return &file_storepb_proto_enumTypes[2]
 }
 
 func (x EntryType) Number() protoreflect.EnumNumber {
@@ -181,7 +242,7 @@ func (x EntryType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use EntryType.Descriptor instead.
 func (EntryType) EnumDescriptor() ([]byte, []int) {
-	return file_storepb_proto_rawDescGZIP(), []int{1}
+	return file_storepb_proto_rawDescGZIP(), []int{2}
 }
 
 // The outcome of a snapshot.
@@ -225,11 +286,11 @@ func (x SnapshotOutcome) String() string {
 }
 
 func (SnapshotOutcome) Descriptor() protoreflect.EnumDescriptor {
-	return file_storepb_proto_enumTypes[2].Descriptor()
+	return file_storepb_proto_enumTypes[3].Descriptor()
 }
 
 func (SnapshotOutcome) Type() protoreflect.EnumType {
-	return &file_storepb_proto_enumTypes[2]
+	return &file_storepb_proto_enumTypes[3]
 }
 
 func (x SnapshotOutcome) Number() protoreflect.EnumNumber {
@@ -238,7 +299,7 @@ func (x SnapshotOutcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SnapshotOutcome.Descriptor instead.
 func (SnapshotOutcome) EnumDescriptor() ([]byte, []int) {
-	return file_storepb_proto_rawDescGZIP(), []int{2}
+	return file_storepb_proto_rawDescGZIP(), []int{3}
 }
 
 // The sender and the receiver of everything that follows on the stream.
@@ -250,7 +311,7 @@ type Hello struct {
 	FromStore uint64 `protobuf:"varint,2,opt,name=from_store,json=fromStore,proto3" json:"from_store,omitempty"`
 	// The store that the sender wants to reach. An address may be reused by another store, but an id never is.
 	ToStore uint64 `protobuf:"varint,3,opt,name=to_store,json=toStore,proto3" json:"to_store,omitempty"`
-	// The version of this protocol that the sender speaks, currently 4.
+	// The version of this protocol that the sender speaks, currently 5.
 	Version uint32 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
 	// For how long the sender's peers grant no vote after a message from their leader, even across a restart; 0 if they
 	// promise nothing. A store that promises more takes no lease from the sender's responses.
@@ -425,13 +486,8 @@ func (x *RaftDone) GetMessages() uint64 {
 	return 0
 }
 
-// A raft message between two peers of one region. Fields that a message type doesn't use are 0 and take no space. The epoch
+// A message between two stores. Fields that its kind or its type doesn't use are 0 and take no space. The epoch
 // and the peers are plain fields, not nested messages, which saves the receiver an allocation for each.
-//
-// A heartbeat between two stores covers all hibernating regions. It has only the type HEARTBEAT and an incarnation.
-//
-// A split notice tells a peer that its region has committed a split. It has the type HEARTBEAT_RESPONSE and no from_peer.
-// Its commit and log_term are the index and the term of the split's entry.
 type Message struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The region; 0 in a heartbeat between two stores.
@@ -444,7 +500,7 @@ type Message struct {
 	ConfVer uint64 `protobuf:"varint,4,opt,name=conf_ver,json=confVer,proto3" json:"conf_ver,omitempty"`
 	// The other half of the epoch: grows with each change of the range.
 	Version uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
-	// What kind of message; never UNKNOWN.
+	// The type of a raft message; UNKNOWN in the other kinds.
 	Type MessageType `protobuf:"varint,6,opt,name=type,proto3,enum=storepb.MessageType" json:"type,omitempty"`
 	// The sender's term; 0 in messages that don't belong to a term. In a pre-vote, the term in which the sender would
 	// campaign.
@@ -470,7 +526,13 @@ type Message struct {
 	Range *KeyRange `protobuf:"bytes,16,opt,name=range,proto3" json:"range,omitempty"`
 	// A number that the sender's store chose at startup. Set in a leader's last append before its region hibernates, and in
 	// heartbeats between two stores; 0 in other messages.
-	Incarnation   uint64 `protobuf:"varint,17,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Incarnation uint64 `protobuf:"varint,17,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// What the message is. A receiver refuses a kind that it doesn't know.
+	Kind MessageKind `protobuf:"varint,18,opt,name=kind,proto3,enum=storepb.MessageKind" json:"kind,omitempty"`
+	// In a split notice: the index of the split's entry.
+	SplitIndex uint64 `protobuf:"varint,19,opt,name=split_index,json=splitIndex,proto3" json:"split_index,omitempty"`
+	// In a split notice: the term of that entry.
+	SplitTerm     uint64 `protobuf:"varint,20,opt,name=split_term,json=splitTerm,proto3" json:"split_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -620,6 +682,27 @@ func (x *Message) GetRange() *KeyRange {
 func (x *Message) GetIncarnation() uint64 {
 	if x != nil {
 		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *Message) GetKind() MessageKind {
+	if x != nil {
+		return x.Kind
+	}
+	return MessageKind_RAFT
+}
+
+func (x *Message) GetSplitIndex() uint64 {
+	if x != nil {
+		return x.SplitIndex
+	}
+	return 0
+}
+
+func (x *Message) GetSplitTerm() uint64 {
+	if x != nil {
+		return x.SplitTerm
 	}
 	return 0
 }
@@ -998,7 +1081,7 @@ const file_storepb_proto_rawDesc = "" +
 	"\x05hello\x18\x01 \x01(\v2\x0e.storepb.HelloR\x05hello\x12,\n" +
 	"\bmessages\x18\x02 \x03(\v2\x10.storepb.MessageR\bmessages\"&\n" +
 	"\bRaftDone\x12\x1a\n" +
-	"\bmessages\x18\x01 \x01(\x04R\bmessages\"\xe9\x03\n" +
+	"\bmessages\x18\x01 \x01(\x04R\bmessages\"\xd3\x04\n" +
 	"\aMessage\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\x04R\bregionId\x12\x1b\n" +
 	"\tfrom_peer\x18\x02 \x01(\x04R\bfromPeer\x12\x17\n" +
@@ -1017,7 +1100,12 @@ const file_storepb_proto_rawDesc = "" +
 	"\acontext\x18\x0e \x01(\x04R\acontext\x12\x14\n" +
 	"\x05force\x18\x0f \x01(\bR\x05force\x12'\n" +
 	"\x05range\x18\x10 \x01(\v2\x11.storepb.KeyRangeR\x05range\x12 \n" +
-	"\vincarnation\x18\x11 \x01(\x04R\vincarnation\"2\n" +
+	"\vincarnation\x18\x11 \x01(\x04R\vincarnation\x12(\n" +
+	"\x04kind\x18\x12 \x01(\x0e2\x14.storepb.MessageKindR\x04kind\x12\x1f\n" +
+	"\vsplit_index\x18\x13 \x01(\x04R\n" +
+	"splitIndex\x12\x1d\n" +
+	"\n" +
+	"split_term\x18\x14 \x01(\x04R\tsplitTerm\"2\n" +
 	"\bKeyRange\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\fR\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\fR\x03end\"m\n" +
@@ -1038,7 +1126,13 @@ const file_storepb_proto_rawDesc = "" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"Z\n" +
 	"\fSnapshotDone\x122\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x18.storepb.SnapshotOutcomeR\aoutcome\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason*\x86\x02\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason*i\n" +
+	"\vMessageKind\x12\b\n" +
+	"\x04RAFT\x10\x00\x12\x13\n" +
+	"\x0fSTORE_HEARTBEAT\x10\x01\x12\x1c\n" +
+	"\x18STORE_HEARTBEAT_RESPONSE\x10\x02\x12\x10\n" +
+	"\fSPLIT_NOTICE\x10\x03\x12\v\n" +
+	"\aWAKE_UP\x10\x04*\x86\x02\n" +
 	"\vMessageType\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aPROPOSE\x10\x01\x12\n" +
@@ -1084,44 +1178,46 @@ func file_storepb_proto_rawDescGZIP() []byte {
 	return file_storepb_proto_rawDescData
 }
 
-var file_storepb_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_storepb_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
 var file_storepb_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_storepb_proto_goTypes = []any{
-	(MessageType)(0),       // 0: storepb.MessageType
-	(EntryType)(0),         // 1: storepb.EntryType
-	(SnapshotOutcome)(0),   // 2: storepb.SnapshotOutcome
-	(*Hello)(nil),          // 3: storepb.Hello
-	(*Frame)(nil),          // 4: storepb.Frame
-	(*RaftDone)(nil),       // 5: storepb.RaftDone
-	(*Message)(nil),        // 6: storepb.Message
-	(*KeyRange)(nil),       // 7: storepb.KeyRange
-	(*Entry)(nil),          // 8: storepb.Entry
-	(*LockWait)(nil),       // 9: storepb.LockWait
-	(*DetectResponse)(nil), // 10: storepb.DetectResponse
-	(*SnapshotChunk)(nil),  // 11: storepb.SnapshotChunk
-	(*SnapshotDone)(nil),   // 12: storepb.SnapshotDone
+	(MessageKind)(0),       // 0: storepb.MessageKind
+	(MessageType)(0),       // 1: storepb.MessageType
+	(EntryType)(0),         // 2: storepb.EntryType
+	(SnapshotOutcome)(0),   // 3: storepb.SnapshotOutcome
+	(*Hello)(nil),          // 4: storepb.Hello
+	(*Frame)(nil),          // 5: storepb.Frame
+	(*RaftDone)(nil),       // 6: storepb.RaftDone
+	(*Message)(nil),        // 7: storepb.Message
+	(*KeyRange)(nil),       // 8: storepb.KeyRange
+	(*Entry)(nil),          // 9: storepb.Entry
+	(*LockWait)(nil),       // 10: storepb.LockWait
+	(*DetectResponse)(nil), // 11: storepb.DetectResponse
+	(*SnapshotChunk)(nil),  // 12: storepb.SnapshotChunk
+	(*SnapshotDone)(nil),   // 13: storepb.SnapshotDone
 }
 var file_storepb_proto_depIdxs = []int32{
-	3,  // 0: storepb.Frame.hello:type_name -> storepb.Hello
-	6,  // 1: storepb.Frame.messages:type_name -> storepb.Message
-	0,  // 2: storepb.Message.type:type_name -> storepb.MessageType
-	8,  // 3: storepb.Message.entries:type_name -> storepb.Entry
-	7,  // 4: storepb.Message.range:type_name -> storepb.KeyRange
-	1,  // 5: storepb.Entry.type:type_name -> storepb.EntryType
-	9,  // 6: storepb.DetectResponse.cycle:type_name -> storepb.LockWait
-	3,  // 7: storepb.SnapshotChunk.hello:type_name -> storepb.Hello
-	2,  // 8: storepb.SnapshotDone.outcome:type_name -> storepb.SnapshotOutcome
-	4,  // 9: storepb.Store.Raft:input_type -> storepb.Frame
-	11, // 10: storepb.Store.Snapshot:input_type -> storepb.SnapshotChunk
-	9,  // 11: storepb.Deadlock.Detect:input_type -> storepb.LockWait
-	5,  // 12: storepb.Store.Raft:output_type -> storepb.RaftDone
-	12, // 13: storepb.Store.Snapshot:output_type -> storepb.SnapshotDone
-	10, // 14: storepb.Deadlock.Detect:output_type -> storepb.DetectResponse
-	12, // [12:15] is the sub-list for method output_type
-	9,  // [9:12] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	4,  // 0: storepb.Frame.hello:type_name -> storepb.Hello
+	7,  // 1: storepb.Frame.messages:type_name -> storepb.Message
+	1,  // 2: storepb.Message.type:type_name -> storepb.MessageType
+	9,  // 3: storepb.Message.entries:type_name -> storepb.Entry
+	8,  // 4: storepb.Message.range:type_name -> storepb.KeyRange
+	0,  // 5: storepb.Message.kind:type_name -> storepb.MessageKind
+	2,  // 6: storepb.Entry.type:type_name -> storepb.EntryType
+	10, // 7: storepb.DetectResponse.cycle:type_name -> storepb.LockWait
+	4,  // 8: storepb.SnapshotChunk.hello:type_name -> storepb.Hello
+	3,  // 9: storepb.SnapshotDone.outcome:type_name -> storepb.SnapshotOutcome
+	5,  // 10: storepb.Store.Raft:input_type -> storepb.Frame
+	12, // 11: storepb.Store.Snapshot:input_type -> storepb.SnapshotChunk
+	10, // 12: storepb.Deadlock.Detect:input_type -> storepb.LockWait
+	6,  // 13: storepb.Store.Raft:output_type -> storepb.RaftDone
+	13, // 14: storepb.Store.Snapshot:output_type -> storepb.SnapshotDone
+	11, // 15: storepb.Deadlock.Detect:output_type -> storepb.DetectResponse
+	13, // [13:16] is the sub-list for method output_type
+	10, // [10:13] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_storepb_proto_init() }
@@ -1134,7 +1230,7 @@ func file_storepb_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_storepb_proto_rawDesc), len(file_storepb_proto_rawDesc)),
-			NumEnums:      3,
+			NumEnums:      4,
 			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   2,

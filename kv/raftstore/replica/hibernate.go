@@ -14,8 +14,7 @@
 //
 // It does no harm if the last append is lost. The follower then goes on ticking, misses the
 // leader's heartbeats, and asks for votes. The vote request wakes the other members, and the leader
-// sends heartbeats again. A learner can't ask for votes, so it wakes the other members with another
-// message (wakeMembers).
+// sends heartbeats again. A learner can't ask for votes, so it sends a wake-up (wakeMembers).
 
 package replica
 
@@ -44,30 +43,18 @@ func (r *Replica) tickIdleness() {
 }
 
 // wakeMembers makes a learner that misses its leader's heartbeats wake the region, once per
-// election timeout. The learner sends every other member a MsgAppResp with Reject, as if it had
-// missed the entry after the end of its log. Such a rejection wakes a peer (see IsWokenBy).
+// election timeout.
 func (r *Replica) wakeMembers(w *Work) {
 	if r.cfg.HibernateTicks == 0 || !r.silence.timeout || !slices.Contains(r.conf.Learners, r.peer.ID) {
 		return
 	}
 	r.silence.timeout = false
-	status := r.node.Status()
-	var messages []raft.Message
 	for _, p := range r.region.Peers {
 		if p != r.peer {
-			messages = append(messages, raft.Message{
-				Type:    raft.MsgAppResp,
-				From:    r.peer.ID,
-				To:      p.ID,
-				Term:    status.HardState.Term,
-				Reject:  true,
-				Index:   status.LastIndex + 1,
-				Hint:    status.LastIndex,
-				LogTerm: status.LastTerm,
-			})
+			wakeUp := Message{Kind: KindWakeUp, RegionID: r.id, From: r.peer, To: p, Epoch: r.region.Epoch}
+			w.Immediate = append(w.Immediate, wakeUp)
 		}
 	}
-	w.Deferred = r.buildMessages(w.Deferred, messages, w)
 }
 
 // Touch reports that a client uses the region. The count of idle ticks starts again, which

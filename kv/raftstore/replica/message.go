@@ -5,17 +5,16 @@ package replica
 import (
 	"slices"
 
+	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/region"
 	"tinykv/raft"
 )
 
-// Message is a raft message between two peers of a region, with the fields that a store needs to
-// find the receiver and to detect stale senders.
-//
-// There is no Message of type MsgSnap: a snapshot is sent as a Stream. A heartbeat between two
-// stores has no region and no peers (IsStoreHeartbeat). A split notice comes from a store, and
-// not from a peer (IsSplitNotice).
+// Message goes from one store to another. Normally it is a raft message between two peers of a
+// region, with the fields that a store needs to find the receiver and to detect stale senders. No
+// MsgSnap crosses the network: a snapshot is sent as a Stream.
 type Message struct {
+	Kind     Kind // the zero value means a raft message
 	RegionID uint64
 	From, To region.Peer
 	Epoch    region.Epoch // the region's epoch that the sender has applied
@@ -30,19 +29,45 @@ type Message struct {
 	// GrantsNoLease says that the sender may vote before a lease of the receiver would end, because
 	// its store has a shorter tick or uses no leases. The receiver's transport sets this field.
 	GrantsNoLease bool
-	Raft          raft.Message // its From and To are the ids of the peers above
+	Raft          raft.Message     // its From and To are the ids of the peers above
+	Split         raftlog.Position // only in a split notice
 }
 
-// IsStoreHeartbeat reports whether the message is a store's heartbeat, or the answer to such a
-// heartbeat. A store's heartbeat replaces the heartbeats of all hibernating regions that the store
-// leads.
-func (m *Message) IsStoreHeartbeat() bool { return m.RegionID == 0 && m.Incarnation != 0 }
+// Kind says what a Message is. TiKV calls the kinds that raft never gets extra messages.
+type Kind uint8
 
-// IsSplitNotice reports whether the message tells a peer that its region has committed a split.
-// Its Commit and LogTerm are the index and the term of that entry. Raft never gets the
-// message: see origin.go in package store.
-func (m *Message) IsSplitNotice() bool {
-	return m.Raft.Type == raft.MsgHeartbeatResp && m.RegionID != 0 && m.From.ID == 0 && m.Raft.Commit != 0
+// The kinds of messages.
+const (
+	// KindRaft is a raft message between two peers.
+	KindRaft Kind = iota
+	// KindStoreHeartbeat replaces the heartbeats of all hibernating regions that a store leads. It
+	// has only the two store ids and Incarnation.
+	KindStoreHeartbeat
+	// KindStoreHeartbeatResp is the response to a store's heartbeat, with the same fields.
+	KindStoreHeartbeatResp
+	// KindSplitNotice tells a peer that the entry at Split is committed. It comes from a store, and
+	// not from a peer: see origin.go in package store.
+	KindSplitNotice
+	// KindWakeUp ends the hibernation of a peer. It comes from a learner that misses its leader.
+	KindWakeUp
+	// NumKinds is the number of kinds.
+	NumKinds
+)
+
+// String returns the name of the kind.
+func (k Kind) String() string {
+	if k >= NumKinds {
+		return "unknown"
+	}
+	return [NumKinds]string{"Raft", "StoreHeartbeat", "StoreHeartbeatResp", "SplitNotice", "WakeUp"}[k]
+}
+
+// IsResponse reports whether the message proves that its sender hears the receiver's store.
+func (m *Message) IsResponse() bool {
+	if m.Kind == KindRaft {
+		return m.Raft.Type == raft.MsgAppResp || m.Raft.Type == raft.MsgHeartbeatResp
+	}
+	return m.Kind == KindStoreHeartbeatResp || m.Kind == KindSplitNotice
 }
 
 // addRange adds Range to the messages of this peer that can create their receiver.

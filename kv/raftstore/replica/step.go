@@ -43,33 +43,38 @@ func (r *Replica) stepRaft(m *Message) error {
 	return r.node.Step(m.Raft)
 }
 
-// checkMessage returns a RefusedError for, in this order,
+// CheckPeers returns a RefusedError for, in this order,
 //
 //   - a message addressed to another peer (StalePeer);
 //   - any message to a peer that has retired (Retired);
-//   - a message whose region, sender or receiver differs from its raft message (BadMessage);
-//   - a message from a member that doesn't come from that member's store (comesFromItsStore;
-//     BadMessage);
-//   - a type that peers don't send to each other (isPeerMessage; BadMessage);
+//   - a message from a member that doesn't come from that member's store (BadMessage);
 //   - a sender that was removed, which means that it is not a member and its ConfVer is lower than
-//     ours (StaleEpoch);
-//   - an append that starts at the beginning of the log, sent to a peer without data, which can't
-//     apply the entries (Uninitialized);
-//   - an entry that no replica could apply (checkEntries).
-func (r *Replica) checkMessage(m *Message) error {
+//     ours (StaleEpoch).
+func (r *Replica) CheckPeers(m *Message) error {
 	switch {
 	case m.To.ID != r.peer.ID:
 		return refuse(StalePeer, fmt.Errorf("it is for peer %v, this is peer %v", m.To, r.peer))
 	case r.retired != nil:
 		return refuse(Retired, r.retired)
-	case m.Raft.From != m.From.ID || m.Raft.To != m.To.ID || m.RegionID != r.id:
-		return refuse(BadMessage, errors.New("region, sender or receiver differ from the raft message"))
 	case !r.comesFromItsStore(m.From):
 		return refuse(BadMessage, fmt.Errorf("peer %d is not on store %d", m.From.ID, m.From.StoreID))
-	case !isPeerMessage(m.Raft.Type):
-		return refuse(BadMessage, fmt.Errorf("%v is not a message between peers", m.Raft.Type))
 	case m.Epoch.ConfVer < r.region.Epoch.ConfVer && !slices.Contains(r.region.Peers, m.From):
 		return refuse(StaleEpoch, fmt.Errorf("peer %v is no member since epoch %v", m.From, r.region.Epoch))
+	}
+	return nil
+}
+
+// checkMessage returns a RefusedError for a raft message that has the wrong peers (CheckPeers),
+// that no correct peer sends, or whose entries this peer couldn't apply.
+func (r *Replica) checkMessage(m *Message) error {
+	if err := r.CheckPeers(m); err != nil {
+		return err
+	}
+	switch {
+	case m.Raft.From != m.From.ID || m.Raft.To != m.To.ID || m.RegionID != r.id:
+		return refuse(BadMessage, errors.New("region, sender or receiver differ from the raft message"))
+	case !isPeerMessage(m.Raft.Type):
+		return refuse(BadMessage, fmt.Errorf("%v is not a message between peers", m.Raft.Type))
 	case m.Raft.Type != raft.MsgApp:
 		return nil
 	case !r.Initialized() && m.Raft.Index == 0:

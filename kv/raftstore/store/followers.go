@@ -18,15 +18,10 @@ package store
 import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/raft"
 )
 
-// receiveStoreMessage handles the heartbeat of another store, or its answer to ours.
-func (s *Store) receiveStoreMessage(msg *replica.Message) {
-	if msg.Raft.Type == raft.MsgHeartbeatResp {
-		s.receiveAnswer(msg)
-		return
-	}
+// receiveHeartbeat handles the heartbeat of another store.
+func (s *Store) receiveHeartbeat(msg *replica.Message) {
 	s.heardFrom(msg)
 	s.remote(msg.From.StoreID).asks = true
 }
@@ -43,14 +38,8 @@ func (s *Store) receiveAnswer(msg *replica.Message) {
 	}
 }
 
-// noteResponse records a message that proves that its sender hears this store. A rejected append is
-// no such proof, because a learner that hears nothing sends rejections to wake its region.
-func (s *Store) noteResponse(msg *replica.Message) {
-	acknowledges := msg.Raft.Type == raft.MsgAppResp && !msg.Raft.Reject
-	if !acknowledges && msg.Raft.Type != raft.MsgHeartbeatResp {
-		return
-	}
-	from := msg.From.StoreID
+// noteResponse records that another store hears this store.
+func (s *Store) noteResponse(from uint64) {
 	if s.isDown(from) && s.remote(from).followers > 0 {
 		s.wakeLeaders(from, func(p *peer) {
 			if p.HasDownPeers() {
@@ -101,10 +90,10 @@ func (s *Store) answerHeartbeats(w *replica.Work) {
 		if remote.asks {
 			remote.asks = false
 			w.Immediate = append(w.Immediate, replica.Message{
+				Kind:        replica.KindStoreHeartbeatResp,
 				From:        region.Peer{StoreID: s.cfg.StoreID},
 				To:          region.Peer{StoreID: remote.storeID},
 				Incarnation: s.incarnation | 1, // it must not be 0, even if this store never hibernates
-				Raft:        raft.Message{Type: raft.MsgHeartbeatResp},
 			})
 		}
 	}

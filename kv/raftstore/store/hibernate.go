@@ -21,7 +21,6 @@ import (
 
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/raft"
 )
 
 // remoteStore is another store that shares regions with this store.
@@ -114,9 +113,9 @@ func (s *Store) heardFrom(msg *replica.Message) {
 // have passed.
 //
 // Every StoreHeartbeatTicks ticks (s.heartbeatElapsed), each store that has followers of this
-// store's hibernating leaders gets a MsgHeartbeat in w.Immediate. The message has only the two
-// store ids and s.incarnation. When a store has been silent for ElectionTicks, the peers whose
-// leaders are on that store wake up.
+// store's hibernating leaders gets a [replica.KindStoreHeartbeat] with s.incarnation, in
+// w.Immediate. When a store has been silent for ElectionTicks, the peers whose leaders are on that
+// store wake up.
 //
 // See [remoteStore] and [Store.wakeForSilence].
 func (s *Store) tickRemotes(w *replica.Work) {
@@ -134,8 +133,10 @@ func (s *Store) tickRemotes(w *replica.Work) {
 	for _, remote := range s.remotes {
 		if due && remote.followers > 0 {
 			w.Immediate = append(w.Immediate, replica.Message{
-				From: region.Peer{StoreID: s.cfg.StoreID}, To: region.Peer{StoreID: remote.storeID},
-				Incarnation: s.incarnation, Raft: raft.Message{Type: raft.MsgHeartbeat},
+				Kind:        replica.KindStoreHeartbeat,
+				From:        region.Peer{StoreID: s.cfg.StoreID},
+				To:          region.Peer{StoreID: remote.storeID},
+				Incarnation: s.incarnation,
 			})
 		}
 		if remote.leaders > 0 {

@@ -212,7 +212,7 @@ func TestHeartbeatOfRestartedStoreWakesItsFollowers(t *testing.T) {
 		From:        region.Peer{StoreID: 1},
 		To:          region.Peer{StoreID: 2},
 		Incarnation: 99, // differs from the real incarnation of store 1, as after a restart
-		Raft:        raft.Message{Type: raft.MsgHeartbeat},
+		Kind:        replica.KindStoreHeartbeat,
 	})
 	c.Run()
 	assert.Equal(t, 3, follower.Core.Stats().AwakePeers)
@@ -224,7 +224,7 @@ func answerAsRestarted(c *storetest.Cluster) {
 		From:        region.Peer{StoreID: 2},
 		To:          region.Peer{StoreID: 1},
 		Incarnation: 99,
-		Raft:        raft.Message{Type: raft.MsgHeartbeatResp},
+		Kind:        replica.KindStoreHeartbeatResp,
 	})
 	c.Run()
 }
@@ -302,6 +302,24 @@ func TestRestartedLearnerWakesItsRegion(t *testing.T) {
 	assert.Zero(t, learner.Core.Stats().AwakePeers, "it follows the leader again")
 }
 
+func TestRefusedWakeUpWakesNoPeer(t *testing.T) {
+	for reason, change := range map[replica.Reason]func(*replica.Message){
+		replica.BadMessage:    func(m *replica.Message) { m.Kind = replica.NumKinds },
+		replica.OtherStore:    func(m *replica.Message) { m.To.StoreID = 2 },
+		replica.UnknownRegion: func(m *replica.Message) { m.RegionID = 9 },
+		replica.StalePeer:     func(m *replica.Message) { m.To.ID = 99 },
+		replica.StaleEpoch:    func(m *replica.Message) { m.From.ID = 99 },
+	} {
+		c, leader := idleCluster(t, storetest.Options{})
+		m := replica.Message{Kind: replica.KindWakeUp, RegionID: 1, From: storetest.Peer(1, 3), To: leader.View().Peer}
+		change(&m)
+		leader.Deliver(store.Receive{Message: &m})
+		c.Run()
+		assert.EqualValues(t, 1, leader.Core.Stats().Refused[reason], "%v", reason)
+		assert.Zero(t, awakePeers(leader), "%v", reason)
+	}
+}
+
 func TestRegionWithUnreachableMemberStaysAwakeUntilThatStoreIsDown(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: hibernates})
 	leader := c.Elect(1)
@@ -318,7 +336,7 @@ func TestHibernatingPeerIsRemoved(t *testing.T) {
 	c, leader := idleCluster(t, storetest.Options{})
 	gone := c.Store(3)
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.To.StoreID == 3 && !m.IsStoreHeartbeat() {
+		if m.To.StoreID == 3 && m.Kind == replica.KindRaft {
 			return storetest.Drop
 		}
 		return storetest.Deliver

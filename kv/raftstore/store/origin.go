@@ -21,7 +21,6 @@ package store
 import (
 	"fmt"
 
-	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/region"
@@ -60,8 +59,7 @@ func newerSplit(a, b *snapshot.Origin) *snapshot.Origin {
 // sendSplitNotice answers a leader or a candidate that may not know of its region's split. Both
 // repeat their messages, so a lost notice is repeated too.
 func (s *Store) sendSplitNotice(msg *replica.Message) {
-	kind := msg.Raft.Type
-	if kind != raft.MsgHeartbeat && kind != raft.MsgPreVote && kind != raft.MsgVote {
+	if t := msg.Raft.Type; t != raft.MsgHeartbeat && t != raft.MsgPreVote && t != raft.MsgVote {
 		return
 	}
 	split := s.newestSplits[msg.RegionID]
@@ -73,15 +71,11 @@ func (s *Store) sendSplitNotice(msg *replica.Message) {
 		return
 	}
 	s.splitNotices = append(s.splitNotices, replica.Message{
+		Kind:     replica.KindSplitNotice,
 		RegionID: msg.RegionID,
 		From:     region.Peer{StoreID: s.cfg.StoreID},
 		To:       msg.From,
-		Raft: raft.Message{
-			Type:    raft.MsgHeartbeatResp,
-			To:      msg.From.ID,
-			Commit:  split.Position.Index,
-			LogTerm: split.Position.Term,
-		},
+		Split:    split.Position,
 	})
 }
 
@@ -92,7 +86,7 @@ func (s *Store) receiveSplitNotice(msg *replica.Message) {
 		s.stats.Refused[replica.StalePeer]++
 		return
 	}
-	pending, err := p.CommitSplit(raftlog.Position{Index: msg.Raft.Commit, Term: msg.Raft.LogTerm})
+	pending, err := p.CommitSplit(msg.Split)
 	if err != nil {
 		s.fail(fmt.Errorf("region %d: %w", msg.RegionID, err))
 		return

@@ -31,7 +31,7 @@ func dropIf(lost func(*replica.Message) bool) func(*replica.Message) storetest.D
 // hears that the entry at the index split is committed.
 func hideSplit(regionID, split uint64, deaf ...uint64) func(*replica.Message) storetest.Delivery {
 	return dropIf(func(m *replica.Message) bool {
-		return m.RegionID == regionID && (slices.Contains(deaf, m.To.StoreID) || m.Raft.Commit >= split)
+		return m.RegionID == regionID && (slices.Contains(deaf, m.To.StoreID) || commitIn(m) >= split)
 	})
 }
 
@@ -139,7 +139,7 @@ func TestFollowerTellsItsLeaderOfTheSplit(t *testing.T) {
 
 	split := s1.Applied(2).Index + 1
 	c.Network = dropIf(func(m *replica.Message) bool {
-		tellsCommit := m.RegionID == 2 && m.To.StoreID == 2 && m.Raft.Commit >= split
+		tellsCommit := m.RegionID == 2 && m.To.StoreID == 2 && commitIn(m) >= split
 		return tellsCommit || (m.To.StoreID == 3 && m.RegionID != 4)
 	})
 	c.MustSucceed(s1.Split(2, "p"))
@@ -151,7 +151,7 @@ func TestFollowerTellsItsLeaderOfTheSplit(t *testing.T) {
 	c.Store(5).Crash(storetest.KeepAll)
 	c.Network = dropIf(func(m *replica.Message) bool {
 		rival := m.From.StoreID == 4 && m.Raft.Type == raft.MsgPreVote
-		return rival || m.RegionID == 3 || m.IsSplitNotice()
+		return rival || m.RegionID == 3 || m.Kind == replica.KindSplitNotice
 	})
 	c.Tick(60)
 	require.True(t, s2.Leads(2))
@@ -195,14 +195,14 @@ func TestNoticeCommitsNoEntryOfAnotherTerm(t *testing.T) {
 		RegionID: 1,
 		From:     region.Peer{StoreID: 3},
 		To:       storetest.Peer(1, 1),
-		Raft:     raft.Message{Type: raft.MsgHeartbeatResp, Commit: split.Index, LogTerm: split.Term},
+		Kind:     replica.KindSplitNotice,
+		Split:    split,
 	}
-	require.True(t, notice.IsSplitNotice())
 	s1.Deliver(store.Receive{Message: notice})
 	c.Run()
 	assert.Equal(t, storetest.NoValue, s1.Get("z"))
 
-	notice.Raft.LogTerm = s1.LogState().Last.Term
+	notice.Split.Term = s1.LogState().Last.Term
 	s1.Deliver(store.Receive{Message: notice})
 	c.Run()
 	assert.Equal(t, split.Index, s1.Applied().Index, "only the term must have made the difference")
@@ -216,7 +216,7 @@ func TestLeaderThatHasAppliedTheSplitGetsNoNotice(t *testing.T) {
 
 	notices := 0
 	c.Network = dropIf(func(m *replica.Message) bool {
-		if m.IsSplitNotice() {
+		if m.Kind == replica.KindSplitNotice {
 			notices++
 		}
 		return m.Raft.Type == raft.MsgSnap

@@ -182,18 +182,46 @@ func (s *Store) cancel(e *Cancel) {
 	s.enqueue(p)
 }
 
-// receive passes a message to its peer, which it may create.
+// receive passes a message to the handler of its kind.
 func (s *Store) receive(msg *replica.Message) {
 	s.stats.MessagesReceived++
-	s.noteResponse(msg)
-	if msg.IsStoreHeartbeat() && msg.To.StoreID == s.cfg.StoreID {
-		s.receiveStoreMessage(msg)
-		return
+	if msg.IsResponse() {
+		s.noteResponse(msg.From.StoreID)
 	}
-	if msg.IsSplitNotice() {
+	if msg.Kind != replica.KindRaft && s.countRefusal(s.checkAddress(msg)) {
+		return // targetPeer checks the address of a raft message
+	}
+	switch msg.Kind {
+	case replica.KindRaft:
+		s.receiveRaft(msg)
+	case replica.KindStoreHeartbeat:
+		s.receiveHeartbeat(msg)
+	case replica.KindStoreHeartbeatResp:
+		s.receiveAnswer(msg)
+	case replica.KindSplitNotice:
 		s.receiveSplitNotice(msg)
+	case replica.KindWakeUp:
+		s.receiveWakeUp(msg)
+	default:
+		s.stats.Refused[replica.BadMessage]++
+	}
+}
+
+// receiveWakeUp wakes a peer whose learner misses the leader.
+func (s *Store) receiveWakeUp(msg *replica.Message) {
+	p := s.peer(msg.RegionID)
+	if p == nil {
+		s.stats.Refused[replica.UnknownRegion]++
 		return
 	}
+	refused := s.countRefusal(p.CheckPeers(msg))
+	if !refused && p.activity != awake {
+		s.wake(p)
+	}
+}
+
+// receiveRaft passes a raft message to its peer, which it may create.
+func (s *Store) receiveRaft(msg *replica.Message) {
 	s.sendSplitNotice(msg)
 
 	// Either the store or the peer may refuse the message. Both refusals are handled alike.

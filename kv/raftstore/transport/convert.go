@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/region"
@@ -94,6 +95,7 @@ func (w *frameArena) reset() {
 func (w *frameArena) addMessage(i int, m *replica.Message) *storepb.Message {
 	to := &w.messages[i]
 	r := &m.Raft
+	to.Kind = storepb.MessageKind(m.Kind)
 	to.RegionId = m.RegionID
 	to.FromPeer, to.ToPeer = m.From.ID, m.To.ID
 	to.ConfVer = m.Epoch.ConfVer
@@ -109,6 +111,8 @@ func (w *frameArena) addMessage(i int, m *replica.Message) *storepb.Message {
 	to.Context = r.Context
 	to.Entries = w.addEntries(r.Entries)
 	to.Incarnation = m.Incarnation
+	to.SplitIndex = m.Split.Index
+	to.SplitTerm = m.Split.Term
 	if m.Range != nil {
 		to.Range = &storepb.KeyRange{Start: m.Range.Start, End: m.Range.End}
 	}
@@ -162,38 +166,42 @@ func toMessages(frame *storepb.Frame, from, to uint64) ([]replica.Message, error
 // toMessage converts a message that has passed checkMessage. The argument entries is the memory for
 // its entries. The arguments "from" and "to" are the ids of the two stores.
 func toMessage(m *storepb.Message, entries []raft.Entry, from, to uint64) replica.Message {
+	msg := replica.Message{
+		Kind:        replica.Kind(m.Kind),
+		RegionID:    m.RegionId,
+		From:        region.Peer{ID: m.FromPeer, StoreID: from},
+		To:          region.Peer{ID: m.ToPeer, StoreID: to},
+		Epoch:       region.Epoch{ConfVer: m.ConfVer, Version: m.Version},
+		Incarnation: m.Incarnation,
+		Split:       raftlog.Position{Index: m.SplitIndex, Term: m.SplitTerm},
+	}
+	if m.Range != nil {
+		msg.Range = &region.Range{Start: m.Range.Start, End: m.Range.End}
+	}
+	if msg.Kind != replica.KindRaft {
+		return msg
+	}
 	for i, e := range m.Entries {
 		entries[i] = raft.Entry{Term: e.Term, Index: e.Index, Type: raft.EntryType(e.Type), Data: e.Data}
 	}
 	if len(entries) == 0 {
 		entries = nil
 	}
-	var keys *region.Range
-	if m.Range != nil {
-		keys = &region.Range{Start: m.Range.Start, End: m.Range.End}
+	msg.Raft = raft.Message{
+		Type:    fromWireType[m.Type],
+		Reject:  m.Reject,
+		Force:   m.Force,
+		From:    m.FromPeer,
+		To:      m.ToPeer,
+		Term:    m.Term,
+		LogTerm: m.LogTerm,
+		Index:   m.Index,
+		Commit:  m.Commit,
+		Hint:    m.Hint,
+		Context: m.Context,
+		Entries: entries,
 	}
-	return replica.Message{
-		RegionID:    m.RegionId,
-		Range:       keys,
-		From:        region.Peer{ID: m.FromPeer, StoreID: from},
-		To:          region.Peer{ID: m.ToPeer, StoreID: to},
-		Epoch:       region.Epoch{ConfVer: m.ConfVer, Version: m.Version},
-		Incarnation: m.Incarnation,
-		Raft: raft.Message{
-			Type:    fromWireType[m.Type],
-			Reject:  m.Reject,
-			Force:   m.Force,
-			From:    m.FromPeer,
-			To:      m.ToPeer,
-			Term:    m.Term,
-			LogTerm: m.LogTerm,
-			Index:   m.Index,
-			Commit:  m.Commit,
-			Hint:    m.Hint,
-			Context: m.Context,
-			Entries: entries,
-		},
-	}
+	return msg
 }
 
 // toChunk returns the chunk of a snapshot. It checks only the size, because the content has its own
@@ -208,28 +216,18 @@ func toChunk(wire *storepb.SnapshotChunk) (snapshot.Chunk, error) {
 	return wire.Data, nil
 }
 
-// isStoreHeartbeat reports whether m is a well-formed heartbeat of a store, or the answer to one.
-func isStoreHeartbeat(m *storepb.Message) bool {
-	isHeartbeat := m.Type == storepb.MessageType_HEARTBEAT || m.Type == storepb.MessageType_HEARTBEAT_RESPONSE
-	namesNoPeer := m.RegionId == 0 && m.FromPeer == 0 && m.ToPeer == 0
-	return isHeartbeat && namesNoPeer && m.Incarnation != 0
-}
-
-// isSplitNotice reports whether m, which has a region and no sending peer, names a committed split.
-func isSplitNotice(m *storepb.Message) bool {
-	return m.Type == storepb.MessageType_HEARTBEAT_RESPONSE && m.Commit != 0
-}
-
 // checkMessage returns an error for a message that can't be converted.
 func checkMessage(m *storepb.Message) error {
 	switch {
 	case m == nil:
 		return fmt.Errorf("missing")
-	case isStoreHeartbeat(m):
+	case m.Kind < 0 || m.Kind >= storepb.MessageKind(replica.NumKinds):
+		return fmt.Errorf("kind: unknown, %d", m.Kind)
+	case m.Kind != storepb.MessageKind_RAFT:
 		return nil
 	case m.RegionId == 0:
 		return fmt.Errorf("region_id: 0")
-	case m.FromPeer == 0 && !isSplitNotice(m):
+	case m.FromPeer == 0:
 		return fmt.Errorf("from_peer: 0")
 	case m.ToPeer == 0:
 		return fmt.Errorf("to_peer: 0")

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
 	"tinykv/proto/storepb"
@@ -59,22 +60,31 @@ func TestConversionRoundTripsEveryMessageType(t *testing.T) {
 	messages[0].Range = &region.Range{Start: []byte("a"), End: []byte("b")}
 	messages[1].Range = &region.Range{}
 	messages[2].Incarnation = 11
-	messages = append(messages, replica.Message{
-		From:        region.Peer{StoreID: 1},
-		To:          region.Peer{StoreID: 2},
-		Incarnation: 11,
-		Raft:        raft.Message{Type: raft.MsgHeartbeat},
-	}) // a store heartbeat
-	messages = append(messages, replica.Message{
-		RegionID: 5,
-		From:     region.Peer{StoreID: 1},
-		To:       region.Peer{ID: 12, StoreID: 2},
-		Raft:     raft.Message{Type: raft.MsgHeartbeatResp, To: 12, Commit: 8, LogTerm: 6},
-	}) // a split notice
 	for i := range messages {
 		assert.NoError(t, checkSendable(&messages[i], 1), "%v can't be sent", messages[i].Raft.Type)
 	}
 	assert.Equal(t, messages, overTheWire(t, messages))
+}
+
+func TestConversionRoundTripsEveryOtherKind(t *testing.T) {
+	kinds := map[replica.Kind]storepb.MessageKind{
+		replica.KindStoreHeartbeat:     storepb.MessageKind_STORE_HEARTBEAT,
+		replica.KindStoreHeartbeatResp: storepb.MessageKind_STORE_HEARTBEAT_RESPONSE,
+		replica.KindSplitNotice:        storepb.MessageKind_SPLIT_NOTICE,
+		replica.KindWakeUp:             storepb.MessageKind_WAKE_UP,
+	}
+	for kind := replica.KindRaft + 1; kind < replica.NumKinds; kind++ {
+		messages := []replica.Message{{
+			Kind:        kind,
+			From:        region.Peer{StoreID: 1},
+			To:          region.Peer{ID: 12, StoreID: 2},
+			Incarnation: 11,
+			Split:       raftlog.Position{Index: 8, Term: 6},
+		}}
+		assert.NoError(t, checkSendable(&messages[0], 1))
+		assert.Equal(t, kinds[kind], toFrame(messages).Messages[0].Kind)
+		assert.Equal(t, messages, overTheWire(t, messages))
+	}
 }
 
 // The test fails when a struct that is sent gets a new field, as a reminder to convert that field.
@@ -85,7 +95,7 @@ func TestConversionCoversEveryField(t *testing.T) {
 	}{
 		{raft.Message{}, "Type Reject Force From To Term LogTerm Index Commit Hint Context Entries Snapshot"},
 		{raft.Entry{}, "Term Index Type Data"},
-		{replica.Message{}, "RegionID From To Epoch Range Incarnation GrantsNoLease Raft"},
+		{replica.Message{}, "Kind RegionID From To Epoch Range Incarnation GrantsNoLease Raft Split"},
 		{region.Epoch{}, "ConfVer Version"},
 		{region.Peer{}, "ID StoreID"},
 	} {
@@ -177,6 +187,7 @@ func TestMalformedFrameErrorsNameTheField(t *testing.T) {
 		damage func(*storepb.Frame)
 		want   string
 	}{
+		{"unknown_kind", func(f *storepb.Frame) { f.Messages[1].Kind = 256 }, "messages[1]: kind: unknown, 256"},
 		{"no_region", func(f *storepb.Frame) { f.Messages[1].RegionId = 0 }, "messages[1]: region_id: 0"},
 		{"no_sender", func(f *storepb.Frame) { f.Messages[1].FromPeer = 0 }, "messages[1]: from_peer: 0"},
 		{"no_receiver", func(f *storepb.Frame) { f.Messages[0].ToPeer = 0 }, "messages[0]: to_peer: 0"},
@@ -220,6 +231,7 @@ func TestInvalidMessageErrorsNameTheField(t *testing.T) {
 		{"of_another_store", func(m *replica.Message) { m.From.StoreID = 3 }, "from: store 3, but this is store 1"},
 		{"to_this_store", func(m *replica.Message) { m.To.StoreID = 1 }, "to: store 1, but it must be another store"},
 		{"to_no_store", func(m *replica.Message) { m.To.StoreID = 0 }, "to: store 0, but it must be another store"},
+		{"unknown_kind", func(m *replica.Message) { m.Kind = 99 }, "kind: unknown, 99"},
 		{"two_senders", func(m *replica.Message) { m.Raft.From = 99 }, "raft from: 99, but the peer is 11"},
 		{"two_receivers", func(m *replica.Message) { m.Raft.To = 99 }, "raft to: 99, but the peer is 12"},
 		{"no_region", func(m *replica.Message) { m.RegionID = 0 }, "region 0, from peer 11, to peer 12: none may be 0"},

@@ -12,7 +12,7 @@ import (
 )
 
 // protocolVersion is the version of storepb that this release uses.
-const protocolVersion = 4
+const protocolVersion = 5
 
 // hello has the fields of storepb.Hello. The fields "from" and "to" are ids of stores.
 type hello struct {

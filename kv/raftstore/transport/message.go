@@ -45,12 +45,14 @@ func checkSendable(m *replica.Message, from uint64) error {
 		return fmt.Errorf("from: store %d, but this is store %d", m.From.StoreID, from)
 	case m.To.StoreID == 0 || m.To.StoreID == from:
 		return fmt.Errorf("to: store %d, but it must be another store", m.To.StoreID)
+	case m.Kind >= replica.NumKinds:
+		return fmt.Errorf("kind: unknown, %d", m.Kind)
+	case m.Kind != replica.KindRaft:
+		return nil
 	case m.Raft.From != m.From.ID:
 		return fmt.Errorf("raft from: %d, but the peer is %d", m.Raft.From, m.From.ID)
 	case m.Raft.To != m.To.ID:
 		return fmt.Errorf("raft to: %d, but the peer is %d", m.Raft.To, m.To.ID)
-	case m.IsStoreHeartbeat(), m.IsSplitNotice():
-		return nil
 	case m.RegionID == 0 || m.From.ID == 0 || m.To.ID == 0:
 		return fmt.Errorf("region %d, from peer %d, to peer %d: none may be 0", m.RegionID, m.From.ID, m.To.ID)
 	case m.Raft.Type == raft.MsgSnap || m.Raft.Snapshot != nil:

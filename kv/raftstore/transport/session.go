@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"tinykv/kv/raftstore/replica"
-	"tinykv/raft"
 )
 
 // errSuperseded ends a stream whose store has opened a new one, because it has restarted or the old
@@ -122,15 +121,10 @@ func (s *session) countFrame(messages []replica.Message, bytes int) bool {
 	received.Frames++
 	received.Messages += uint64(len(messages))
 	received.Bytes += uint64(bytes)
-	if slices.ContainsFunc(messages, isResponse) {
+	if slices.ContainsFunc(messages, func(m replica.Message) bool { return m.IsResponse() }) {
 		s.responded = time.Now()
 	}
 	return true
-}
-
-// isResponse reports whether m is a follower's response to its leader.
-func isResponse(m replica.Message) bool {
-	return m.Raft.Type == raft.MsgAppResp || m.Raft.Type == raft.MsgHeartbeatResp
 }
 
 // end ends the session after its stream has ended.

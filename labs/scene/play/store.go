@@ -288,5 +288,9 @@ func (p *storePlayer) take(verb string, filter []string) {
 // filterWords returns the words that select a message, such as "1->2", "App" and "r1".
 func filterWords(m *replica.Message) []string {
 	link := fmt.Sprintf("%d->%d", m.From.StoreID, m.To.StoreID)
-	return []string{link, m.Raft.Type.String(), fmt.Sprint("r", m.RegionID)}
+	name := m.Raft.Type.String()
+	if m.Kind != replica.KindRaft {
+		name = m.Kind.String()
+	}
+	return []string{link, name, fmt.Sprint("r", m.RegionID)}
 }

@@ -8,6 +8,7 @@ package stage5e_test
 import (
 	"testing"
 
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/labs/tests/budget"
@@ -35,7 +36,7 @@ func TestBudgetOfIdleLeader(t *testing.T) {
 // heartbeatsOf counts the heartbeats that a store has sent to other stores.
 func heartbeatsOf(s *storetest.Store) (n int) {
 	for _, m := range s.Cluster.SentBy(s) {
-		if m.IsStoreHeartbeat() && m.Raft.Type == raft.MsgHeartbeat {
+		if m.Kind == replica.KindStoreHeartbeat {
 			n++
 		}
 	}

@@ -24,8 +24,12 @@ import (
 
 // storeHeartbeat returns a heartbeat of one store for another.
 func storeHeartbeat(from, to, incarnation uint64) replica.Message {
-	return replica.Message{From: region.Peer{StoreID: from}, To: region.Peer{StoreID: to}, Incarnation: incarnation,
-		Raft: raft.Message{Type: raft.MsgHeartbeat}}
+	return replica.Message{
+		Kind:        replica.KindStoreHeartbeat,
+		From:        region.Peer{StoreID: from},
+		To:          region.Peer{StoreID: to},
+		Incarnation: incarnation,
+	}
 }
 
 func TestPutWakesRegion(t *testing.T) {

@@ -26,7 +26,7 @@ type promise struct {
 
 // checkMessage checks a message that is about to leave.
 func (n *node) checkMessage(m *replica.Message) {
-	if m.IsStoreHeartbeat() {
+	if m.Kind != replica.KindRaft {
 		return
 	}
 	h := n.model.Region(m.RegionID)

@@ -36,7 +36,7 @@ func (w *world) checkHibernating() {
 
 // recordResponse notes the arrival of m, if it shows that its sender hears this store.
 func (n *node) recordResponse(m *replica.Message) {
-	if m.Raft.Type == raft.MsgHeartbeatResp {
+	if m.IsResponse() {
 		n.responses[m.From.StoreID] = n.Clock()
 	}
 }
@@ -65,9 +65,9 @@ func (w *world) listen(except uint64) (talking uint64, heartbeats []storePair) {
 	sentBefore := len(w.Sent)
 	w.tick(1)
 	for _, m := range w.Sent[sentBefore:] {
-		if m.IsStoreHeartbeat() && m.Raft.Type == raft.MsgHeartbeat {
+		if m.Kind == replica.KindStoreHeartbeat {
 			heartbeats = append(heartbeats, storePair{from: m.From.StoreID, to: m.To.StoreID})
-		} else if !m.IsStoreHeartbeat() && m.RegionID != except {
+		} else if m.Kind != replica.KindStoreHeartbeatResp && m.RegionID != except {
 			talking = m.RegionID
 		}
 	}
@@ -181,7 +181,7 @@ func (w *world) silenceLeaders() {
 }
 
 func onlyStoreHeartbeats(m *replica.Message) storetest.Delivery {
-	if m.IsStoreHeartbeat() {
+	if m.Kind == replica.KindStoreHeartbeat || m.Kind == replica.KindStoreHeartbeatResp {
 		return storetest.Deliver
 	}
 	return storetest.Drop

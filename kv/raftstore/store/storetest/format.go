@@ -32,11 +32,14 @@ func FormatMessage(m *replica.Message) string {
 		text = fmt.Sprintf("App t%d after %d/%d %s commit %d", m.Raft.Term, m.Raft.Index, m.Raft.LogTerm,
 			FormatEntries(m.Raft.Entries), m.Raft.Commit)
 	}
-	if m.IsSplitNotice() {
-		text = fmt.Sprintf("the split %d/%d is committed", m.Raft.Commit, m.Raft.LogTerm)
+	if m.Kind != replica.KindRaft {
+		text = m.Kind.String()
+	}
+	if m.Kind == replica.KindSplitNotice {
+		text = fmt.Sprintf("the split %d/%d is committed", m.Split.Index, m.Split.Term)
 	}
 	region := ""
-	if m.RegionID != 1 {
+	if m.RegionID > 1 {
 		region = fmt.Sprintf("region %d, ", m.RegionID)
 	}
 	return fmt.Sprintf("%sstore %d -> %d: %s", region, m.From.StoreID, m.To.StoreID, text)
