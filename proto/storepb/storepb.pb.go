@@ -912,7 +912,7 @@ func (x *LockWait) GetTag() []byte {
 type DetectResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The waits of the cycle, each for the transaction of the next one. The last is the caller's wait.
-	Cycle         []*LockWait `protobuf:"bytes,3,rep,name=cycle,proto3" json:"cycle,omitempty"`
+	Cycle         []*LockWait `protobuf:"bytes,1,rep,name=cycle,proto3" json:"cycle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1118,9 +1118,9 @@ const file_storepb_proto_rawDesc = "" +
 	"\bstart_ts\x18\x01 \x01(\x04R\astartTs\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1b\n" +
 	"\tlocked_by\x18\x03 \x01(\x04R\blockedBy\x12\x10\n" +
-	"\x03tag\x18\x04 \x01(\fR\x03tag\"E\n" +
+	"\x03tag\x18\x04 \x01(\fR\x03tag\"9\n" +
 	"\x0eDetectResponse\x12'\n" +
-	"\x05cycle\x18\x03 \x03(\v2\x11.storepb.LockWaitR\x05cycleJ\x04\b\x01\x10\x02J\x04\b\x02\x10\x03\"I\n" +
+	"\x05cycle\x18\x01 \x03(\v2\x11.storepb.LockWaitR\x05cycle\"I\n" +
 	"\rSnapshotChunk\x12$\n" +
 	"\x05hello\x18\x01 \x01(\v2\x0e.storepb.HelloR\x05hello\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"Z\n" +

@@ -25,7 +25,7 @@ const (
 
 	// format changes with the names and the content of the records. There are no migrations before
 	// the first release.
-	format = "tinykv scheduler, format 2\n"
+	format = "tinykv scheduler, format 3\n"
 )
 
 // CheckDir reports whether a scheduler has data in dir. It changes nothing. A directory that is
@@ -44,7 +44,7 @@ func CheckDir(dir string) (hasData bool, err error) {
 	if hasFormat && string(found) != format {
 		return false, fmt.Errorf(
 			"the scheduler's directory %s has another format: run the version of TinyKV that wrote it, "+
-				"or choose another directory", dir)
+				"or start a new cluster in empty directories; tinykv backup and restore can move the data", dir)
 	}
 	for _, name := range entries {
 		switch {

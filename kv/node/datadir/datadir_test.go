@@ -89,7 +89,7 @@ func TestRefusedDirectoryIsUnchanged(t *testing.T) {
 		{"other files", "letter.txt", "dear", standalone, "holds letter.txt"},
 		{"no identity", "engine/000001.log", "", standalone, "holds engine"},
 		{"later format", identityName, "format = 99\nshape = \"round\"\n", standalone, "has format 99"},
-		{"earlier format", identityName, "format = 1\n", standalone, "has format 1"},
+		{"earlier format", identityName, "format = 6\n", standalone, "run the version that wrote it"},
 		{"other engine", identityName, alone, Wanted{Engine: "badger"}, "--engine pebble"},
 		{"log in segments", identityName, member, Wanted{Replicated: true, Engine: "pebble", LogInEngine: true},
 			"remove segmented-log"},

@@ -1,7 +1,7 @@
 // The file IDENTITY, in TOML:
 //
 //	# TinyKV data directory. Made by the server; do not edit.
-//	format = 6
+//	format = 7
 //	replicated = true
 //	engine = "pebble"
 //	log_in_engine = false
@@ -11,7 +11,7 @@
 //	checksum = "1f0c3a77"
 //
 // The checksum is the CRC-32C of everything above its line. Ids are strings because an integer of
-// TOML has 63 bits. A missing lease_promise means 0.
+// TOML has 63 bits.
 
 package datadir
 
@@ -29,7 +29,7 @@ import (
 // format is the version of everything in a data directory: this file, the keys and values in the
 // engines, the raft log, and received snapshots. A change of any of them takes the next number.
 // There are no migrations before the first release.
-const format = 6
+const format = 7
 
 // IDs are the numbers that a store gets when it joins its cluster.
 type IDs struct {
@@ -58,9 +58,7 @@ func (id Identity) encode() []byte {
 	fmt.Fprintf(&b, "format = %d\nreplicated = %v\nengine = %q\nlog_in_engine = %v\n",
 		format, id.Replicated, id.Engine, id.LogInEngine)
 	fmt.Fprintf(&b, "cluster_id = \"%d\"\nstore_id = \"%d\"\n", id.ClusterID, id.StoreID)
-	if id.LeasePromise > 0 {
-		fmt.Fprintf(&b, "lease_promise = %q\n", id.LeasePromise)
-	}
+	fmt.Fprintf(&b, "lease_promise = %q\n", id.LeasePromise)
 	fmt.Fprintf(&b, "checksum = %q\n", checksum(b.Bytes()))
 	return b.Bytes()
 }
@@ -78,7 +76,8 @@ func decodeIdentity(data []byte) (Identity, error) {
 	if version.Format != format {
 		return Identity{}, fmt.Errorf(
 			"has format %d, this version of TinyKV reads format %d: run the version that wrote it, or "+
-				"choose another directory", version.Format, format)
+				"start a new cluster in empty directories; tinykv backup and restore can move the data",
+			version.Format, format)
 	}
 
 	var file struct {

@@ -18,10 +18,6 @@
 //	RollbackMerge    6     index, term
 //	ComputeChecksum  7     epoch
 //
-// A command carries the format version that introduced its kind: 1 for a Write or CompactLog, 2 for
-// a Split, 3 for the merges, 4 for ComputeChecksum. So an older program reports a command that it
-// doesn't know as ErrNewer.
-//
 // The checksum is little endian and covers everything before it. It stays with the command on its
 // way from the proposer to every replica that applies it.
 
@@ -37,7 +33,7 @@ import (
 )
 
 const (
-	version           = 4 // the newest format version
+	version           = 1 // of the format
 	kindWrite         = 1
 	kindCompactLog    = 2
 	kindSplit         = 3
@@ -50,17 +46,6 @@ const (
 	sumBytes    = 4 // the checksum
 	opHeadBytes = 2 // the kind and the column family of an operation
 )
-
-// versionOf is the version of each kind of command.
-var versionOf = [...]byte{
-	kindWrite:         1,
-	kindCompactLog:    1,
-	kindSplit:         2,
-	kindPrepareMerge:  3,
-	kindCommitMerge:   3,
-	kindRollbackMerge: 3,
-	kindChecksum:      4,
-}
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -130,7 +115,7 @@ func sizeOf(c Command) int {
 
 // appendHead appends the version, the kind, and the two numbers with which every body begins.
 func appendHead(buf []byte, kind byte, a, b uint64) []byte {
-	return appendNumbers(append(buf, versionOf[kind], kind), a, b)
+	return appendNumbers(append(buf, version, kind), a, b)
 }
 
 func appendRegion(buf []byte, r *NewRegion) []byte {
@@ -246,8 +231,8 @@ func open(data []byte) (kind byte, d decoder, err error) {
 		return 0, d, fmt.Errorf("%w: wrong checksum", ErrCorrupt)
 	}
 	kind = body[1]
-	knownKind := kind != 0 && int(kind) < len(versionOf)
-	if !knownKind || body[0] != versionOf[kind] {
+	knownKind := kind >= kindWrite && kind <= kindChecksum
+	if !knownKind || body[0] != version {
 		return 0, d, fmt.Errorf("%w: version %d, kind %d", ErrCorrupt, body[0], kind)
 	}
 	return kind, decoder{rest: body[headBytes:]}, nil

@@ -8,6 +8,8 @@
 // A value consists of: version (1 byte); numbers as uvarints, keys as length and bytes; CRC-32C (4
 // bytes, little endian). The checksum is there because not every engine has checksums of its own.
 // Region ids in keys are big endian, which keeps them in order.
+//
+// A new record, or a change of one, needs the next format in package datadir.
 
 package replica
 
@@ -37,7 +39,7 @@ type Record struct {
 }
 
 const (
-	recordVersion  = 2
+	recordVersion  = 1
 	appliedPrefix  = 'a'
 	originPrefix   = 'o'
 	regionPrefix   = 'r'

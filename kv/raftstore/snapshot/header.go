@@ -4,8 +4,8 @@
 //	cluster, region, from (id, store), to (id, store)    uvarints
 //	the region and its configuration                     see package regionbin
 //	Position.Index, Position.Term, Term                  uvarints
-//	the origin, only in version 3                        uvarints: region, index, term, Version
-//	the last split, if there is one                      uvarints: index, term, ConfVer, the ids of the new regions
+//	0, or 1 and the origin                               uvarints: region, index, term, Version
+//	0, or 1 and the last split                           uvarints: index, term, ConfVer, count and ids of the regions
 //	CRC-32C (4 bytes)
 //
 // The checksum is little endian and covers everything before it. Each integer has exactly one valid
@@ -68,43 +68,42 @@ type Split struct {
 	Regions  []uint64         // the ids of the new regions
 }
 
-// Append appends the encoding of the split to b. Nothing may follow it.
+// Append appends the encoding of the split to b.
 func (s *Split) Append(b []byte) []byte {
 	b = regionbin.AppendNumbers(b, s.Position.Index, s.Position.Term, s.ConfVer)
-	return regionbin.AppendNumbers(b, s.Regions...)
+	return regionbin.AppendList(b, s.Regions)
 }
 
-// DecodeSplit decodes the rest of d as a Split. The caller checks d for a failure.
+// DecodeSplit decodes a Split. The caller checks d for a failure.
 func DecodeSplit(d *regionbin.Decoder) *Split {
-	s := &Split{Position: raftlog.Position{Index: d.Number(), Term: d.Number()}, ConfVer: d.Number()}
-	s.Regions = []uint64{d.Number()} // a split creates at least one region
-	for d.More() {
-		s.Regions = append(s.Regions, d.Number())
+	return &Split{
+		Position: raftlog.Position{Index: d.Number(), Term: d.Number()},
+		ConfVer:  d.Number(),
+		Regions:  d.List(),
 	}
-	return s
 }
 
 // maxHeaderBytes has room for two keys of maximum size and thousands of peers.
 const maxHeaderBytes = 128 << 10
 
 const (
-	headerVersion        = 3
-	versionWithoutOrigin = 2
-	sumBytes             = 4
+	headerVersion = 1
+	sumBytes      = 4
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // EncodeHeader returns the encoding of a Header in new memory. Error: ErrTooLarge.
 func EncodeHeader(h Header) ([]byte, error) {
-	b := regionbin.AppendNumbers([]byte{versionWithoutOrigin}, h.ClusterID, h.RegionID, h.From.ID, h.From.StoreID,
+	b := regionbin.AppendNumbers([]byte{headerVersion}, h.ClusterID, h.RegionID, h.From.ID, h.From.StoreID,
 		h.To.ID, h.To.StoreID)
 	b = regionbin.Append(b, h.Region, h.ConfState)
 	b = regionbin.AppendNumbers(b, h.Position.Index, h.Position.Term, h.Term)
+	b = regionbin.AppendBool(b, h.Origin != nil)
 	if h.Origin != nil {
-		b[0] = headerVersion
 		b = h.Origin.Append(b)
 	}
+	b = regionbin.AppendBool(b, h.LastSplit != nil)
 	if h.LastSplit != nil {
 		b = h.LastSplit.Append(b)
 	}
@@ -138,7 +137,7 @@ func decodeHeader(b []byte) (h Header, err error) {
 	if b[0] > headerVersion {
 		return h, fmt.Errorf("%w: %d, the newest known is %d", ErrVersion, b[0], headerVersion)
 	}
-	if b[0] < versionWithoutOrigin {
+	if b[0] < headerVersion {
 		return h, fmt.Errorf("%w: version %d", ErrCorrupt, b[0])
 	}
 	d := regionbin.NewDecoder(b[1:])
@@ -147,10 +146,10 @@ func decodeHeader(b []byte) (h Header, err error) {
 	h.Region, h.ConfState = d.Region()
 	h.Position = raftlog.Position{Index: d.Number(), Term: d.Number()}
 	h.Term = d.Number()
-	if b[0] == headerVersion {
+	if d.Bool() {
 		h.Origin = DecodeOrigin(d)
 	}
-	if d.More() {
+	if d.Bool() {
 		h.LastSplit = DecodeSplit(d)
 	}
 	if !d.Complete() {

@@ -6,8 +6,8 @@
 //	start key, end key             length and bytes
 //	peers                          count; id and store of each
 //	voters, outgoing voters, learners, next learners    count and ids of each list
-//	flags: 1 if the peers leave a joint configuration by themselves; 2 if regions were merged into this one
-//	with flag 2: merged regions    count and ids
+//	auto leave                     0 or 1
+//	merged regions                 count and ids
 //
 // Integers are uvarints in their shortest form. So equal regions have equal bytes.
 package regionbin
@@ -29,24 +29,11 @@ func Append(b []byte, r region.Region, c raft.ConfState) []byte {
 		b = AppendNumbers(b, p.ID, p.StoreID)
 	}
 	for _, ids := range members(&c) {
-		b = AppendNumbers(b, uint64(len(*ids)))
-		b = AppendNumbers(b, *ids...)
+		b = AppendList(b, *ids)
 	}
-	flags := uint64(0)
-	if c.AutoLeave {
-		flags |= flagAutoLeave
-	}
-	if len(r.Merged) == 0 {
-		return AppendNumbers(b, flags)
-	}
-	b = AppendNumbers(b, flags|flagMerged, uint64(len(r.Merged)))
-	return AppendNumbers(b, r.Merged...)
+	b = AppendBool(b, c.AutoLeave)
+	return AppendList(b, r.Merged)
 }
-
-const (
-	flagAutoLeave = 1
-	flagMerged    = 2
-)
 
 // members returns the lists of a configuration in the order of the encoding.
 func members(c *raft.ConfState) [4]*[]uint64 {
@@ -59,6 +46,20 @@ func AppendNumbers(b []byte, numbers ...uint64) []byte {
 		b = binary.AppendUvarint(b, n)
 	}
 	return b
+}
+
+// AppendList appends the count of the numbers to b, and then the numbers.
+func AppendList(b []byte, numbers []uint64) []byte {
+	b = AppendNumbers(b, uint64(len(numbers)))
+	return AppendNumbers(b, numbers...)
+}
+
+// AppendBool appends 1 for true, and 0 for false.
+func AppendBool(b []byte, value bool) []byte {
+	if value {
+		return append(b, 1)
+	}
+	return append(b, 0)
 }
 
 // appendBytes appends the length of p to b, and then p.
@@ -84,22 +85,10 @@ func (d *Decoder) Region() (r region.Region, c raft.ConfState) {
 		r.Peers = append(r.Peers, d.Peer())
 	}
 	for _, ids := range members(&c) {
-		for range d.count() {
-			*ids = append(*ids, d.Number())
-		}
+		*ids = d.List()
 	}
-	flags := d.Number()
-	c.AutoLeave = flags&flagAutoLeave != 0
-	if flags&flagMerged != 0 {
-		for range d.count() {
-			r.Merged = append(r.Merged, d.Number())
-		}
-	}
-	unknownFlags := flags > flagAutoLeave|flagMerged
-	emptyMerged := flags&flagMerged != 0 && len(r.Merged) == 0
-	if unknownFlags || emptyMerged {
-		d.fail()
-	}
+	c.AutoLeave = d.Bool()
+	r.Merged = d.List()
 	return r, c
 }
 
@@ -116,6 +105,23 @@ func (d *Decoder) Number() uint64 {
 	}
 	d.rest = d.rest[size:]
 	return n
+}
+
+// List decodes what AppendList has appended. An empty list is nil.
+func (d *Decoder) List() (numbers []uint64) {
+	for range d.count() {
+		numbers = append(numbers, d.Number())
+	}
+	return numbers
+}
+
+// Bool decodes what AppendBool has appended.
+func (d *Decoder) Bool() bool {
+	n := d.Number()
+	if n > 1 {
+		d.fail()
+	}
+	return n == 1
 }
 
 // Bytes returns the next n bytes. They share the memory of the input, without its spare capacity.
