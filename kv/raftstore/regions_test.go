@@ -3,7 +3,6 @@
 package raftstore
 
 import (
-	"fmt"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -110,7 +109,7 @@ func TestRegionMergesOnlyIntoItsLeftNeighbour(t *testing.T) {
 		n.split()
 		leftID := n.view().Region.ID
 		err := n.store.MergeRegion(c.Context(), leftID, rightID)
-		require.ErrorContains(c, err, fmt.Sprintf("merge region %d into region %d", rightID, leftID))
+		require.ErrorContains(c, err, "the target must be the left neighbour")
 		merge := func() bool { return n.store.MergeRegion(c.Context(), rightID, leftID) == nil }
 		assert.Eventually(c, merge, stepLimit, tick)
 	})
