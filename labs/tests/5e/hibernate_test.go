@@ -171,6 +171,7 @@ func TestLeaderWaitsForSilentMember(t *testing.T) {
 func TestLeaderWaitsForLaggingLearner(t *testing.T) {
 	c, leader := elected(t, members, 1)
 	c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 3)))
+	c.Tick(1) // the learner has caught up once, so it is no longer reported as pending
 	c.Network = dropTo(3, raft.MsgApp)
 	leader.MustPut("k", "v")
 	checkAwake(leader, 3*hibernateTicks, "store 3 lacks an entry")

@@ -283,6 +283,9 @@ func (n *node) split(h *regionmodel.History, at []string) *request {
 // source or the target may arrive in the same turn, and make the merge fail.
 func Merge(w *world) {
 	h := w.region
+	if len(h.Last().Range.Start) == 0 { // the first region has no left neighbour, so draw again
+		h = explain.Pick(w.c, w.live()...)
+	}
 	targets := slices.DeleteFunc(w.live(), func(o *regionmodel.History) bool {
 		return !regionmodel.CanMerge(&h.Last().Region, &o.Last().Region)
 	})
