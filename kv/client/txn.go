@@ -18,7 +18,7 @@ type CommitMode = percolator.Mode
 
 // The modes. By default a transaction uses OnePhase, and falls back to a slower mode if it has to.
 const (
-	OnePhase    = percolator.OnePhase    // one round trip, if the transaction fits into one request
+	OnePhase    = percolator.OnePhase    // one request, if the transaction has few keys, all in one region
 	AsyncCommit = percolator.AsyncCommit // one round trip, if the transaction has few keys
 	TwoPhase    = percolator.TwoPhase    // two round trips
 )

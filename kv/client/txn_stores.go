@@ -216,11 +216,9 @@ func (s txnStores) Prewrite(ctx context.Context, req txn.PrewriteRequest) (resul
 		},
 		unanswered: func(part []txn.Mutation) {
 			result.Unanswered = true
-			var keys [][]byte
 			for _, m := range part {
-				keys = append(keys, m.Key)
+				result.UnansweredKeys = append(result.UnansweredKeys, m.Key)
 			}
-			result.UnansweredKeys = append(result.UnansweredKeys, keys)
 		},
 	}
 	err = run(ctx, s.c, prewrite, req.Mutations)

@@ -1151,7 +1151,7 @@ var stages = []Stage{
 			{Name: "TestAsyncCommitEndsWithThePrewrite", Points: 4},
 			{Name: "TestAsyncCommitGoesOnAfterALock", Points: 1},
 			{Name: "TestOnePhaseCommitLeavesNothingToDo", Points: 3},
-			{Name: "TestOnePhaseCommitOfLongKeys", Points: 1},
+			{Name: "TestLongKeysCommitInTwoPhases", Points: 1},
 			{Name: "TestStoreCanDemandTwoPhases", Points: 3},
 			{Name: "TestAsyncCommitTakesTheGreatestTimestampOfTheStores", Points: 3},
 			{Name: "TestLostPrewriteOfAFastCommitIsUndetermined", Points: 3},

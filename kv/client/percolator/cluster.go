@@ -104,8 +104,8 @@ type Prewritten struct {
 	// Unanswered says that a request was sent and got no response, so it may have taken effect, or
 	// may still arrive. If it is false, no request is open, whatever error the prewrite returns.
 	Unanswered bool
-	// UnansweredKeys has the keys of each such request, if the cluster can tell them.
-	UnansweredKeys [][][]byte
+	// UnansweredKeys has the keys of all such requests, if the cluster can tell them.
+	UnansweredKeys [][]byte
 }
 
 // Part is the part of a prewrite that one store has executed atomically. Locked has the locks of

@@ -26,12 +26,15 @@ type Mode uint8
 
 // The modes, from the fastest one.
 const (
-	OnePhase    Mode = iota // in one phase if one request can hold the transaction, otherwise as AsyncCommit
+	OnePhase    Mode = iota // as AsyncCommit, but in one phase if one request can hold the transaction
 	AsyncCommit             // as an async commit if the transaction has few keys, otherwise as TwoPhase
 	TwoPhase
 )
 
 // Limits of an async commit, as in TiKV's client: the lock of the primary lists all other keys.
+//
+// A commit in one phase has the same limits. If its response is lost and the region splits, the
+// client repeats it in parts. Only as an async commit do these parts learn that it has committed.
 const (
 	maxAsyncKeys  = 256
 	maxAsyncBytes = 4096 // counts all keys together
@@ -41,11 +44,13 @@ const (
 type commit struct {
 	*Transaction
 	Cluster   Cluster // the transaction's cluster, wrapped in a watchedCluster
+	mode      Mode
 	primary   []byte
 	mutations []txn.Mutation // the primary's mutation comes first
 
-	async      bool // the transaction tries an async commit, and no store has refused it so far
-	onePhase   bool // the transaction tries a commit in one phase; async can be true as well
+	// async says that the transaction tries an async commit, and no store has refused it so far. A
+	// commit in one phase is always tried as an async commit too.
+	async      bool
 	unanswered bool // some prewrite request got no response, so a copy of it may still reach a store
 
 	minCommitTS uint64 // the transaction must not commit below it
@@ -95,7 +100,7 @@ func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, e
 	t.end.Cluster = watched
 	if err := t.end.run(ctx); err != nil {
 		keys := t.end.keys()
-		if t.end.outcome == unknown && !watched.mayHaveCommitted(keys, t.end.async) {
+		if t.end.outcome == unknown && !watched.mayHaveCommitted(keys) {
 			// No request can commit the transaction, so the outcome is known after all.
 			t.end.outcome = rolledBack
 			t.end.rest = keys
@@ -108,7 +113,7 @@ func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, e
 
 // newCommit turns the transaction's changes into mutations, and decides which fast commits to try.
 func (t *Transaction) newCommit(mode Mode) *commit {
-	c := &commit{Transaction: t, minCommitTS: max(t.TS, t.newestLock) + 1, onePhase: mode == OnePhase}
+	c := &commit{Transaction: t, mode: mode, minCommitTS: max(t.TS, t.newestLock) + 1}
 	keys := slices.Sorted(maps.Keys(t.changes))
 	c.primary = t.choosePrimary([]byte(keys[0]))
 	size := 0
@@ -173,7 +178,7 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // the fields of c, which must reflect all responses so far.
 func (c *commit) run(ctx context.Context) error {
 	if err := c.prewrite(ctx); err != nil {
-		if (c.async || c.onePhase) && c.unanswered && !isRefusal(err) { // the copy would commit the transaction
+		if c.async && c.unanswered && !isRefusal(err) { // the copy would commit the transaction
 			return fmt.Errorf("%w: %w", ErrUndetermined, err)
 		}
 		if c.unanswered {
@@ -207,7 +212,7 @@ func isRefusal(err error) bool { return errors.As(err, new(*txn.WriteConflictErr
 //   - c.async is still true: the transaction is committed at c.minCommitTS.
 //   - Otherwise the transaction needs the second phase.
 func (c *commit) prewrite(ctx context.Context) error {
-	if c.async || c.onePhase {
+	if c.async {
 		// The stores choose the commit timestamp. It must be above the commit timestamps of all
 		// transactions so far.
 		ts, err := c.Cluster.Timestamp(ctx)
@@ -265,8 +270,7 @@ func (c *commit) checkWait(ctx context.Context, attempt int, locks []*txn.KeyIsL
 		return nil
 	}
 	locked := locks[at]
-	fast := c.async || c.onePhase
-	if c.unanswered && fast {
+	if c.unanswered && c.async {
 		// A copy of the prewrite could still commit the transaction. This check either finds that
 		// the copy has locked the key, or leaves a rollback record that stops the copy.
 		status, err := c.Cluster.CheckSecondaryLocks(ctx, [][]byte{locked.Key}, c.TS)
@@ -297,9 +301,9 @@ func (c *commit) request(mutations []txn.Mutation) txn.PrewriteRequest {
 		MinCommitTS: c.minCommitTS,
 		ForUpdateTS: c.forUpdateTS,
 	}
-	req.AsyncCommit = c.async
-	req.OnePC = c.onePhase && len(mutations) == len(c.mutations)
 	if c.async {
+		req.AsyncCommit = true
+		req.OnePC = c.mode == OnePhase && len(mutations) == len(c.mutations)
 		req.Secondaries = c.keys()[1:] // all keys but the primary
 	}
 	return req

@@ -21,7 +21,7 @@ import (
 type stubCluster struct {
 	Cluster
 	secondaries txn.SecondaryStatus // the result of CheckSecondaryLocks
-	unanswered  [][][]byte          // the keys whose prewrites get no response
+	unanswered  [][]byte            // the keys whose prewrites get no response
 }
 
 func (stubCluster) Timestamp(context.Context) (uint64, error) { return 1, nil }
@@ -92,17 +92,15 @@ func TestFailedCommitIsUndeterminedOnlyIfItMayHaveCommitted(t *testing.T) {
 		name         string
 		mode         Mode
 		keys         [][]byte
-		unanswered   [][][]byte // by request
+		unanswered   [][]byte
 		undetermined bool
 	}{
-		{"async, all keys", AsyncCommit, few, [][][]byte{few[:1], few[1:]}, true},
-		{"async, one key is not locked", AsyncCommit, few, [][][]byte{few[:1]}, false},
-		{"one phase falls back to async", OnePhase, few, [][][]byte{few[:1], few[1:]}, true},
-		{"one phase", OnePhase, many, [][][]byte{many}, true},
-		{"one phase, and then a split", OnePhase, many, [][][]byte{many, many[:1], many[1:]}, true},
-		{"one phase falls back to two", OnePhase, many, [][][]byte{many[:1], many[1:]}, false},
-		{"async falls back to two phases", AsyncCommit, many, [][][]byte{many}, false},
-		{"two phases", TwoPhase, few, [][][]byte{few}, false},
+		{"async, all keys", AsyncCommit, few, few, true},
+		{"async, one key is not locked", AsyncCommit, few, few[:1], false},
+		{"one phase", OnePhase, few, few, true},
+		{"too many keys for one phase", OnePhase, many, many, false},
+		{"too many keys for async", AsyncCommit, many, many, false},
+		{"two phases", TwoPhase, few, few, false},
 	} {
 		core, err := Begin(t.Context(), stubCluster{unanswered: test.unanswered})
 		require.NoError(t, err)

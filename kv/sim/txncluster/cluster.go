@@ -46,9 +46,9 @@ func New(network Network, allKeys [][]byte) *Cluster {
 
 // outcome is the result of all rounds of a call.
 type outcome struct {
-	done       []Reply    // the parts that have succeeded
-	unanswered [][][]byte // the keys of each reply with Unanswered
-	err        error      // the first error
+	done       []Reply  // the parts that have succeeded
+	unanswered [][]byte // the keys of the replies with Unanswered
+	err        error    // the first error
 }
 
 // send sends a command to each region of the keys, until each part has succeeded or one has failed.
@@ -63,7 +63,7 @@ func (c *Cluster) send(keys [][]byte, build func(part [][]byte, repeated bool) *
 		keys = nil // collects the keys for the next round
 		for _, reply := range replies {
 			if reply.Unanswered {
-				out.unanswered = append(out.unanswered, reply.Keys)
+				out.unanswered = append(out.unanswered, reply.Keys...)
 			}
 			switch {
 			case reply.Again:

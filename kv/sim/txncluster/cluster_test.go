@@ -89,7 +89,7 @@ func TestUnansweredPartIsRepeatedAndNamed(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []string{n.sent[0], n.sent[1], n.sent[1]}, n.sent)
 	assert.Len(t, result.Parts, 2)
-	assert.Equal(t, [][][]byte{keysOf("b1")}, result.UnansweredKeys)
+	assert.Equal(t, keysOf("b1"), result.UnansweredKeys)
 }
 
 func TestPrimaryIsCommittedWithItsRegionOnly(t *testing.T) {

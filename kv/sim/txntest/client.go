@@ -169,6 +169,9 @@ func (c *client) operate(t *transaction) bool {
 		}
 	}
 
+	if c.Large && c.chance(50) {
+		c.writeFillers()
+	}
 	if c.chance(20) {
 		return c.scan()
 	}

@@ -63,13 +63,12 @@ func (c *client) Round(attempt int, keys [][]byte, build func([][]byte) *txnclus
 
 	r := &round{client: c}
 	for _, to := range c.regions {
-		part := slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool { return c.regionOf(key) != to })
-		if len(part) == 0 {
-			continue
-		}
-		if cmd := build(part); cmd != nil {
-			respond := r.expect(part)
-			c.post(c.request(to, cmd, respond))
+		inRegion := slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool { return c.regionOf(key) != to })
+		for part := range slices.Chunk(inRegion, c.requestKeys) {
+			if cmd := build(part); cmd != nil {
+				respond := r.expect(part)
+				c.post(c.request(to, cmd, respond))
+			}
 		}
 	}
 

@@ -25,6 +25,10 @@ type Options struct {
 	// a test that runs a learner's client must not set it.
 	CausalCommits bool
 
+	// Large lets half of the transactions write so many keys, or such a long key, that they are just
+	// below or just above a size limit: see large.go.
+	Large bool
+
 	injectBug func(*txncluster.Functions) // lets a test replace functions by wrong ones; may be nil
 }
 
@@ -56,6 +60,7 @@ type simulation struct {
 	functions    txncluster.Functions
 	engine       engine.Engine
 	stores       [3]*store
+	requestKeys  int       // the most keys in one request
 	regions      []*region // in the order of their keys
 	lastRegionID uint64
 
@@ -89,6 +94,7 @@ func Run(seed uint64, options Options) simkit.Outcome {
 	if !options.CausalCommits {
 		s.causal = 0
 	}
+	s.requestKeys = s.drawRequestKeys()
 	s.history.committed = map[uint64]map[string]uint64{}
 	s.history.records = map[string]uint64{}
 	functions := txncluster.Reference()

@@ -3,7 +3,6 @@
 package txntest
 
 import (
-	"bytes"
 	"slices"
 
 	"tinykv/kv/txn"
@@ -13,7 +12,7 @@ import (
 // region is a range of the keys, with its leader.
 type region struct {
 	txn.Leadership          // Term rises with each new leader, and Version with each split or merge
-	keys           [][]byte // all keys of the region, in order
+	keys           [][]byte // the region's keys of one letter, in order
 	store          int      // the index of the leader's store in simulation.stores
 }
 
@@ -28,7 +27,8 @@ func newStore() *store { return &store{waits: lockwait.NewTable()} }
 // key returns the i-th key, which is one letter: a, b, c and so on.
 func key(i int) []byte { return []byte{'a' + byte(i)} }
 
-func (s *simulation) allKeys() (keys [][]byte) {
+// letters returns the keys of one letter, in order.
+func (s *simulation) letters() (keys [][]byte) {
 	for i := range s.Keys {
 		keys = append(keys, key(i))
 	}
@@ -41,17 +41,17 @@ func (s *simulation) createRegions() {
 	for i := range s.stores {
 		s.stores[i] = newStore()
 	}
-	s.regions = []*region{{keys: s.allKeys()}}
+	s.regions = []*region{{keys: s.letters()}}
 	for range s.random.IntN(4) {
 		s.splitOrMerge()
 		s.changeLeader()
 	}
 }
 
-// regionOf returns the region of a key.
+// regionOf returns the region of a key, which depends only on its first letter.
 func (s *simulation) regionOf(key []byte) *region {
 	// The regions are sorted, so the key is in the first region whose last key is not below it.
-	endsAtOrAfterKey := func(r *region) bool { return bytes.Compare(key, r.keys[len(r.keys)-1]) <= 0 }
+	endsAtOrAfterKey := func(r *region) bool { return key[0] <= r.keys[len(r.keys)-1][0] }
 	return s.regions[slices.IndexFunc(s.regions, endsAtOrAfterKey)]
 }
 

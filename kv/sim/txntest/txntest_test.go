@@ -24,6 +24,7 @@ func TestSnapshotIsolation(t *testing.T) {
 		}},
 		{Name: "one key", Options: Options{Keys: 1}},
 		{Name: "many clients", Options: Options{Keys: 8, Clients: 10, Steps: 2000}},
+		{Name: "large", Options: Options{Large: true, Clients: 2}, MustCover: []string{"many keys"}},
 	} {
 		t.Run(s.Name, func(t *testing.T) {
 			s.Seeds = 50

@@ -83,14 +83,13 @@ type adversary struct {
 	// The state of a commit.
 	keys          []string // all keys, the primary first
 	locked        []string // the keys that may be locked
-	async         bool     // an async commit is still possible
-	onePhase      bool     // a commit in one phase is still possible
+	async         bool     // a fast commit is still possible
+	onePhase      bool     // the first prewrite must ask for a commit in one phase too
 	unanswered    bool     // a prewrite got no answer, and may still arrive
 	mustFence     bool     // checkWait must now call CheckSecondaryLocks, to stop a late copy of the prewrite
 	firstTS       uint64   // the first timestamp of a fast commit
 	minCommitTS   uint64   // the lowest commit timestamp that the answers so far allow
 	commitTS      uint64   // 0 until the transaction is committed
-	prewritten    bool     // the keys of at least one region are prewritten
 	allPrewritten bool
 	primaryFailed bool   // CommitPrimary has returned an error that ends the commit
 	tooEarly      int    // how many commits of the primary got CommitTSExpiredError
@@ -147,11 +146,6 @@ func (a *adversary) fail(oneIn int, errs ...error) error {
 // checkError checks the error that the client has returned.
 func (a *adversary) checkError(err error) {
 	a.Rule = reported
-	if a.mustFence && !a.async && a.prewritten {
-		// The client has noticed that one phase is no longer possible, so no late copy can commit.
-		a.failure = &txn.WriteConflictError{}
-		a.mustFence = false
-	}
 	conflict, isConflict := errors.AsType[*txn.WriteConflictError](a.failure)
 	switch {
 	case a.failure == nil:
@@ -490,7 +484,7 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 	a.allPrewritten = err == nil && len(a.left) == 0
 	a.mustFence = false
 	if err == nil && slices.ContainsFunc(a.met, a.forbidsWait) {
-		a.mustFence = a.unanswered && (a.async || a.onePhase)
+		a.mustFence = a.unanswered && a.async
 		if !a.mustFence {
 			a.failure = &txn.WriteConflictError{} // the error of checkWait
 		}
@@ -504,14 +498,14 @@ func (a *adversary) checkPrewrite(req txn.PrewriteRequest, keys []string) {
 		"one prewrite for each key that is left: "+list(a.left))
 	a.nextAttempt(keys)
 	a.require(fast, req.AsyncCommit == a.async, fmt.Sprint("async ", a.async))
-	if a.attempt == 0 && (a.async || a.onePhase) {
+	if a.attempt == 0 && a.async {
 		a.require(fast, req.OnePC == a.onePhase, fmt.Sprint("one phase ", a.onePhase))
 		a.require(later, a.fresh > 0 && req.MinCommitTS >= a.fresh,
 			"a fast commit begins with a new timestamp, and commits at least there")
 		a.minCommitTS, a.firstTS = a.fresh, a.fresh
 	}
-	isFast := req.AsyncCommit || req.OnePC
-	a.require(later, !isFast || req.MinCommitTS >= a.firstTS, "a repeated prewrite keeps the new timestamp")
+	a.require(fast, a.async || !req.OnePC, "no commit in one phase without an async commit")
+	a.require(later, !a.async || req.MinCommitTS >= a.firstTS, "a repeated prewrite keeps the new timestamp")
 }
 
 // forbidsWait reports whether checkWait refuses to wait for a lock.
@@ -526,7 +520,7 @@ func (a *adversary) forbidsWait(m *met) bool {
 // that copy has already locked the key.
 func (a *adversary) CheckSecondaryLocks(_ context.Context, keys [][]byte, _ uint64) (txn.SecondaryStatus, error) {
 	a.call("checkWait looks for its own lock on %s", list(names(keys)))
-	a.require(fast, a.mustFence, "c.unanswered, c.async and c.onePhase are up to date before checkWait")
+	a.require(fast, a.mustFence, "c.unanswered and c.async are up to date before checkWait")
 	a.mustFence = false
 	if a.c.OneIn(2) {
 		a.Logf("  -> the copy has locked it")
@@ -573,7 +567,6 @@ func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutati
 		a.async = false
 	}
 	a.locked = append(a.locked, keys...)
-	a.prewritten = true
 	return part
 }
 
@@ -625,19 +618,13 @@ func (a *adversary) checkOutcome(commitTS uint64, err error) {
 	// arrive, unless a conflict rules that out. Or the commit of the primary has failed without a
 	// refusal.
 	conflicted := errors.As(a.failure, new(*txn.WriteConflictError))
-	mayArrive := a.unanswered && !a.allPrewritten && !conflicted
+	mayArrive := a.async && a.unanswered && !a.allPrewritten && !conflicted
 	commitIsLost := a.primaryFailed && !isRefusal(a.failure)
 
-	// Once one region has prewritten its keys, a commit in one phase has become impossible, but the
-	// client need not notice that. So in that case the client may return ErrUndetermined or a plain
-	// error.
+	mayBeCommitted := mayArrive || commitIsLost
 	if errors.Is(err, percolator.ErrUndetermined) {
-		isFast := a.async || a.onePhase
-		a.require(honest, commitIsLost || (mayArrive && isFast),
-			"no ErrUndetermined: the transaction can't commit")
+		a.require(honest, mayBeCommitted, "no ErrUndetermined: the transaction can't commit")
 	} else {
-		prewriteCommits := a.async || (a.onePhase && !a.prewritten)
-		mayBeCommitted := commitIsLost || (mayArrive && prewriteCommits)
 		a.require(honest, !mayBeCommitted, "ErrUndetermined: the transaction may be committed")
 	}
 }

@@ -266,23 +266,17 @@ func TestFailedPrewriteIsNotUndetermined(t *testing.T) {
 }
 
 // An async commit lists all keys in the primary's lock, so they may have at most 4096 bytes. A
-// commit in one phase writes no locks, and so works with longer keys.
-func TestOnePhaseCommitOfLongKeys(t *testing.T) {
-	long := strings.Repeat("a", 5000)
+// commit in one phase has the same limit, because a split can turn it into an async commit.
+func TestLongKeysCommitInTwoPhases(t *testing.T) {
+	long := strings.Repeat("a", 4097)
 	r := newRecorder(t, fast)
 	r.requireNoError(r.write(percolator.OnePhase, long))
 	r.requireCalls(`
 		timestamp 1
-		timestamp 2
 		prewrite ` + long + `, primary ` + long + `
+		timestamp 2
+		commit ` + long + ` at 2
 		Commit returns`)
-
-	// Such a prewrite can commit the transaction, so without an answer the outcome is unknown.
-	r = newRecorder(t, honest)
-	r.prewritten = func(txn.PrewriteRequest) (percolator.Prewritten, error) {
-		return percolator.Prewritten{Unanswered: true}, errCluster
-	}
-	r.requireUndetermined(r.write(percolator.OnePhase, long))
 }
 
 func TestCommitWithoutATimestampIsRolledBack(t *testing.T) {

@@ -99,8 +99,8 @@ func TestGeneratedCommits(t *testing.T) {
 		a.async = mode != percolator.TwoPhase
 		a.onePhase = mode == percolator.OnePhase
 		a.keys = append(a.keys, a.moreKeys()...)
-		a.async = a.async && len(a.keys) <= 256 // an async commit has at most 256 keys
-		if c.OneIn(8) {                         // too long for an async commit
+		a.async = a.async && len(a.keys) <= 256 // a fast commit has at most 256 keys
+		if c.OneIn(8) {                         // too long for a fast commit
 			a.keys[len(a.keys)-1] += strings.Repeat("k", 5000)
 			a.async = false
 		}
