@@ -12,7 +12,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/region"
@@ -173,8 +172,8 @@ func toMessage(m *storepb.Message, entries []raft.Entry, from, to uint64) replic
 		To:          region.Peer{ID: m.ToPeer, StoreID: to},
 		Epoch:       region.Epoch{ConfVer: m.ConfVer, Version: m.Version},
 		Incarnation: m.Incarnation,
-		Split:       raftlog.Position{Index: m.SplitIndex, Term: m.SplitTerm},
 	}
+	msg.Split.Index, msg.Split.Term = m.SplitIndex, m.SplitTerm
 	if m.Range != nil {
 		msg.Range = &region.Range{Start: m.Range.Start, End: m.Range.End}
 	}
