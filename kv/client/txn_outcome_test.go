@@ -4,6 +4,9 @@ package client_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -75,4 +78,36 @@ func TestAsyncCommitThatFailsOnADeletedKeyIsRolledBack(t *testing.T) {
 		require.Len(t, cluster.locks(), 1, "the primary is still locked")
 		assert.Equal(t, "none", get(t, begin(t, other), "a"))
 	})
+}
+
+// The response to the first prewrite is lost, and the region splits. So the client repeats the
+// prewrite in two parts, of which the second never arrives.
+func TestCommitThatIsRepeatedInPartsFailsOnlyIfItHasNotCommitted(t *testing.T) {
+	const rightRegion = 10
+	for _, keys := range []int{256, 257, 512, 513} {
+		inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+			var lost atomic.Bool
+			l := &link{}
+			l.answer = func(reply any) error {
+				if _, isPrewrite := reply.(*kvrpcpb.PrewriteResponse); isPrewrite && !lost.Swap(true) {
+					cluster.split(string(txnKey("k100")), rightRegion)
+					return errDead
+				}
+				return nil
+			}
+			l.arrives = func(req any) bool {
+				prewrite, _ := req.(*kvrpcpb.PrewriteRequest)
+				return prewrite.GetContext().GetRegionId() != rightRegion
+			}
+			txn := begin(t, cluster.connect(l))
+			for i := range keys {
+				require.NoError(t, set(txn, fmt.Sprintf("k%03d", i), "new"))
+			}
+
+			err := txn.Commit(t.Context())
+			require.Error(t, err)
+			isCommitted := get(t, begin(t, cluster.connect(&link{})), "k000") == "new"
+			assert.Equal(t, isCommitted, errors.Is(err, client.ErrUndetermined), "%d keys: %v", keys, err)
+		})
+	}
 }

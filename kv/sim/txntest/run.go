@@ -25,8 +25,8 @@ type Options struct {
 	// a test that runs a learner's client must not set it.
 	CausalCommits bool
 
-	// Large lets half of the transactions write so many keys, or such a long key, that they are just
-	// below or just above a size limit: see large.go.
+	// Large lets half of the transactions write so many keys, or such a long key, that they are
+	// just below or just above a size limit: see large.go.
 	Large bool
 
 	injectBug func(*txncluster.Functions) // lets a test replace functions by wrong ones; may be nil

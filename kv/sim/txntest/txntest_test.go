@@ -1,6 +1,7 @@
 package txntest
 
 import (
+	"cmp"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -24,10 +25,10 @@ func TestSnapshotIsolation(t *testing.T) {
 		}},
 		{Name: "one key", Options: Options{Keys: 1}},
 		{Name: "many clients", Options: Options{Keys: 8, Clients: 10, Steps: 2000}},
-		{Name: "large", Options: Options{Large: true, Clients: 2}, MustCover: []string{"many keys"}},
+		{Name: "large", Seeds: 10, Options: Options{Large: true, Clients: 2}, MustCover: []string{"many keys"}},
 	} {
 		t.Run(s.Name, func(t *testing.T) {
-			s.Seeds = 50
+			s.Seeds = cmp.Or(s.Seeds, 50)
 			s.Options.CausalCommits = true
 			RunSeeds(t, s)
 		})

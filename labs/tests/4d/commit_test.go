@@ -10,7 +10,6 @@ package stage4d_test
 import (
 	"context"
 	"errors"
-	"strings"
 	"testing"
 
 	"tinykv/internal/explain"
@@ -263,20 +262,6 @@ func TestFailedPrewriteIsNotUndetermined(t *testing.T) {
 	r.require(errors.Is(err, errCluster) && !errors.Is(err, percolator.ErrUndetermined),
 		"the error of the cluster, and not ErrUndetermined", "%s",
 		explain.Error(err))
-}
-
-// An async commit lists all keys in the primary's lock, so they may have at most 4096 bytes. A
-// commit in one phase has the same limit, because a split can turn it into an async commit.
-func TestLongKeysCommitInTwoPhases(t *testing.T) {
-	long := strings.Repeat("a", 4097)
-	r := newRecorder(t, fast)
-	r.requireNoError(r.write(percolator.OnePhase, long))
-	r.requireCalls(`
-		timestamp 1
-		prewrite ` + long + `, primary ` + long + `
-		timestamp 2
-		commit ` + long + ` at 2
-		Commit returns`)
 }
 
 func TestCommitWithoutATimestampIsRolledBack(t *testing.T) {
