@@ -1,5 +1,5 @@
 // Balancer: how patrols start operators, and how the steps of operators become orders. doc.go
-// explains these words, and lists the invariants B1 to B6.
+// explains these words, and lists the invariants B1 to B7.
 
 package balance
 

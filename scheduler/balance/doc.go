@@ -42,6 +42,7 @@
 //	B5  the same events lead to the same decisions
 //	B6  a patrol starts no leadership transfer while 32 to the same store are under way, or 64 from the same store.
 //	    An overloaded store gets no leaders for the sake of balance
+//	B7  a region with too many replicas first loses one that doesn't work (repair.go)
 //
 // Operators need not be durable. An operator that ends early, for example because the scheduler
 // restarts, may leave a learner behind. A later patrol promotes that learner. The region then has a

@@ -192,13 +192,17 @@ func TestAdministratorRemovesALearnerThatDoesNotCatchUp(t *testing.T) {
 	assert.Len(t, s.Regions()[0].Region.Peers, 3)
 }
 
-// Random requests arrive between the steps of other operators. The simulation checks each order,
-// and that the cluster comes to rest.
+// Random requests arrive between the steps of other operators. With every second seed a store dies
+// first. The simulation checks each order, and that the cluster comes to rest.
 func TestRequestsOfAdministratorsAreSafeAtAnyTime(t *testing.T) {
 	accepted := map[int]int{} // the number of accepted requests, by kind
 	for seed := range uint64(30) {
 		s := balancetest.New(test{t}, seed, balance.Options{}, storesWithoutZone(5)...)
 		s.AddRegions(6, replicasPerRegion)
+		if seed%2 == 1 {
+			s.Kill(1 + s.Random.Uint64N(5))
+			s.Pass(time.Minute)
+		}
 		for range 150 {
 			regions := s.Regions()
 			id := regions[s.Random.IntN(len(regions))].Region.ID
@@ -230,4 +234,37 @@ func TestRequestsOfAdministratorsAreSafeAtAnyTime(t *testing.T) {
 		}
 	}
 	assert.Len(t, accepted, 3, "each kind of request was accepted sometimes")
+}
+
+// The region has four replicas. Without a fault it would lose the one on store 2, which is drained.
+func TestExtraReplicaThatDoesNotWorkGoesFirst(t *testing.T) {
+	type fault func(s *balancetest.Simulation, r *cluster.RegionInfo)
+	peerOn := func(r *cluster.RegionInfo, store uint64) []uint64 {
+		peer, _ := r.Region.PeerOn(store)
+		return []uint64{peer.ID}
+	}
+	for name, cause := range map[string]fault{
+		"silent":  func(s *balancetest.Simulation, _ *cluster.RegionInfo) { s.Kill(4) },
+		"down":    func(_ *balancetest.Simulation, r *cluster.RegionInfo) { r.Down = peerOn(r, 4) },
+		"pending": func(_ *balancetest.Simulation, r *cluster.RegionInfo) { r.Pending = peerOn(r, 4) },
+		"silent, and another is pending": func(s *balancetest.Simulation, r *cluster.RegionInfo) {
+			s.Kill(4)
+			r.Pending = peerOn(r, 3)
+		},
+	} {
+		s := balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(4)...)
+		s.AddRegions(1, 4)
+		r := s.Regions()[0]
+		cause(s, &r)
+		r.Leader, _ = r.Region.PeerOn(1)
+		r.Term += 2 // the death of a store may have begun a term
+		s.Report(r)
+		s.Drain(2)
+		s.Balancer.PauseUntil(s.Now + time.Minute.Milliseconds())
+		s.Pass(time.Minute)
+
+		assert.Len(t, s.Regions()[0].Region.Peers, 3, name)
+		_, stays := s.Regions()[0].Region.PeerOn(4)
+		assert.False(t, stays, name)
+	}
 }

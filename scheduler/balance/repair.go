@@ -94,6 +94,12 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 	if r.Term == 0 || !all.get(r.Leader.StoreID).responds {
 		return nil // no leader could execute an operator
 	}
+	hasExtraVoter := len(r.Region.Peers) > all.replicas && len(r.Learners) == 0
+	if hasExtraVoter && settled {
+		if p, found := b.brokenPeer(c, r, now); found {
+			return all.operator(r, "remove an extra replica that doesn't work", all.get(p.StoreID), nil)
+		}
+	}
 	for _, p := range r.Region.Peers {
 		s := all.get(p.StoreID)
 		reason := b.whyLeave(c, all, r, p, now)
@@ -131,6 +137,21 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 		}
 	}
 	return nil
+}
+
+// brokenPeer returns a peer of r that is down, or else one that lags. If a region has too many
+// replicas, such a peer goes first, as in PD: without a working one, the region would survive one
+// failure less.
+func (b *Balancer) brokenPeer(c *cluster.Cluster, r *cluster.RegionInfo, now int64) (broken region.Peer, found bool) {
+	for _, p := range r.Region.Peers {
+		if b.isFailing(c, p.StoreID, now) || isRetired(c, p) || slices.Contains(r.Down, p.ID) {
+			return p, true
+		}
+		if slices.Contains(r.Pending, p.ID) {
+			broken, found = p, true
+		}
+	}
+	return broken, found
 }
 
 // checkAsIfLost returns the operator that r would need if the store s, which is not lost, were

@@ -217,9 +217,7 @@ func (m *model) placement(id uint64) *placement {
 			p.learners = append(p.learners, s)
 		case has:
 			p.peers = append(p.peers, s)
-			upToDate := !slices.Contains(r.Pending, peer.ID) && !slices.Contains(r.Down, peer.ID)
-			usable := s.responds && !s.lost
-			if s != p.leader && usable && upToDate {
+			if s != p.leader && p.works(s) && !s.lost {
 				p.canLead = append(p.canLead, s)
 			}
 		case s.accepts:
@@ -394,10 +392,22 @@ func (p *placement) checkLearner(from, to, next *store) {
 	p.forbid(complete, !s.lost && s.responds && removed, want)
 }
 
-// checkRemoval checks that the argument from is the best store to lose an extra replica. A lost
-// store comes first, then the store with the highest crowding, and then the fullest store. The
-// leader's replica is no alternative while no other replica can lead.
+// works reports whether the replica on a store responds, and is neither down nor pending.
+func (p *placement) works(s *store) bool {
+	peer, _ := p.r.Region.PeerOn(s.id)
+	return s.responds && !slices.Contains(p.r.Down, peer.ID) && !slices.Contains(p.r.Pending, peer.ID)
+}
+
+// checkRemoval checks that the argument from is the best store to lose an extra replica. A replica
+// that doesn't work comes first, then a lost store, then the store with the highest crowding, and
+// then the fullest store. The leader's replica is no alternative while no other replica can lead.
 func (p *placement) checkRemoval(from *store) {
+	if !p.works(from) {
+		return
+	}
+	for _, s := range p.peers {
+		p.forbid(complete, !p.works(s), "the replica on store %d is removed: it doesn't work", s)
+	}
 	for _, s := range p.peers {
 		if s == p.leader && len(p.canLead) == 0 {
 			continue

@@ -6,7 +6,8 @@
 //
 // Invariants:
 //
-//	orders   an order can be executed, and leaves a region with a majority of voters that are alive
+//	orders   an order can be executed, and leaves a region with a majority of voters that are alive.
+//	         No patrol removes an extra replica that is alive, and keeps one that is known to be dead
 //	rest     a cluster that doesn't change comes to rest
 //
 // The same seed gives the same run.
@@ -191,8 +192,27 @@ func (s *Simulation) Step() {
 	if s.Now >= s.reported+10*Tick {
 		s.ReportStores()
 	}
-	s.Balancer.Patrol(s.View, s.Now)
+	for _, o := range s.Balancer.Patrol(s.View, s.Now) {
+		s.checkRemoval(o)
+	}
 	s.CarryOut()
+}
+
+// checkRemoval checks a new operator that takes a voter from a region, and gives it no other.
+func (s *Simulation) checkRemoval(o balance.Operator) {
+	r, _ := s.View.RegionByID(o.RegionID)
+	last := o.Steps[len(o.Steps)-1]
+	adds := slices.ContainsFunc(o.Steps, func(step balance.Step) bool { return step.Kind == balance.Promote })
+	if last.Kind != balance.Remove || adds || len(r.Learners) > 0 || s.Dead[last.Store] {
+		return
+	}
+	const twoHeartbeats = 20 * Tick // the scheduler can't know of a death sooner
+	for _, id := range stores(&r) {
+		info, err := s.View.Store(id)
+		s.Must("Store", err)
+		s.check("orders", s.Now-info.LastMillis < twoHeartbeats, "a dead replica is removed before a live one",
+			"%v, but store %d of region %d is dead", last, id, r.Region.ID)
+	}
 }
 
 // CarryOut lets the regions with operators send a heartbeat, and execute the orders.
