@@ -110,8 +110,9 @@ func newSplitLimits(maxBytes, maxKeys, partBytes uint64) splitLimits {
 	return splitLimits{max: regionSize{maxBytes, maxKeys}, part: regionSize{partBytes, partKeys}}
 }
 
-// maxParts bounds the parts of one split. The last part gets the rest, and splits again.
-const maxParts = 256
+// maxParts bounds the parts of one split, so that even the longest keys stay within the 1 MiB that
+// a split may have. The last part gets the rest, and splits again.
+const maxParts = 64
 
 // regionPart is a part of a region, and a region after the split.
 type regionPart struct {

@@ -42,6 +42,9 @@ func (s *Server) SplitRegion(
 	keys = slices.CompactFunc(keys, bytes.Equal)
 	parts, err := splitter.SplitRegion(ctx, req.GetContext(), keys)
 	if err != nil {
+		if regionError(err, req) == nil { // TiKV's client ignores any other error, so only the log shows it
+			s.log.Warn("refused a split", "region", req.GetContext().GetRegionId(), "keys", len(keys), "err", err)
+		}
 		return nil, err
 	}
 	resp := &kvrpcpb.SplitRegionResponse{}

@@ -12,9 +12,11 @@ import (
 	"tinykv/kv/region"
 )
 
-// MaxNewRegions is how many regions one split may create. The whole split is a single entry in the
-// region's log.
-const MaxNewRegions = 256
+// The limits of one split, which is a single entry in the region's log. Stores have the same limits.
+const (
+	MaxNewRegions = 2048
+	maxSplitBytes = 1 << 20 // counts all keys together
+)
 
 // CheckSplit returns an error if r, as its leader describes it, can't be split into count more
 // regions. Errors: ErrNotBootstrapped; ErrStale if the view has a newer epoch of the region;
@@ -81,10 +83,11 @@ type Split struct {
 
 // SplitsAt returns the splits that make each key the start of a region. Its second result has the
 // keys that these splits don't cover: the key's region is unknown, or the region's split has
-// MaxNewRegions keys already. A key that already starts a region appears in neither result.
+// reached its limits already. A key that already starts a region appears in neither result.
 func (c *Cluster) SplitsAt(keys [][]byte) (splits []Split, left [][]byte) {
 	keys = slices.SortedFunc(slices.Values(keys), bytes.Compare)
 	keys = slices.CompactFunc(keys, bytes.Equal)
+	size := 0 // the bytes of the keys in the last split's region so far
 	for _, key := range keys {
 		info, known := c.regions.byKey(key)
 		if !known {
@@ -97,9 +100,11 @@ func (c *Cluster) SplitsAt(keys [][]byte) (splits []Split, left [][]byte) {
 		// The keys are sorted, so the keys of one region follow each other.
 		if len(splits) == 0 || splits[len(splits)-1].Region.ID != info.Region.ID {
 			splits = append(splits, Split{RegionInfo: info})
+			size = 0
 		}
+		size += len(key)
 		last := &splits[len(splits)-1]
-		if len(last.Keys) == MaxNewRegions {
+		if len(last.Keys) == MaxNewRegions || (size > maxSplitBytes && len(last.Keys) > 0) {
 			left = append(left, key)
 			continue
 		}

@@ -97,3 +97,14 @@ func TestSplitsAtLeavesKeysForTheNextSplit(t *testing.T) {
 	assert.Equal(t, keys[:cluster.MaxNewRegions], splits[0].Keys)
 	assert.Equal(t, keys[cluster.MaxNewRegions:], left)
 }
+
+func TestSplitsAtLeavesLongKeysForTheNextSplit(t *testing.T) {
+	var keys [][]byte
+	for i := range 1030 {
+		keys = append(keys, fmt.Appendf(nil, "%01024d", i))
+	}
+	splits, left := bootstrapped(t).SplitsAt(keys)
+	require.Len(t, splits, 1)
+	assert.Len(t, splits[0].Keys, 1024, "1 MiB of keys")
+	assert.Len(t, left, 6)
+}

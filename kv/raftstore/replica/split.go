@@ -27,8 +27,12 @@ import (
 // ErrBadSplit means that the region can't be split like this. The text says why.
 var ErrBadSplit = errors.New("bad split")
 
-// maxNewRegions bounds the regions that one split creates. Their records must fit into one batch.
-const maxNewRegions = 256
+// Limits of one split, whose changes must fit into one batch. A key can appear there twelve times:
+// it bounds two regions, and a store may have to delete both in each column family.
+const (
+	maxNewRegions = 2048    // as many keys as TiKV's client sends in one request
+	maxSplitBytes = 1 << 20 // counts all keys together
+)
 
 // InitialPosition is where the log of a bootstrapped or split-off region starts. It is not 0, so
 // that a peer without data can't apply the log from its beginning: it needs a snapshot, which tells
@@ -75,6 +79,15 @@ func (r *Replica) splitPending() bool {
 func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 	if len(regions) == 0 || len(regions) > maxNewRegions {
 		return fmt.Errorf("%w: %d new regions, 1 to %d are possible", ErrBadSplit, len(regions), maxNewRegions)
+	}
+
+	size := 0
+	for i := range regions {
+		size += len(regions[i].Start)
+	}
+	if size > maxSplitBytes {
+		return fmt.Errorf("%w: keys of %d bytes, the limit is %d: split at fewer keys at a time",
+			ErrBadSplit, size, maxSplitBytes)
 	}
 
 	// Each split key must be greater than the key before it.

@@ -155,18 +155,46 @@ func TestSplitCostsOneEntryAndCopiesNoData(t *testing.T) {
 	}
 }
 
-// A split writes the records of all its regions in one batch, and each record contains the two
-// keys of a range. The test creates the most regions that a split allows, 256, with the longest
-// keys.
-func TestLargestSplitFitsIntoOneBatch(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Stores: 1})
-	leader := c.Elect(1)
-	var keys []string
-	for i := range 256 {
-		keys = append(keys, fmt.Sprintf("%03d", i)+strings.Repeat("k", engine.MaxKeySize-3))
+// largestSplit returns the most keys that a split allows, with the most bytes.
+func largestSplit() (keys []string) {
+	for i := range 2048 {
+		keys = append(keys, fmt.Sprintf("k%0511d", i))
 	}
-	c.MustSucceed(leader.Split(1, keys...))
-	assert.Len(t, leader.Views, 1+256) // the old region and the new ones
+	return keys
+}
+
+// A split writes the records of all its regions in one batch. Here they have five peers each, and
+// the writes of the same turn nearly fill a batch.
+func TestLargestSplitFitsIntoOneBatch(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Stores: 5})
+	leader := c.Elect(1)
+	c.Network = storetest.DropTypes(raft.MsgVote, raft.MsgPreVote) // the elections would only take time
+	large := strings.Repeat("v", 5<<20)
+	c.MustSucceed(leader.Put("a", large), leader.Put("b", large), leader.Put("c", large),
+		leader.Split(1, largestSplit()...))
+	for _, s := range c.Stores {
+		assert.Len(t, s.Views, 1+2048, "store %d", s.ID) // the old region and the new ones
+	}
+}
+
+// A store that gets no new peers deletes the range of each new region, which takes the largest
+// batch. Here store 3 applies its own removal, and then the split.
+func TestLargestSplitFitsIntoOneBatchOfDeletions(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	leader, removed := c.Elect(1), c.Store(3)
+	c.MustSucceed(leader.Put("l", "1"))
+	last := removed.LogState().Last
+	c.Isolate(removed)
+	c.MustSucceed(leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3)))
+	c.MustSucceed(leader.Split(1, largestSplit()...))
+
+	missed := slices.DeleteFunc(leader.Entries(), func(e raft.Entry) bool { return e.Index <= last.Index })
+	c.Deliver(storetest.Message(1, 3, raft.Message{
+		Type: raft.MsgApp, Term: last.Term, Index: last.Index, LogTerm: last.Term,
+		Commit: leader.LogState().Last.Index, Entries: missed,
+	}))
+	c.Run()
+	assert.NotContains(t, removed.Pairs(), "l=1")
 }
 
 // No time passes after the split, so no election timeout can have started the elections.

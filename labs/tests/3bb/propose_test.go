@@ -2,7 +2,8 @@
 //
 // newRegion(id, start, peerIDs...) describes a new region of a split. Without peer ids, region 9
 // gets the peers 91, 92 and 93. In a cluster with three regions, region 2 has the keys from "b" to
-// "c", and the peers 21, 22 and 23. A split may create at most 256 regions.
+// "c", and the peers 21, 22 and 23. A split may create at most 2,048 regions, whose
+// keys have at most 1 MiB.
 
 package stage3bb_test
 
@@ -21,11 +22,12 @@ import (
 	"tinykv/raft"
 )
 
-// manyRegions returns n regions that start inside region 2 of a cluster with several regions.
-func manyRegions(n int) []command.NewRegion {
+// manyRegions returns n regions that start inside region 2 of a cluster with several regions. Each
+// start key has keyBytes bytes.
+func manyRegions(n, keyBytes int) []command.NewRegion {
 	var regions []command.NewRegion
 	for i := range uint64(n) {
-		regions = append(regions, newRegion(100+i, fmt.Sprintf("b%03d", i)))
+		regions = append(regions, newRegion(100+i, fmt.Sprintf("b%0*d", keyBytes-1, i)))
 	}
 	return regions
 }
@@ -50,7 +52,8 @@ func TestImpossibleSplitsAreRefused(t *testing.T) {
 		{"at the same key twice", []command.NewRegion{newRegion(8, "bb"), newRegion(9, "bb")}},
 		{"at a key that is too long for the engine",
 			[]command.NewRegion{newRegion(9, "b"+strings.Repeat("b", engine.MaxKeySize))}},
-		{"into 257 new regions", manyRegions(257)},
+		{"into 2,049 new regions", manyRegions(2049, 5)},
+		{"at keys of more than 1 MiB", manyRegions(65, engine.MaxKeySize)},
 		{"with region id 0", []command.NewRegion{newRegion(0, "bb", 91, 92, 93)}},
 		{"with the id of the region itself", []command.NewRegion{newRegion(2, "bb", 91, 92, 93)}},
 		{"with the same region id twice", []command.NewRegion{newRegion(9, "bb"), newRegion(9, "bc", 81, 82, 83)}},
@@ -78,7 +81,7 @@ func TestLargestSplitsAreAccepted(t *testing.T) {
 	}{
 		{"at the first key after the start of the region", []command.NewRegion{newRegion(9, "b\x00")}},
 		{"at the longest key", []command.NewRegion{newRegion(9, "b"+strings.Repeat("b", engine.MaxKeySize-1))}},
-		{"into 256 new regions", manyRegions(256)},
+		{"into 2,048 new regions", manyRegions(2048, 5)},
 	} {
 		c := newCluster(t, possible, storetest.Options{Regions: 3})
 		leader := c.Elect(1)
