@@ -34,7 +34,7 @@ var directions = map[string][]string{
 	"internal/screen/help":     {"internal/screen"},
 	"internal/simkit":          {"internal/style", "internal/tracedir"},
 	"internal/style":           {},
-	"internal/sys/atomicfile":  {},
+	"internal/sys/atomicfile":  {"internal/sys/tilde"},
 	"internal/sys/clock":       {},
 	"internal/sys/delay":       {},
 	"internal/sys/dial":        {},
@@ -42,6 +42,7 @@ var directions = map[string][]string{
 	"internal/sys/launcher":    {},
 	"internal/sys/listener":    {},
 	"internal/sys/memlimit":    {},
+	"internal/sys/tilde":       {},
 	"internal/sys/virtualtime": {},
 	"internal/tracedir":        {},
 
@@ -190,7 +191,7 @@ var directions = map[string][]string{
 		"kv/tools/backup", "kv/coprocessor", "internal/sys/listener", "internal/sys/launcher", "kv/tools/admin",
 		"kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/tools/tidb", "kv/security",
 		"kv/tools/shell", "raft", "internal/sys/atomicfile", "internal/sys/memlimit", "scheduler/node",
-		"scheduler/server", "internal/screen/...", "kv/node/tuning",
+		"scheduler/server", "internal/screen/...", "kv/node/tuning", "internal/sys/tilde",
 	},
 
 	"scheduler/tso":                 {},
@@ -212,7 +213,10 @@ var directions = map[string][]string{
 	},
 	"scheduler/client": {"internal/sys/dial", "scheduler/tso", "scheduler/cluster", "kv/region/...", "proto/..."},
 
-	"labs/...":   {"labs/...", "internal/screen/...", "internal/style", "internal/sys/listener", "internal/tracedir"},
+	"labs/...": {
+		"labs/...", "internal/screen/...", "internal/style", "internal/sys/listener", "internal/sys/tilde",
+		"internal/tracedir",
+	},
 	"labs/scene": {"internal/screen", "internal/style"},
 	"labs/scene/...": {
 		"labs/...", "raft", "raft/rafttest", "kv/...", "scheduler/balance", "scheduler/cluster", "internal/...",

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"tinykv/internal/sys/tilde"
 )
 
 // volumeEntries are what file systems, file servers and desktops put into a new volume or folder.
@@ -24,8 +26,8 @@ func List(fs vfs.FS, path string) ([]string, error) {
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(volumeEntries, name) }), err
 }
 
-// CheckLocal returns an error for a path such as s3://bucket/x or host:/x. The system would take it
-// for a relative path, and the user would believe that the files are elsewhere.
+// CheckLocal returns an error for a path such as s3://bucket/x, host:/x or ~/x. The system would
+// take it for a relative path, and the user would believe that the files are elsewhere.
 func CheckLocal(path string) error {
 	withoutDrive := strings.TrimPrefix(path, filepath.VolumeName(path)) // "C:" on Windows is local
 	first, _, hasMore := strings.Cut(withoutDrive, "/")
@@ -33,5 +35,5 @@ func CheckLocal(path string) error {
 		return fmt.Errorf(
 			"%s is not a directory of this machine: mount that storage, or use a local directory and copy it", path)
 	}
-	return nil
+	return tilde.Check(path)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tinykv/internal/sys/tilde"
 	"tinykv/kv/security"
 )
 
@@ -22,6 +23,9 @@ shell need.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
 				return errors.New("name a new directory and the hosts of the cluster, such as: certs tls 127.0.0.1")
+			}
+			if err := tilde.Check(args[0]); err != nil {
+				return err
 			}
 			f, err := security.Generate(args[0], args[1:]...)
 			if err != nil {

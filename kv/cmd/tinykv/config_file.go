@@ -19,6 +19,8 @@ import (
 
 	"github.com/BurntSushi/toml"
 	"github.com/spf13/cobra"
+
+	"tinykv/internal/sys/tilde"
 )
 
 // configFlag is the flag that names the file.
@@ -58,7 +60,7 @@ func applyConfig(cmd *cobra.Command, path string) error {
 			return fmt.Errorf("%s: %s: %w", path, name, err)
 		}
 	}
-	return nil
+	return tilde.CheckFlags(cmd.Flags())
 }
 
 // settingText formats a TOML value as a command-line argument.

@@ -27,6 +27,7 @@ import (
 
 	"tinykv/internal/screen"
 	"tinykv/internal/screen/help"
+	"tinykv/internal/sys/tilde"
 )
 
 func main() {
@@ -47,6 +48,8 @@ func newRootCommand() *cobra.Command {
 		Version:       version(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
+
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return tilde.CheckFlags(cmd.Flags()) },
 	}
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {

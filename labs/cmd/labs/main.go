@@ -21,6 +21,7 @@ import (
 
 	"tinykv/internal/screen"
 	"tinykv/internal/screen/help"
+	"tinykv/internal/sys/tilde"
 )
 
 var root = &cobra.Command{
@@ -28,6 +29,17 @@ var root = &cobra.Command{
 	Short:         "The TinyKV course: workspaces, graded tests, hints, solutions",
 	SilenceUsage:  true,
 	SilenceErrors: true,
+
+	PersistentPreRunE: refuseTildes,
+}
+
+// refuseTildes returns an error if an argument or a flag is a path that begins with a tilde.
+func refuseTildes(cmd *cobra.Command, args []string) error {
+	err := tilde.CheckFlags(cmd.Flags())
+	for _, arg := range args {
+		err = errors.Join(err, tilde.Check(arg))
+	}
+	return err
 }
 
 // register adds a command to the program.

@@ -1,0 +1,42 @@
+// Package tilde refuses paths that begin with a tilde.
+//
+// A shell replaces the tilde in "--data-dir ~/data" by the home directory, but it leaves the one in
+// "--data-dir=~/data". No shell sees a configuration file. A program that took such a path would
+// create a folder named ~ in the current directory, and "rm -r ~" would delete the home directory.
+package tilde
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/pflag"
+)
+
+// Check returns an error that says what to write instead, if path begins with a tilde.
+func Check(path string) error {
+	if !strings.HasPrefix(path, "~") {
+		return nil
+	}
+	instead := "the full path"
+	inHome := path == "~" || strings.HasPrefix(path, "~/")
+	if home, err := os.UserHomeDir(); err == nil && inHome {
+		instead = home + path[1:]
+	}
+	return fmt.Errorf("%s would name a folder ~, and not your home directory: write %s", path, instead)
+}
+
+// CheckFlags calls Check for the value of each flag that is set.
+func CheckFlags(flags *pflag.FlagSet) (err error) {
+	flags.Visit(func(f *pflag.Flag) {
+		values := []string{f.Value.String()}
+		if list, isList := f.Value.(pflag.SliceValue); isList {
+			values = list.GetSlice()
+		}
+		for _, value := range values {
+			err = errors.Join(err, Check(value))
+		}
+	})
+	return err
+}

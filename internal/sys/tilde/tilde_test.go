@@ -1,0 +1,29 @@
+package tilde
+
+import (
+	"testing"
+
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestErrorSaysWhatToWrite(t *testing.T) {
+	t.Setenv("HOME", "/home/ada")
+	assert.ErrorContains(t, Check("~/data"), "write /home/ada/data")
+	assert.ErrorContains(t, Check("~"), "write /home/ada")
+	assert.ErrorContains(t, Check("~bob/data"), "write the full path")
+}
+
+func TestTildeElsewhereIsAccepted(t *testing.T) {
+	for _, path := range []string{"", "data~", "./~", "/tmp/~/data"} {
+		assert.NoError(t, Check(path))
+	}
+}
+
+func TestEachValueOfAListIsChecked(t *testing.T) {
+	flags := pflag.NewFlagSet("grade", pflag.ContinueOnError)
+	flags.StringSlice("hidden", nil, "")
+	require.NoError(t, flags.Parse([]string{"--hidden=first,~/second"}))
+	assert.ErrorContains(t, CheckFlags(flags), "~/second")
+}
