@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -33,6 +35,7 @@ import (
 	"tinykv/kv/tools/shell"
 	"tinykv/scheduler/balance"
 	"tinykv/scheduler/cluster"
+	"tinykv/scheduler/httpapi"
 	scheduler "tinykv/scheduler/server"
 )
 
@@ -158,6 +161,18 @@ func (p *patient) killAll() {
 // setReplicas changes max-replicas in the scheduler, and the number that checkConverged expects.
 func (p *patient) setReplicas(n int) {
 	require.NoError(p.t, p.currentScheduler().Configure(scheduler.Settings{"max-replicas": fmt.Sprint(n)}))
+	p.schedulerOptions.Balance.Replicas = n
+}
+
+// lowerReplicas sends the request that the printed remedy names.
+func (p *patient) lowerReplicas(n int) {
+	path := p.fromRemedy(`curl -L SCHEDULER(\S+)`)
+	body := strings.Replace(p.fromRemedy(`-d '(.*)'`), "N", fmt.Sprint(n), 1)
+	req := httptest.NewRequest(http.MethodPost, "http://"+schedulerAddr+path, strings.NewReader(body))
+	req.Header.Set("Content-Type", "application/x-www-form-urlencoded") // as curl does
+	answer := httptest.NewRecorder()
+	httpapi.New(p.currentScheduler(), nil).ServeHTTP(answer, req)
+	require.Equal(p.t, http.StatusOK, answer.Code, answer.Body)
 	p.schedulerOptions.Balance.Replicas = n
 }
 
@@ -526,7 +541,7 @@ var regionFaults = []fault{
 		subject: wholeCluster,
 		cause: func(p *patient) func() {
 			p.setReplicas(5)
-			return func() { p.setReplicas(3) }
+			return func() { p.lowerReplicas(3) }
 		},
 	},
 	{

@@ -213,7 +213,8 @@ func (v *healthView) checkRegion(r *cluster.RegionInfo) {
 		add(cluster.MissPeer, warning, what, "the scheduler adds one")
 	case voters < v.opts.Replicas:
 		add(cluster.MissPeer, warning, what,
-			"too few stores can take a replica: add stores, repair them, or lower max-replicas")
+			"too few stores can take a replica: add stores, repair them, or lower max-replicas with "+
+				`curl -L SCHEDULER/pd/api/v1/config -d '{"max-replicas": N}'`)
 	}
 }
 
