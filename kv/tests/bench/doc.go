@@ -32,11 +32,11 @@
 //	cd kv/tests/bench && go test -bench 'Bank|Counter' -rounds 3
 //	cd kv/tests/bench && go test -bench Endurance
 //
-// BenchmarkPutRegions spreads puts over up to 1,000 regions. BenchmarkRestartAfterWrites restarts
-// them after large writes. BenchmarkIdleRegions takes up to 30,000 regions under light load through
-// evictions, lost stores and restarts.
+// BenchmarkPutRegions spreads puts and gets over up to 10,000 regions. BenchmarkRestartAfterWrites
+// restarts 1,000 regions after large writes. BenchmarkIdleRegions takes up to 30,000 regions under
+// light load through evictions, lost stores and restarts.
 //
-//	cd kv/tests/bench && go test -bench 'PutRegions/././100' -rounds 5
+//	cd kv/tests/bench && go test -bench 'PutRegions/./././100' -benchtime 3s -rounds 3
 //	cd kv/tests/bench && go test -bench RestartAfterWrites
 //	cd kv/tests/bench && go test -bench IdleRegions -regions 10000
 //

@@ -1,4 +1,4 @@
-// Many regions: the time to restart a cluster, and their effect on puts.
+// Many regions: the time to restart a cluster, and their effect on puts and gets.
 
 package bench
 
@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -131,71 +132,83 @@ func callScheduler(b *testing.B, c *play.Cluster, method, path, body string) {
 	require.Equal(b, http.StatusOK, resp.StatusCode)
 }
 
-// BenchmarkPutRegions measures puts that are spread over a hundred regions and over a thousand, by
-// unary calls and in frames. With the leaders together, only the number of regions changes. With
-// the leaders spread, the clients also talk to three stores.
+// BenchmarkPutRegions measures puts and gets of uniformly random keys in up to 10,000 regions. With
+// the leaders together, only the number of regions changes. With the leaders spread, the clients
+// also talk to three stores. The flag -without hibernation shows what hibernation costs here.
 //
 // Each layout has its own cluster of three stores. A cluster with one region is measured right
-// before each of them, because the speed of a shared machine changes within seconds. At the end it
-// prints the medians of all rounds.
+// before it, because the speed of a shared machine changes within seconds. At the end it prints the
+// medians of all rounds.
 func BenchmarkPutRegions(b *testing.B) {
 	layouts := []layout{
-		{regions: 100, leaders: "together"},
-		{regions: manyRegions, leaders: "together"},
 		{regions: 100, leaders: "spread"},
+		{regions: manyRegions, leaders: "together"},
 		{regions: manyRegions, leaders: "spread"},
+		{regions: 10_000, leaders: "spread"},
 	}
-	ways := []string{"unary", "batched"}
-	// start starts a cluster with a layout, and returns one system for each way to send requests.
-	start := func(l layout) map[string]*system {
-		c := startCluster(b, "lease")
-		if l.leaders == "together" {
-			grantLeaders(b, c)
-		}
-		byWay := map[string]*system{"unary": stores(b, c, unaryCalls), "batched": stores(b, c, batchedRPCs)}
-		byWay["batched"].load(b)
-		split(b, c, l.regions)
-		return byWay
-	}
-	single := start(layout{regions: 1, leaders: "together"})
-	systems := map[layout]map[string]*system{}
-	for _, l := range layouts {
-		systems[l] = start(l)
-	}
-	time.Sleep(settleTime)
-
+	single := startLayout(b, layout{regions: 1, leaders: "together"})
 	var t table
-	for round := range *rounds {
-		for _, l := range layouts {
-			for _, way := range ways {
-				t.measure(b, round, l.String()+"-baseline", way, single[way], single[way].putSome)
-				t.measure(b, round, l.String(), way, systems[l][way], systems[l][way].putSome)
-				// Let these regions hibernate, or their heartbeats slow the next measurement down.
+	for _, l := range layouts {
+		b.Run(l.String(), func(b *testing.B) {
+			many := startLayout(b, l)
+			for round := range *rounds {
+				// Regions that are awake would take CPU time from the cluster with one region.
 				time.Sleep(hibernateTime)
+				t.measure(b, round, l.String()+"-baseline", "put", single, single.putAny)
+				t.measure(b, round, l.String()+"-baseline", "get", single, single.getAny)
+				t.measure(b, round, l.String(), "put", many, many.putAny)
+				t.measure(b, round, l.String(), "get", many, many.getAny)
 			}
-		}
+		})
 	}
-	t.printRegions(ways, layouts)
+	t.printRegions(layouts)
 }
 
+// startLayout starts a cluster with a layout, and waits until it is at rest.
+func startLayout(b *testing.B, l layout) *system {
+	c := &largeCluster{Cluster: startCluster(b, "lease")}
+	_, c.kv = newClient(b, c.Cluster, batchedRPCs)
+	if l.leaders == "together" {
+		grantLeaders(b, c.Cluster)
+	}
+	s := stores(b, c.Cluster, batchedRPCs)
+	s.load(b)
+	split(b, c.Cluster, l.regions)
+	if l.leaders == "spread" {
+		for _, id := range c.Stores() {
+			c.awaitLeaders(b, id, hasFairShare)
+		}
+	}
+	c.awaitHealth(b)
+	return s
+}
+
+// anyKey returns one of the loaded keys, drawn from the number of an operation.
+func anyKey(n int) []byte { return key(rand.New(rand.NewPCG(uint64(n), 0)).IntN(clusterKeys)) }
+
+func (s *system) putAny(c, n int) error { return s.put(c, anyKey(n), value()) }
+
+func (s *system) getAny(c, n int) error { return s.get(c, anyKey(n)) }
+
 // printRegions prints a Markdown table that compares each layout with a single region.
-func (t *table) printRegions(ways []string, layouts []layout) {
-	fmt.Println("| calls | clients | regions | leaders | puts/s | of one region | CPU µs, all stores | CPU µs, " +
+func (t *table) printRegions(layouts []layout) {
+	fmt.Println("| operation | clients | regions | leaders | ops/s | of one region | CPU µs, all stores | CPU µs, " +
 		"busiest store |")
 	fmt.Println("|---|---|---|---|---|---|---|---|")
-	for _, way := range ways {
+	for _, operation := range []string{"put", "get"} {
 		for _, clients := range []int{1, 100} {
 			for _, l := range layouts {
-				one := t.find(l.String()+"-baseline", way, clients)
-				r := t.find(l.String(), way, clients)
+				one := t.find(l.String()+"-baseline", operation, clients)
+				r := t.find(l.String(), operation, clients)
 				if r == nil || one == nil {
 					continue // left out by -bench
 				}
-				rate := r.medianOf(func(p pace) float64 { return p.rate })
+				rate := func(p pace) float64 { return p.rate }
 				ratio := r.median(func(round int) float64 { return r.paces[round].rate / one.paces[round].rate })
 				servers := func(p pace) float64 { return micros(p.servers) }
 				busiest := func(p pace) float64 { return micros(p.busiest) }
-				fmt.Printf("| %s | %d | %d | %s | %.0f | %.2f |", way, clients, l.regions, l.leaders, rate, ratio)
+				fmt.Printf("| %s | %d | %d | %s |", operation, clients, l.regions, l.leaders)
+				fmt.Printf(" %.0f (%.0f) | %.2f |", r.medianOf(rate), one.medianOf(rate), ratio)
 				fmt.Printf(" %.0f (%.0f) |", r.medianOf(servers), one.medianOf(servers))
 				fmt.Printf(" %.0f (%.0f) |\n", r.medianOf(busiest), one.medianOf(busiest))
 			}
