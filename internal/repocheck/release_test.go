@@ -64,8 +64,8 @@ func TestPublishedTreeWorks(t *testing.T) {
 	}
 }
 
-// A class may update in mid-term, so a solution of the last release must keep its points. It loses
-// them, for example, if given code begins to need a new field in a file of the learner.
+// A class may update in mid-term, so a solution of the last release must keep its points after make
+// update. That command also brings the changes of given code into the learner's files.
 func TestSolutionsOfTheLastReleaseEarnAllPoints(t *testing.T) {
 	prerequisite.Long(t, "make stress NAME=release")
 	t.Chdir(treeRoot)
@@ -74,17 +74,32 @@ func TestSolutionsOfTheLastReleaseEarnAllPoints(t *testing.T) {
 		t.Skip("there is no release yet")
 	}
 	released := strings.Fields(outputOf(t, ".", "git ls-tree -r --name-only "+tags[0]))
+	isNew := func(s course.Stage) bool { return !slices.Contains(released, s.Handout) }
+	stages := slices.DeleteFunc(slices.Clone(course.Stages()), isNew)
+	workspace := solvedWorkspace(t, tags[0], stages)
+
 	labs := filepath.Join(t.TempDir(), "labs")
 	outputOf(t, ".", fmt.Sprintf("go build -o %q ./labs/cmd/labs", labs))
-	for _, s := range course.Stages() {
-		if !slices.Contains(released, s.Handout) {
-			continue // the stage is new
-		}
+	t.Log(outputOf(t, ".", fmt.Sprintf("%q update --yes --dir %q", labs, workspace)))
+	for _, s := range stages {
 		// Each stage is handed in alone. Otherwise an earlier stage could take the blame.
 		t.Run(s.ID, func(t *testing.T) {
 			submission := filepath.Join(t.TempDir(), "solution.zip")
-			outputOf(t, ".", fmt.Sprintf("git archive -o %q %s %s", submission, tags[0], strings.Join(s.Files(), " ")))
+			outputOf(t, workspace, fmt.Sprintf("git archive -o %q HEAD %s", submission, strings.Join(s.Files(), " ")))
 			outputOf(t, ".", fmt.Sprintf("%q grade %q --stages %s", labs, submission, s.ID))
 		})
 	}
+}
+
+// solvedWorkspace returns a workspace of a release, with that release's solutions of the stages.
+func solvedWorkspace(t *testing.T, tag string, stages []course.Stage) string {
+	dir := t.TempDir()
+	outputOf(t, ".", fmt.Sprintf("git clone --branch %s . %q", tag, filepath.Join(dir, "release")))
+	outputOf(t, dir, "make -C release start DIR=../workspace")
+	workspace := filepath.Join(dir, "workspace")
+	for _, s := range stages {
+		outputOf(t, workspace, "../release/bin/labs solution --yes "+s.ID)
+	}
+	outputOf(t, workspace, "git add -A; git -c user.name=Ada -c user.email=ada@example.com commit -m Solutions")
+	return workspace
 }
