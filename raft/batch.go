@@ -18,10 +18,9 @@ func (r *raft) maybeSendProposal() {
 // forwardProposal sends a proposal to the leader, as an entry of a MsgProp. The node must not be
 // the leader. Consecutive proposals for one leader share a message in the outbox, in their order.
 //
-// The error wraps ErrProposalDropped if the node knows no leader, or Config.DisableForwarding is
-// set.
+// The error wraps ErrProposalDropped if the node knows no leader.
 func (r *raft) forwardProposal(t EntryType, data []byte) error {
-	if r.lead == None || r.cfg.DisableForwarding {
+	if r.lead == None {
 		return fmt.Errorf("%w: node %d is not the leader of term %d", ErrProposalDropped, r.id, r.term)
 	}
 	e := Entry{Type: t, Data: data}

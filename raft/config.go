@@ -86,10 +86,6 @@ type Config struct {
 	// the check.
 	DisableCheckQuorum bool
 
-	// DisableForwarding makes followers reject proposals and reads instead of forwarding them to
-	// the leader.
-	DisableForwarding bool
-
 	// EagerCommit sends each advance of the commit index to all followers at once, in an empty
 	// append if necessary. Without EagerCommit the followers learn the commit index from the next
 	// append or heartbeat. That halves the number of messages, but the followers apply entries

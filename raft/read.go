@@ -54,7 +54,7 @@ func (r *raft) readIndex(id uint64) error {
 		r.leader.reads.ask(readRequest{id: id})
 		return nil
 	}
-	if r.lead == None || r.cfg.DisableForwarding {
+	if r.lead == None {
 		return fmt.Errorf("read at node %d: %w", r.id, ErrNoLeader)
 	}
 	r.forwarded.collected = append(r.forwarded.collected, id)
@@ -247,10 +247,9 @@ func (r *raft) takeForwardedReads() {
 }
 
 // keepReadsOfLeader runs when a leader steps down. It keeps this node's own requests for the next
-// leader, unless Config.DisableForwarding is set. It drops forwarded requests, because their
-// senders resend them.
+// leader. It drops forwarded requests, because their senders resend them.
 func (r *raft) keepReadsOfLeader() {
-	if r.leader == nil || r.cfg.DisableForwarding {
+	if r.leader == nil {
 		return
 	}
 	for _, list := range [][]readRequest{r.leader.reads.waiting, r.leader.reads.asked} {

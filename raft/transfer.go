@@ -8,7 +8,7 @@ import "fmt"
 
 // transferLeader handles a request to move the leadership to target. A node that doesn't lead
 // forwards the request in a MsgTransferLeader. Such a node returns ErrNoLeader if it knows no
-// leader, or Config.DisableForwarding is set.
+// leader.
 //
 // The leader returns ErrBadTransfer if target is no voter, and changes nothing. Otherwise the
 // newest request decides the target. If target is the leader itself, no transfer is in progress
@@ -19,7 +19,7 @@ import "fmt"
 // See [raft.abortTransfer], [raft.maybeSendTimeoutNow] and [progress].
 func (r *raft) transferLeader(target uint64) error {
 	switch {
-	case r.role != StateLeader && (r.lead == None || r.cfg.DisableForwarding):
+	case r.role != StateLeader && r.lead == None:
 		return fmt.Errorf("transfer to %d: %w", target, ErrNoLeader)
 	case r.role != StateLeader:
 		r.send(Message{Type: MsgTransferLeader, To: r.lead, Context: target})

@@ -21,7 +21,7 @@ var stage5a = Stage{
 			}`,
 		"raft.maybeSendProposal": `_ = r.sendAppends() // Ready repeats a read that fails here, and returns its error`,
 		"raft.forwardProposal": `
-			if r.lead == None || r.cfg.DisableForwarding {
+			if r.lead == None {
 				return fmt.Errorf("%w: node %d is not the leader of term %d", ErrProposalDropped, r.id, r.term)
 			}
 			r.send(Message{Type: MsgProp, To: r.lead, Entries: []Entry{{Type: t, Data: data}}})

@@ -87,7 +87,7 @@ func TestEachSwitchOfAStoreBecomesItsFlag(t *testing.T) {
 
 func TestIncompleteOptimizationGetsTheMissingStep(t *testing.T) {
 	switches["idle"] = func(*sim.Workload, bool) {}
-	switches["unused"] = func(w *sim.Workload, on bool) { w.Raft.DisableForwarding = on }
+	switches["unused"] = func(w *sim.Workload, on bool) { w.Raft.LinearBacktrack = on }
 	switches["simulated"] = switches["unused"]
 	for _, name := range []string{"idle", "unused", "simulated"} {
 		defer delete(switches, name)

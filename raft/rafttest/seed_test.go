@@ -111,7 +111,6 @@ var scenarios = []struct {
 			EagerAppend:        true,
 			SequentialAppend:   true,
 			LinearBacktrack:    true,
-			DisableForwarding:  true,
 		}},
 		mustCover: []string{"log truncated"},
 	},

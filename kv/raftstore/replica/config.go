@@ -28,7 +28,7 @@ type Config struct {
 	TickInterval time.Duration
 
 	// Raft configures all raft groups: timeouts in ticks, limits, options. The replica sets ID,
-	// Storage, Rand, Applied, AsyncStorage and DisableForwarding.
+	// Storage, Rand, Applied and AsyncStorage.
 	Raft raft.Config
 
 	Limits Limits

@@ -128,7 +128,6 @@ func (r *Replica) start(state raftlog.State) error {
 	cfg.Rand = r.cfg.Rand
 	cfg.Applied = r.appliedOrInstalling()
 	cfg.AsyncStorage = true
-	cfg.DisableForwarding = false // for follower reads; a follower refuses all other requests before raft sees them
 	node, err := raft.NewRawNode(cfg)
 	if err != nil {
 		return fmt.Errorf("region %d: %w", r.id, err)

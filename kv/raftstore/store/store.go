@@ -36,7 +36,7 @@ type Config struct {
 	TickInterval time.Duration
 
 	// Raft configures all raft groups: timeouts in ticks, how reads are confirmed, limits, options.
-	// The store sets ID, Storage, Rand, Applied, AsyncStorage and DisableForwarding.
+	// The store sets ID, Storage, Rand, Applied and AsyncStorage.
 	Raft raft.Config
 
 	// Limits bound the store's resources. Zero fields mean the defaults.

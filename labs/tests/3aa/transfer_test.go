@@ -302,24 +302,12 @@ func TestTransferTargetMustBeVoter(t *testing.T) {
 		"the target is %d", leader.Status().Transferee)
 }
 
-// A follower that can't forward the request returns ErrNoLeader: either it knows no leader, or
-// forwarding is disabled.
+// A follower that knows no leader can't forward the request, and returns ErrNoLeader.
 func TestTransferNeedsLeader(t *testing.T) {
 	c := bootstrap(t, targets, votersUpTo(3))
 	err := c.Node(2).TransferLeader(3)
 	c.Logf("node 2, without a known leader: TransferLeader(3)")
 	c.Check(errors.Is(err, raft.ErrNoLeader), "ErrNoLeader", "%s", explain.Error(err))
-
-	c = bootstrap(t, targets, votersUpTo(3), with(raft.Config{DisableForwarding: true}))
-	term := c.Elect(1).Term()
-	err = c.Node(2).TransferLeader(3)
-	c.Logf("node 2, with DisableForwarding: TransferLeader(3)")
-	c.Check(errors.Is(err, raft.ErrNoLeader), "ErrNoLeader", "%s", explain.Error(err))
-	c.Run()
-	leads(c, 1, term)
-	transfer(c.Node(1), 3) // the leader needn't forward it
-	c.Run()
-	leads(c, 3, term+1)
 }
 
 // Any node that knows the leader forwards the request.

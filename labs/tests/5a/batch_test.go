@@ -40,12 +40,10 @@ func elected(t *testing.T, rule explain.Rule, cfg raft.Config) (*raftharness.Clu
 }
 
 // follower returns node 2 with an empty log. It follows node 1 in term 1.
-func follower(
-	t *testing.T, rule explain.Rule, options ...raftharness.Option,
-) (*raftharness.Cluster, *raftharness.Node) {
+func follower(t *testing.T, rule explain.Rule) (*raftharness.Cluster, *raftharness.Node) {
 	t.Helper()
 	c := raftharness.New(t, rule)
-	n := c.StartEmpty(2, raftharness.VotersUpTo(3), options...)
+	n := c.StartEmpty(2, raftharness.VotersUpTo(3))
 	n.Receive(heartbeat(1, 1, 0))
 	return c, n
 }
@@ -126,17 +124,15 @@ func TestProposalGoesToCurrentLeader(t *testing.T) {
 	checkForwarded(c, n.Drain(), 3, "b")
 }
 
-// Node 2 must not forward proposals, and node 3 knows no leader.
+// Node 3 knows no leader.
 func TestProposalThatCannotBeForwardedIsDropped(t *testing.T) {
-	c, disabled := follower(t, forwards, raftharness.With(raft.Config{DisableForwarding: true}))
-	c.Logf("node 2 has DisableForwarding")
-	for _, n := range []*raftharness.Node{disabled, c.StartEmpty(3, raftharness.VotersUpTo(3))} {
-		c.Logf("node %d: Propose(\"a\")", n.ID)
-		err := n.Propose([]byte("a"))
-		c.Check(errors.Is(err, raft.ErrProposalDropped), "ErrProposalDropped", "%s", explain.Error(err))
-		ms := n.Drain()
-		c.Check(len(ms) == 0, "no message", "%s", format(ms))
-	}
+	c := raftharness.New(t, forwards)
+	n := c.StartEmpty(3, raftharness.VotersUpTo(3))
+	c.Logf("node 3: Propose(\"a\")")
+	err := n.Propose([]byte("a"))
+	c.Check(errors.Is(err, raft.ErrProposalDropped), "ErrProposalDropped", "%s", explain.Error(err))
+	ms := n.Drain()
+	c.Check(len(ms) == 0, "no message", "%s", format(ms))
 }
 
 // A follower gets several appends before its next Ready, in any order. It must acknowledge the
