@@ -16,8 +16,8 @@ var (
 	// ErrOutOfOrder: a chunk is missing, repeated or after the end, or keys are not in ascending
 	// order. The sender or the transport has a bug.
 	ErrOutOfOrder = errors.New("snapshot: out of order")
-	// ErrMismatch: the snapshot is for another cluster, store, region or peer, or the Installer got
-	// a different snapshot from the one that was accepted.
+	// ErrMismatch: the snapshot is for another cluster or store, or the Installer got a different
+	// snapshot from the one that was accepted.
 	ErrMismatch = errors.New("snapshot: wrong destination")
 	// ErrKeyNotInRange: a key is outside of the region's range, or in a column family that
 	// snapshots don't contain. To install it would damage another region.

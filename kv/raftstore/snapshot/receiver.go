@@ -20,8 +20,6 @@ const maxDuplicates = 100
 type Expected struct {
 	ClusterID uint64
 	StoreID   uint64
-	RegionID  uint64 // 0: any
-	PeerID    uint64 // 0: any on the store
 	MaxBytes  uint64 // bounds the whole stream; 0: DefaultMaxBytes
 }
 
@@ -127,10 +125,6 @@ func (w *Expected) check(h *Header) error {
 		return fmt.Errorf("%w: it is of cluster %d, this is cluster %d", ErrMismatch, h.ClusterID, w.ClusterID)
 	case h.To.StoreID != w.StoreID:
 		return fmt.Errorf("%w: it is for store %d, this is store %d", ErrMismatch, h.To.StoreID, w.StoreID)
-	case w.RegionID != 0 && h.RegionID != w.RegionID:
-		return fmt.Errorf("%w: it is of region %d, not %d", ErrMismatch, h.RegionID, w.RegionID)
-	case w.PeerID != 0 && h.To.ID != w.PeerID:
-		return fmt.Errorf("%w: it is for peer %d, not %d", ErrMismatch, h.To.ID, w.PeerID)
 	}
 	return nil
 }

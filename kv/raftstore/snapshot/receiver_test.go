@@ -212,23 +212,20 @@ func TestKeysOutsideAreRefused(t *testing.T) {
 	}
 }
 
-// The stream is for cluster 7, store 3, region 1 and peer 13. A receiver that expects anything else
-// refuses the stream, already at its header chunk.
+// The stream is for cluster 7 and store 3. A receiver that expects anything else refuses the
+// stream, already at its header chunk.
 func TestStreamForOtherStoreIsRefused(t *testing.T) {
 	f := newFixture(t)
 	_, chunks := f.stream()
 	for name, expect := range map[string]snapshot.Expected{
 		"of another cluster": {ClusterID: 8, StoreID: 3},
 		"for another store":  {ClusterID: 7, StoreID: 2},
-		"of another region":  {ClusterID: 7, StoreID: 3, RegionID: 2},
-		"for another peer":   {ClusterID: 7, StoreID: 3, PeerID: 12},
 	} {
 		f.checkRefused("a stream "+name, expect, chunks[:1], snapshot.ErrMismatch)
 		f.checkRefused("a stream "+name, expect, chunks, snapshot.ErrMismatch)
 	}
-	_, complete, err := receive(f.newStorage(),
-		snapshot.Expected{ClusterID: 7, StoreID: 3, RegionID: 1, PeerID: 13}, chunks...)
-	f.check(complete && err == nil, "the receiver accepts a stream for this cluster, store, region and peer",
+	_, complete, err := receive(f.newStorage(), snapshot.Expected{ClusterID: 7, StoreID: 3}, chunks...)
+	f.check(complete && err == nil, "the receiver accepts a stream for this cluster and store",
 		"complete %v, %v", complete, err)
 }
 

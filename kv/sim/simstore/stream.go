@@ -36,7 +36,7 @@ func (s *Stream) NextChunk() (snapshot.Chunk, error) { return s.source.Next() }
 // event that the driver must deliver to the receiving store. Otherwise it returns nil.
 func (s *Stream) Accept(chunk snapshot.Chunk) (*store.SnapshotReceived, error) {
 	if s.receiver == nil {
-		expected := snapshot.Expected{ClusterID: s.to.ClusterID, StoreID: s.to.ID, RegionID: s.Effect.Header.RegionID}
+		expected := snapshot.Expected{ClusterID: s.to.ClusterID, StoreID: s.to.ID}
 		s.receiver = snapshot.NewReceiver(s.to.Snapshots, expected)
 	}
 	complete, err := s.receiver.Accept(chunk)
