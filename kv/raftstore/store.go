@@ -159,9 +159,6 @@ func Open(o Options) (*RaftStore, error) {
 		HibernateTicks: o.HibernateTicks,
 		AsyncApply:     o.AsyncApply,
 		AsyncLogWrites: o.SyncLog != nil,
-		// Heartbeats between stores are half as frequent as Raft's. They renew no lease, so they
-		// can be rare, and they are most of the work of an idle store.
-		StoreHeartbeatTicks: 2 * o.Raft.HeartbeatTicks,
 	})
 	if err != nil {
 		return nil, err

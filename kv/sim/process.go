@@ -169,7 +169,6 @@ func (p *process) configure(cfg *store.Config) {
 	cfg.Raft = p.c.opts.Raft
 	cfg.Limits = p.c.limits
 	cfg.HibernateTicks = p.c.hibernateTicks()
-	cfg.StoreHeartbeatTicks = 2 * max(1, cfg.Raft.HeartbeatTicks) // as in raftstore.Open
 	cfg.AsyncApply, cfg.AsyncLogWrites = p.c.switches()
 }
 

@@ -30,7 +30,7 @@ func TestMessagesDoNotGrowWithTheRegionsWhileAStoreIsDown(t *testing.T) {
 		c.Tick(outageTicks)
 		c.Sent = nil
 		c.Tick(100)
-		assert.Equal(t, 300, len(c.Sent), "two heartbeats and one answer in each tick, for %d regions", regions)
+		assert.Equal(t, 150, len(c.Sent), "two heartbeats and one answer every two ticks, for %d regions", regions)
 		assert.Zero(t, awakePeers(leader, c.Store(2)))
 	}
 }

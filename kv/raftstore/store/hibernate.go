@@ -2,7 +2,7 @@
 // leaders that hibernate. The heartbeat carries the store's incarnation, a random number that
 // changes with each restart.
 //
-//	store of the leaders  ── heartbeats (StoreHeartbeatTicks) ──►  store of followers
+//	store of the leaders  ── heartbeats ──►  store of followers
 //
 // If the store of the leaders is silent for ElectionTicks, or has restarted, the followers wake up.
 // They elect leaders as if they had ticked all the time.
@@ -112,10 +112,9 @@ func (s *Store) heardFrom(msg *replica.Message) {
 // every turn, and counts one tick if s.nextTick is no longer s.remotesAt, even if several ticks
 // have passed.
 //
-// Every StoreHeartbeatTicks ticks (s.heartbeatElapsed), each store that has followers of this
-// store's hibernating leaders gets a [replica.KindStoreHeartbeat] with s.incarnation, in
-// w.Immediate. When a store has been silent for ElectionTicks, the peers whose leaders are on that
-// store wake up.
+// Every s.heartbeatTicks ticks (s.heartbeatElapsed), each store that has followers of this store's
+// hibernating leaders gets a [replica.KindStoreHeartbeat] with s.incarnation, in w.Immediate. When
+// a store has been silent for ElectionTicks, the peers whose leaders are on that store wake up.
 //
 // See [remoteStore] and [Store.wakeForSilence].
 func (s *Store) tickRemotes(w *replica.Work) {
@@ -126,7 +125,7 @@ func (s *Store) tickRemotes(w *replica.Work) {
 	// heartbeats may be waiting in this store's queue.
 	s.remotesAt = s.nextTick
 	s.heartbeatElapsed++
-	due := s.heartbeatElapsed >= s.cfg.StoreHeartbeatTicks
+	due := s.heartbeatElapsed >= s.heartbeatTicks
 	if due {
 		s.heartbeatElapsed = 0
 	}

@@ -64,7 +64,7 @@ func TestIdleRegionsCostOneHeartbeatPerStore(t *testing.T) {
 		messages, ticks := cost(c)
 		c.Tick(100)
 		messagesAfter, ticksAfter := cost(c)
-		assert.Equal(t, uint64(200), messagesAfter-messages, "heartbeats and responses for %d regions", regions)
+		assert.Equal(t, uint64(100), messagesAfter-messages, "heartbeats and responses for %d regions", regions)
 		assert.Zero(t, ticksAfter-ticks, "%d regions", regions)
 	}
 }
@@ -74,7 +74,7 @@ func TestIdleRegionsCostOneHeartbeatPerStore(t *testing.T) {
 func TestRarerStoreHeartbeatsTolerateOneLoss(t *testing.T) {
 	c, leader := idleCluster(t, storetest.Options{
 		Stores: 2,
-		Config: func(cfg *store.Config) { cfg.StoreHeartbeatTicks = 4 },
+		Config: func(cfg *store.Config) { cfg.Raft.HeartbeatTicks = heartbeatTicks },
 	})
 	messages, ticks := cost(c)
 	c.Isolate(leader)

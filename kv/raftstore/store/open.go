@@ -25,14 +25,18 @@ func Open(cfg Config) (*Store, error) {
 	if cfg.Raft.ElectionTicks == 0 {
 		cfg.Raft.ElectionTicks = 10
 	}
-	if cfg.StoreHeartbeatTicks == 0 {
-		cfg.StoreHeartbeatTicks = max(1, cfg.Raft.HeartbeatTicks)
+	if cfg.Raft.HeartbeatTicks == 0 {
+		cfg.Raft.HeartbeatTicks = 1
 	}
 	s := &Store{
 		cfg: cfg, nextTick: cfg.TickInterval,
 		slots:        slots{byRegion: map[uint64]*slot{}},
 		index:        peerIndex{parents: map[uint64]uint64{}},
 		newestSplits: map[uint64]*snapshot.Origin{},
+
+		// Heartbeats between stores are half as frequent as Raft's. They renew no lease, so they
+		// can be rare, and they are most of the work of an idle store.
+		heartbeatTicks: 2 * cfg.Raft.HeartbeatTicks,
 	}
 	if cfg.HibernateTicks > 0 {
 		s.incarnation = cfg.Rand.Uint64() | 1 // an incarnation must not be 0

@@ -142,7 +142,7 @@ func TestBriefSilenceOfAStoreCostsFewElections(t *testing.T) {
 	c.Isolate(c.Store(1))
 	c.Tick(20)
 	c.Heal()
-	c.Tick(3)
+	c.Tick(2*heartbeatTicks + 1) // until one tick after the next heartbeat of the store
 	for _, s := range c.Stores {
 		assert.Zero(t, s.Core.Stats().BacklogPeers, "store %d", s.ID)
 	}

@@ -47,11 +47,6 @@ type Config struct {
 	// wait for a quorum.
 	HibernateTicks int
 
-	// StoreHeartbeatTicks is the time between two heartbeats that stand in for all hibernating
-	// regions. It should be less than half of ElectionTicks, so that the loss of one heartbeat does
-	// no harm. Default: raft.Config.HeartbeatTicks, but at least 1.
-	StoreHeartbeatTicks int
-
 	// AsyncApply applies the writes of clients in the background (effect Apply), and AsyncLogWrites
 	// syncs the log in the background (effect SyncLog). The loop continues meanwhile.
 	AsyncApply, AsyncLogWrites bool
@@ -109,6 +104,7 @@ type Store struct {
 	remotesAt        time.Duration  // the value of nextTick when tickRemotes last counted a tick
 	followersAt      time.Duration  // the value of nextTick when checkFollowerStores last counted a tick
 	followerChecks   int            // the ticks that checkFollowerStores has counted
+	heartbeatTicks   int            // ticks between two heartbeats to remote stores
 	heartbeatElapsed int            // ticks since the last heartbeats to remote stores
 	incarnation      uint64         // a random number, not 0, that tells other stores that this one has restarted
 

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"tinykv/kv/raftstore/replica"
-	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/labs/tests/budget"
 	"tinykv/raft"
@@ -49,20 +48,20 @@ func TestBudgetOfIdleMessages(t *testing.T) {
 	c.Tick(40)
 	budget.Budget{
 		What:      "messages, 20 idle regions, 40 ticks",
-		Max:       80,
-		Reference: 80,
+		Max:       40,
+		Reference: 40,
 		Limit:     16,
 		Advice: "One heartbeat for each store can replace the heartbeats of all regions: " +
 			"see tickRemotes and heardFrom.",
 	}.Count(t, len(c.Sent))
 	sent := heartbeatsOf(leader)
-	c.Check(sent == 40, "40 heartbeats: one for each of two stores, every second tick", "%d", sent)
+	c.Check(sent == 20, "20 heartbeats: one for each of two stores, every fourth tick", "%d", sent)
 }
 
 // One of 20 regions gets writes all the time. Only its three peers may be awake.
 func TestBudgetOfOneBusyRegion(t *testing.T) {
-	c, leader := idle(t, wakes, 20, func(cfg *store.Config) { cfg.StoreHeartbeatTicks = 3 })
-	for range 3 * electionTicks {
+	c, leader := idle(t, wakes, 20)
+	for range 4 * electionTicks {
 		leader.MustPut("k", "v")
 		c.Tick(1)
 	}
@@ -75,7 +74,7 @@ func TestBudgetOfOneBusyRegion(t *testing.T) {
 	}.Count(t, awake(c.Stores...))
 	c.Rule = failover
 	c.Check(heartbeatsOf(leader) == 20,
-		"20 heartbeats of store 1 in 30 ticks with a StoreHeartbeatTicks of 3, however many turns it takes",
+		"20 heartbeats of store 1 in 40 ticks, however many turns it takes",
 		"%d", heartbeatsOf(leader))
 }
 
@@ -91,7 +90,7 @@ func TestBudgetOfSecondHibernation(t *testing.T) {
 	c.Tick(40)
 	budget.Budget{
 		What:      "messages, 40 ticks, after a failover",
-		Max:       160,
+		Max:       80,
 		Reference: 80,
 		Limit:     16,
 		Advice:    "Regions can hibernate again with their new leaders: see wake and Wake.",
@@ -132,7 +131,7 @@ func TestBudgetOfOneRestart(t *testing.T) {
 // under one election timeout. Neither store may conclude that store 1 has failed.
 func TestBudgetOfShortSilence(t *testing.T) {
 	c, leader := idle(t, failover, 3)
-	c.Tick(heartbeatTicks, leader)
+	c.Tick(storeHeartbeatTicks, leader)
 	paused := c.Store(2)
 	paused.Pause(3 * electionTicks * storetest.TickInterval)
 	c.Run()

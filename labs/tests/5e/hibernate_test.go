@@ -21,6 +21,8 @@ const (
 	heartbeatTicks = 2
 	electionTicks  = 10
 	hibernateTicks = 15
+
+	storeHeartbeatTicks = 2 * heartbeatTicks
 )
 
 // Incarnations for messages that the tests make up.

@@ -91,7 +91,7 @@ func TestWokenFollowerDoesNotCampaignAtOnce(t *testing.T) {
 	c.Tick(3 * electionTicks)
 	c.Store(2).Put("k", "v")
 	c.Run()
-	c.Tick(electionTicks - heartbeatTicks - 1)
+	c.Tick(electionTicks - storeHeartbeatTicks - 1)
 	votes := c.SentBy(c.Store(2), raft.MsgPreVote)
 	c.Check(len(votes) == 0, "no campaign: the leader's store was alive less than an election timeout ago",
 		"%d vote requests", len(votes))
@@ -99,7 +99,7 @@ func TestWokenFollowerDoesNotCampaignAtOnce(t *testing.T) {
 
 func TestSilentStoreWakesItsFollowers(t *testing.T) {
 	c, leader := idle(t, failover, 3)
-	for range heartbeatTicks { // until a heartbeat has just arrived
+	for range storeHeartbeatTicks { // until a heartbeat has just arrived
 		if len(c.Sent) == 0 {
 			c.Tick(1, leader)
 		}
@@ -117,7 +117,7 @@ func TestSilentStoreWakesItsFollowers(t *testing.T) {
 	other := c.Store(2)
 	c.MustSucceed(leader.TransferLeader(other, 2))
 	c.Tick(3 * hibernateTicks)
-	c.Tick(heartbeatTicks, leader, other) // both send a heartbeat, while no time passes on store 3
+	c.Tick(storeHeartbeatTicks, leader, other) // both send a heartbeat, while no time passes on store 3
 	leader.Crash(storetest.LoseUnsynced)
 	other.Crash(storetest.LoseUnsynced)
 	c.Tick(electionTicks)

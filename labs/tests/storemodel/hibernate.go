@@ -1,6 +1,5 @@
 // The end of a case whose regions hibernate. A hibernating region sends no messages. Instead, the
-// store of its leader sends one heartbeat in each tick to the stores of its followers, and these
-// stores respond.
+// store of its leader sends heartbeats to the stores of its followers, and these stores respond.
 
 package storemodel
 
@@ -16,6 +15,9 @@ import (
 	"tinykv/kv/sim/regionmodel"
 	"tinykv/raft"
 )
+
+// storeHeartbeatTicks is the time between two heartbeats of a store: twice Raft's default.
+const storeHeartbeatTicks = 2
 
 // checkHibernating lets the regions hibernate, and then disturbs them in one of two ways. It cuts
 // the followers off from their leaders. Or it keeps one region busy, and then crashes the store of
@@ -100,10 +102,14 @@ func (w *world) awaitHibernation() bool {
 // must send heartbeats for them.
 func (w *world) keepBusy(leader *node, busy *regionmodel.History) {
 	w.sayf("region %d gets a read before each tick", busy.ID)
-	for range electionTicks + 1 {
-		w.succeeds("5e.5", leader.read(busy))
-		talking, heartbeats := w.listen(busy.ID)
-		leader.check(talking == 0, "5e.7", "region %d goes on hibernating", talking)
+	for range electionTicks/storeHeartbeatTicks + 1 {
+		var heartbeats []storePair
+		for range storeHeartbeatTicks {
+			w.succeeds("5e.5", leader.read(busy))
+			talking, sent := w.listen(busy.ID)
+			leader.check(talking == 0, "5e.7", "region %d goes on hibernating", talking)
+			heartbeats = append(heartbeats, sent...)
+		}
 		for _, h := range w.live() {
 			if h != busy {
 				w.leader(h).checkHeartbeats(h, heartbeats)
@@ -117,7 +123,7 @@ func (n *node) checkHeartbeats(h *regionmodel.History, heartbeats []storePair) {
 	for _, p := range h.Last().Peers {
 		sent := slices.Contains(heartbeats, storePair{from: n.ID, to: p.StoreID})
 		n.check(sent || p.StoreID == n.ID, "5e.7",
-			"a heartbeat to store %d in each tick, for region %d", p.StoreID, h.ID)
+			"a heartbeat to store %d every %d ticks, for region %d", p.StoreID, storeHeartbeatTicks, h.ID)
 	}
 }
 
