@@ -291,22 +291,16 @@ func TestCorruptChangeStopsStore(t *testing.T) {
 // The empty change that leaves a joint configuration names no member. So it changes Raft's
 // configuration, but neither the region's peers nor its epoch.
 func TestLeavingJointConfigurationKeepsRegion(t *testing.T) {
-	data := changeData(t, addNode, storetest.Peer(1, 4))
 	c := newCluster(t, sameEverywhere, storetest.Options{})
-	joint, err := raft.DecodeConfChange(data)
-	c.Must("decoding a change", err)
-	joint.Transition = raft.ConfChangeJointExplicit
-	c.Network = storetest.DropAll
-	s := c.Store(2)
-	c.Logf("entry 7 adds peer 14 by a joint configuration, entry 8 leaves it")
-	deliverEntries(c, s, joint.Encode(), raft.ConfChange{}.Encode())
-	rec := record(s)
-	c.Check(s.Applied().Index == 8 && rec.Region.Epoch.ConfVer == 2 && len(rec.Region.Peers) == 4,
-		"the region has four peers and ConfVer 2: only entry 7 changes it", "applied up to %d, epoch %v, members %s",
-		s.Applied().Index,
-		rec.Region.Epoch, members(rec.Region))
-	c.Check(len(rec.ConfState.VotersOutgoing) == 0 && len(rec.ConfState.Voters) == 4,
-		"the recorded configuration is no longer joint, and has four voters", "%+v", rec.ConfState)
+	leader := c.Elect(1)
+	change(leader, addLearner, storetest.Peer(1, 4))
+	c.MustSucceed(leader.ReplaceVoter(3, 4))
+	rec := record(leader)
+	c.Check(rec.Region.Epoch.ConfVer == 3 && len(rec.Region.Peers) == 4,
+		"the region has four peers and ConfVer 3: leaving the joint configuration doesn't change it",
+		"epoch %v, members %s", rec.Region.Epoch, members(rec.Region))
+	c.Check(len(rec.ConfState.VotersOutgoing) == 0 && slices.Contains(rec.ConfState.Voters, 14),
+		"the recorded configuration is no longer joint, and peer 14 is a voter", "%+v", rec.ConfState)
 }
 
 // Two operators each request a change for epoch 1/1. The first change raises the epoch, so the
