@@ -303,34 +303,62 @@ func TestNewRegionsHaveLeadersAtOnce(t *testing.T) {
 	}
 }
 
-// The followers don't know yet that the split is committed, and the new region's first leader asks
-// for their votes. No time passes.
-func TestEarlyVoteRequestsAreAnswered(t *testing.T) {
-	for _, withoutPreVote := range []bool{false, true} {
-		c := newCluster(t, leadsAtOnce, storetest.Options{
-			Config: func(cfg *store.Config) { cfg.Raft.DisablePreVote = withoutPreVote },
-		})
-		leader := c.Elect(1)
-		request := leader.Split(1, "g")
-		c.Network = func(m *replica.Message) storetest.Delivery {
-			if m.RegionID == 1 && m.Raft.Type == raft.MsgApp && request.Answered() {
-				return storetest.Hold
-			}
-			return storetest.Deliver
+// withLateFollowers returns a cluster whose followers don't know yet that a split is committed. The
+// new region's first candidate, on store 1, has asked for their pre-votes.
+func withLateFollowers(t *testing.T) *storetest.Cluster {
+	t.Helper()
+	c := newCluster(t, leadsAtOnce, storetest.Options{})
+	leader := c.Elect(1)
+	request := leader.Split(1, "g")
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.RegionID == 1 && m.Raft.Type == raft.MsgApp && request.Answered() {
+			return storetest.Hold
 		}
-		c.MustSucceed(request)
-		for _, s := range c.Others(leader) {
-			c.Check(s.Core.Stats().Refused[replica.SplitPending] > 0,
-				fmt.Sprintf("store %d has refused the vote request: its split is pending", s.ID),
-				"%s", s)
-		}
-		c.Check(!leader.Leads(2), "region 2 has no leader yet", "%s", leader)
-		c.Heal()
-		c.DeliverHeld()
-		c.Run()
-		c.Check(leader.Leads(2), "when the others have applied the split, region 2 has a leader without a tick", "%s",
-			c)
+		return storetest.Deliver
 	}
+	c.MustSucceed(request)
+	for _, s := range c.Others(leader) {
+		c.Check(s.Core.Stats().Refused[replica.SplitPending] > 0,
+			fmt.Sprintf("store %d has refused the vote request: its split is pending", s.ID),
+			"%s", s)
+	}
+	c.Check(!leader.Leads(2), "region 2 has no leader yet", "%s", leader)
+	return c
+}
+
+// No time passes, so the candidate doesn't ask again. In the second cluster, store 2 applies the
+// split first and grants the pre-vote. Its vote is lost, so the candidate needs the vote of store
+// 3, whose split is still pending when the request arrives.
+func TestEarlyVoteRequestsAreAnswered(t *testing.T) {
+	c := withLateFollowers(t)
+	c.Heal()
+	c.DeliverHeld()
+	c.Run()
+	c.Check(c.Store(1).Leads(2), "when the others have applied the split, region 2 has a leader without a tick",
+		"%s", c)
+
+	c = withLateFollowers(t)
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		switch {
+		case m.RegionID == 1 && m.To.StoreID == 3:
+			return storetest.Hold
+		case m.Raft.Type == raft.MsgVoteResp && m.From.StoreID == 2:
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	for _, m := range c.Held {
+		if m.To.StoreID == 2 {
+			c.Deliver(m)
+		}
+	}
+	c.Run()
+	c.Check(!c.Store(1).Leads(2), "region 2 has no leader yet", "%s", c)
+	c.Heal()
+	c.DeliverHeld()
+	c.Run()
+	c.Check(c.Store(1).Leads(2), "when store 3 has applied the split too, region 2 has a leader without a tick",
+		"%s", c)
 }
 
 // A store keeps the 16 newest vote requests for regions whose split it has not applied yet, and
