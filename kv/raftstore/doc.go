@@ -31,5 +31,5 @@
 //	s, err := raftstore.Open(raftstore.Options{ClusterID: 7, StoreID: 1, Log: log, Data: data, Snapshots: snapshots,
 //		Connect: func(s *raftstore.RaftStore) raftstore.Transport { return transport.New(options, s) }})
 //	defer s.Close()
-//	service := server.New(s, server.Options{})
+//	service := server.New(s, server.Options{Timestamp: timestamp})
 package raftstore

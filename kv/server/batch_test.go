@@ -289,7 +289,7 @@ func FuzzRequests(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		storage, _ := newEngineStorage(t)
-		server := New(storage, Options{})
+		server := New(storage, Options{Timestamp: lateTimestamp})
 		req := &batchRequest{}
 		if err := proto.Unmarshal(data, req); err == nil {
 			server.dispatch(t.Context(), commandOf(req))

@@ -49,6 +49,10 @@ type clock struct{ seconds atomic.Int64 }
 
 func (c *clock) now() time.Time { return time.Unix(c.seconds.Load(), 0) }
 
+// lateTimestamp is the scheduler of a test that has none of its own. It is above the timestamps
+// that the tests make up.
+func lateTimestamp(context.Context) (uint64, error) { return 1 << 20, nil }
+
 // testServer is a server with a client.
 type testServer struct {
 	t      *testing.T
@@ -60,6 +64,9 @@ type testServer struct {
 
 func newTestServer(t *testing.T, storage Storage, options Options) *testServer {
 	t.Helper()
+	if options.Timestamp == nil {
+		options.Timestamp = lateTimestamp
+	}
 	return serve(t, New(storage, options))
 }
 

@@ -17,7 +17,7 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// Options of a Server. The zero value is valid.
+// Options of a Server. The zero value is enough for raw calls.
 type Options struct {
 	Now         func() time.Time // the clock by which pairs expire; nil: time.Now
 	Logger      *slog.Logger     // nil: nothing is logged
@@ -43,8 +43,7 @@ type Options struct {
 	// meets a corrupt file gets server_is_busy, because the leader is about to move. It may be nil.
 	HasOtherReplicas func(regionID uint64) bool
 
-	// Timestamp gets a new timestamp from the scheduler. Without it, all transactions commit in two
-	// phases.
+	// Timestamp gets a new timestamp from the scheduler. Only transactions need it.
 	Timestamp func(context.Context) (uint64, error)
 	// ExpectedTimestamp estimates the scheduler's next timestamp without asking. It may be nil. If
 	// a request's timestamp is far above the estimate, the server calls Timestamp to check whether

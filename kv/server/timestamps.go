@@ -18,19 +18,15 @@ var errSchedulerIsSlow = errors.New("the scheduler has not answered in time")
 
 // schedulerLink gets timestamps from the scheduler. Its methods may be called from any goroutine.
 type schedulerLink struct {
-	timestamp func(context.Context) (uint64, error) // see Options; may be nil
+	timestamp func(context.Context) (uint64, error) // see Options
 	expected  func() uint64                         // see Options; may be nil
 
 	slow    atomic.Bool // the last request with schedulerPatience has failed
 	probing atomic.Bool // a request in the background is checking whether the scheduler is still slow
 }
 
-// allocator returns the functions with which one request gets timestamps. They are nil if there is
-// no scheduler.
+// allocator returns the functions with which one request gets timestamps.
 func (l *schedulerLink) allocator(ctx context.Context) txn.Allocator {
-	if l.timestamp == nil {
-		return txn.Allocator{}
-	}
 	return txn.Allocator{
 		Allocate:    func() (uint64, error) { return l.timestamp(ctx) },
 		TryAllocate: l.tryAllocate,
@@ -77,13 +73,9 @@ func (s *Server) admit(ctx context.Context, access txn.Access) error {
 	return s.timestamps.Admit(access, expected, s.scheduler.allocator(ctx).Allocate)
 }
 
-// checkAllocated returns txn.ErrBadTimestamp if there is a scheduler and it has not reached ts.
+// checkAllocated returns txn.ErrBadTimestamp if the scheduler has not reached ts.
 func (s *Server) checkAllocated(ctx context.Context, ts uint64) error {
-	allocate := s.scheduler.allocator(ctx).Allocate
-	if allocate == nil {
-		return nil
-	}
-	return s.timestamps.CheckAllocated(ts, allocate)
+	return s.timestamps.CheckAllocated(ts, s.scheduler.allocator(ctx).Allocate)
 }
 
 // awaitScheduler returns when the scheduler's next timestamp is at least ts, the timestamp of a

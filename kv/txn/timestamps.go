@@ -108,15 +108,14 @@ const maxFutureMillis = 60_000
 // timestamp, the store could make no fast commit until that time.
 //
 // expected is an estimate of the scheduler's current timestamp, or 0. If the command is far beyond
-// the estimate, Admit calls allocate to learn the scheduler's real timestamp. If allocate is nil,
-// there is no scheduler, and every command is admitted.
+// the estimate, Admit calls allocate to learn the scheduler's real timestamp.
 //
 // Errors: ErrBadTimestamp; any error of allocate.
 func (t *Timestamps) Admit(a Access, expected uint64, allocate func() (uint64, error)) error {
 	const margin = maxFutureMillis << 18 // a timestamp has its milliseconds above the lowest 18 bits
 	ts := a.Highest()
 	present := max(expected, t.allocated.Load())
-	if allocate != nil && ts > present+margin {
+	if ts > present+margin {
 		now, err := allocate()
 		if err != nil {
 			return fmt.Errorf("ask the scheduler whether timestamp %d is in the future: %w", ts, err)
@@ -196,7 +195,7 @@ const uncheckedMillis = 10
 // twoPhases is a MaxCommitTS below every commit timestamp. So it rules out a fast commit.
 const twoPhases = 1
 
-// Allocator gets timestamps from the scheduler. The zero value stands for a store without one.
+// Allocator gets timestamps from the scheduler.
 type Allocator struct {
 	Allocate    func() (uint64, error)
 	TryAllocate func() (uint64, error) // may fail early; for callers that can do without the timestamp
@@ -226,7 +225,7 @@ func (t *Timestamps) Prewrite(
 		req.MaxCommitTS = twoPhases
 		result, batch, err = prewrite(snap, req)
 	}
-	if err == nil && result.aboveUnseen && scheduler.Allocate != nil {
+	if err == nil && result.aboveUnseen {
 		// A key has a record above the timestamps of the request. A fast commit may have written
 		// it, at the very timestamp that the scheduler allocates next. Use that timestamp up, or
 		// this transaction could commit there, too.
@@ -247,7 +246,7 @@ func (t *Timestamps) inFuture(req *PrewriteRequest, ts uint64, allocate func() (
 		return false
 	}
 	// If the scheduler has reached ts-1, its next timestamp is at least ts.
-	return allocate == nil || t.CheckAllocated(ts-1, allocate) != nil
+	return t.CheckAllocated(ts-1, allocate) != nil
 }
 
 // CommitWait returns how long the scheduler may still need to reach the timestamp of a fast commit.
@@ -315,9 +314,6 @@ func (t *Timestamps) CheckAllocated(ts uint64, allocate func() (uint64, error)) 
 func (t *Timestamps) coverEarlierLeaders(l Leadership, allocate func() (uint64, error)) bool {
 	if covered, _ := t.covered.Load(l.RegionID); covered == l {
 		return true
-	}
-	if allocate == nil {
-		return false
 	}
 	ts, err := allocate()
 	if err != nil {
