@@ -121,38 +121,38 @@ func TestRemovedPeersLeaveNoData(t *testing.T) {
 	c.Check(s.Get("a") == storetest.NoValue && s.Get("b") == storetest.NoValue, "store 2 has no pairs", "%s", s.Pairs())
 }
 
-// takeOver returns the command by which region 2 takes over region 1, whose PrepareMerge has the
+// takeOver returns the command by which region 1 takes over region 2, whose PrepareMerge has the
 // given index.
 func takeOver(index uint64) command.CommitMerge {
-	return command.CommitMerge{Epoch: first, Source: 1, Index: index, Term: 7}
+	return command.CommitMerge{Epoch: first, Source: 2, Index: index, Term: 7}
 }
 
 // The source's put, at index 6, is still in a job when the target gets the CommitMerge and a later
 // put of the same key. The later put must win.
 func TestMergeWaitsForJobOfSource(t *testing.T) {
 	c, s := newFollower(t, ordered, 2)
-	commit(s, 1, put("a", "source"))
-	merged := put("a", "target")
+	commit(s, 2, put("b", "source"))
+	merged := put("b", "target")
 	merged.Epoch.Version = 3 // the target's Version after the merge
-	commit(s, 2, takeOver(7), merged)
+	commit(s, 1, takeOver(7), merged)
 	finishJobs(s)
 	c.Tick(1)
 	finishJobs(s)
-	mustHold(s, "a=target")
-	mustHaveApplied(s, 2)
+	mustHold(s, "b=target")
+	mustHaveApplied(s, 1)
 }
 
 // The source has an entry after its PrepareMerge, which is at index 6. No job may write the
 // source's applied position after the merge has deleted it.
 func TestMergedSourceLeavesNoAppliedPosition(t *testing.T) {
 	c, s := newFollower(t, exclusive, 2)
-	commit(s, 1, command.PrepareMerge{Epoch: first, Target: 2, TargetEpoch: first}, put("a", "stale"))
-	commit(s, 2, takeOver(6))
+	commit(s, 2, command.PrepareMerge{Epoch: first, Target: 1, TargetEpoch: first}, put("b", "stale"))
+	commit(s, 1, takeOver(6))
 	finishJobs(s)
 	data, err := s.Data.Uncounted()
 	c.Must("taking a snapshot of the data", err)
 	defer data.Close()
-	at, found, err := replica.ReadApplied(data, 1)
+	at, found, err := replica.ReadApplied(data, 2)
 	c.Must("reading the applied position", err)
-	c.Check(!found, "region 1 has no applied position after the merge", "%s", storetest.FormatPosition(at))
+	c.Check(!found, "region 2 has no applied position after the merge", "%s", storetest.FormatPosition(at))
 }
