@@ -173,3 +173,41 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 	c.ask(t, "/operators/records", &operators)
 	assert.Contains(t, fmt.Sprint(operators), "learner", "no replica has moved")
 }
+
+// TiKV's client sends all keys of a SPLIT TABLE in one request, and ignores a refusal. One table is
+// split while all stores run, and one while a store is down. That store returns, and must then
+// serve both tables with one other store.
+func TestTablesSplitIntoAThousandRegions(t *testing.T) {
+	const regions, keysEach = 1000, 10_000
+	c := startCluster(t, "")
+	db := open(t, c.servers[0], "test")
+	split := func(table string) {
+		execute(t, db, "CREATE TABLE "+table+" (id INT PRIMARY KEY, n INT)",
+			fmt.Sprintf("SPLIT TABLE %s BETWEEN (0) AND (%d) REGIONS %d", table, regions*keysEach, regions))
+		insertRows(t, db, table, regions, func(i int) string { return fmt.Sprintf("%d, 1", i*keysEach) })
+		const count = "SELECT COUNT(DISTINCT region_id) FROM information_schema.tikv_region_status WHERE table_name = ?"
+		require.Equal(t, regions, queryOne[int](t, db, count, table), table)
+	}
+	var stores struct {
+		Stores []struct{ Store struct{ ID int } }
+	}
+	c.ask(t, "/stores", &stores)
+	late, other := stores.Stores[0].Store.ID, stores.Stores[1].Store.ID
+
+	split("a")
+	c.command(t, "kill %d", late)
+	split("b")
+	c.command(t, "restart %d", late)
+	await(t, "the store has all regions", func() bool {
+		var down, pending struct{ Count int }
+		c.ask(t, "/regions/check/down-peer", &down)
+		c.ask(t, "/regions/check/pending-peer", &pending)
+		return down.Count+pending.Count == 0
+	})
+
+	c.command(t, "kill %d", other)
+	for _, table := range []string{"a", "b"} {
+		execute(t, db, "UPDATE "+table+" SET n = n + 1")
+		assert.Equal(t, 2*regions, queryOne[int](t, db, "SELECT SUM(n) FROM "+table), table)
+	}
+}
