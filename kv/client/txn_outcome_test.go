@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -81,23 +82,25 @@ func TestAsyncCommitThatFailsOnADeletedKeyIsRolledBack(t *testing.T) {
 }
 
 // The response to the first prewrite is lost, and the region splits. So the client repeats the
-// prewrite in two parts, of which the second never arrives.
+// prewrite in two parts. Then the scheduler fails, which prevents a second phase.
 func TestCommitThatIsRepeatedInPartsFailsOnlyIfItHasNotCommitted(t *testing.T) {
-	const rightRegion = 10
 	for _, keys := range []int{256, 257, 512, 513} {
 		inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
-			var lost atomic.Bool
+			var lost, committed atomic.Bool
+			stopScheduler := sync.OnceFunc(cluster.stop["pd:1"])
 			l := &link{}
 			l.answer = func(reply any) error {
-				if _, isPrewrite := reply.(*kvrpcpb.PrewriteResponse); isPrewrite && !lost.Swap(true) {
-					cluster.split(string(txnKey("k100")), rightRegion)
+				res, isPrewrite := reply.(*kvrpcpb.PrewriteResponse)
+				switch {
+				case !isPrewrite || res.GetRegionError() != nil:
+				case !lost.Swap(true):
+					committed.Store(res.GetOnePcCommitTs() > 0)
+					cluster.split(string(txnKey("k100")), 10)
 					return errDead
+				default:
+					stopScheduler()
 				}
 				return nil
-			}
-			l.arrives = func(req any) bool {
-				prewrite, _ := req.(*kvrpcpb.PrewriteRequest)
-				return prewrite.GetContext().GetRegionId() != rightRegion
 			}
 			txn := begin(t, cluster.connect(l))
 			for i := range keys {
@@ -105,9 +108,8 @@ func TestCommitThatIsRepeatedInPartsFailsOnlyIfItHasNotCommitted(t *testing.T) {
 			}
 
 			err := txn.Commit(t.Context())
-			require.Error(t, err)
-			isCommitted := get(t, begin(t, cluster.connect(&link{})), "k000") == "new"
-			assert.Equal(t, isCommitted, errors.Is(err, client.ErrUndetermined), "%d keys: %v", keys, err)
+			mayBeCommitted := err == nil || errors.Is(err, client.ErrUndetermined)
+			assert.Equal(t, committed.Load(), mayBeCommitted, "%d keys: %v", keys, err)
 		})
 	}
 }

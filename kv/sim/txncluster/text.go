@@ -18,16 +18,27 @@ func (c *Cluster) text(name string, keys [][]byte, timestamps ...uint64) string 
 	return name + keysText(keys)
 }
 
-// keysText returns the keys, each after a space.
-func keysText(keys [][]byte) (text string) {
-	for _, key := range keys {
-		text += " " + word(key)
+// maxListed is the number of keys up to which a text shows them all.
+const maxListed = 26
+
+// listText returns the texts of the items, each after a space. Of a long list it shows the ends.
+func listText[T any](items []T, textOf func(T) string) (text string) {
+	if n := len(items); n > maxListed {
+		return fmt.Sprintf("%s …%s (%d keys)", listText(items[:2], textOf), listText(items[n-2:], textOf), n)
+	}
+	for _, item := range items {
+		text += " " + textOf(item)
 	}
 	return text
 }
 
-// word returns a key or a value, in quotes if it has a space.
+func keysText(keys [][]byte) string { return listText(keys, word) }
+
+// word returns a key or a value, in quotes if it has a space. Of a long one it shows the start.
 func word(data []byte) string {
+	if len(data) > maxValueText {
+		return fmt.Sprintf("%.3s…(%d bytes)", data, len(data))
+	}
 	if bytes.ContainsRune(data, ' ') {
 		return strconv.Quote(string(data))
 	}
@@ -58,14 +69,12 @@ func (c *Cluster) statusText(req *txn.StatusRequest) string {
 
 func (c *Cluster) prewriteText(req *txn.PrewriteRequest) string {
 	text := c.text("prewrite", nil, req.StartTS)
-	for _, m := range req.Mutations {
-		pessimistic := req.ForUpdateTS > 0
-		text += " " + mutationText(m, pessimistic)
-	}
+	pessimistic := req.ForUpdateTS > 0
+	text += listText(req.Mutations, func(m txn.Mutation) string { return mutationText(m, pessimistic) })
 	return text + " --primary=" + word(req.Primary) + option("async", req.AsyncCommit) + option("one-pc", req.OnePC)
 }
 
-// maxValueText is the length of the longest value that a text shows.
+// maxValueText is the length of the longest key or value that a text shows.
 const maxValueText = 32
 
 // mutationText returns a mutation as text, such as "a=v" for a put or "-a" for a delete. In a
@@ -79,7 +88,7 @@ func mutationText(m txn.Mutation, pessimistic bool) string {
 		key += "(unchecked)"
 	}
 	value := word(m.Value)
-	if len(value) > maxValueText {
+	if len(m.Value) > maxValueText {
 		value = "long"
 	}
 	switch m.Op {
