@@ -15,9 +15,9 @@ type Stage struct {
 	Project int    // 1 for 1a and 1b
 	Title   string // a few words
 	Handout string // "labs/handouts/1a.md"
-	// Functions has the entry points that the learner writes. Package starter finds the helpers
-	// that they use. Project 1 lists its helpers here too, because its learners get them as stubs
-	// from the start.
+	// Functions has the entry points that the learner writes, in the order of the handout's tasks.
+	// Package starter finds the helpers that they use. Project 1 lists its helpers here too,
+	// because its learners get them as stubs from the start.
 	Functions []Function
 	TestDir   string // "labs/tests/1a": the package of the graded tests
 	SuiteDir  string // a package with tests that TestDir only calls; empty if there is none

@@ -9,8 +9,8 @@ var stage5e = Stage{
 		{"kv/raftstore/replica/hibernate.go", "Replica.IsWokenBy"},
 		{"kv/raftstore/replica/hibernate.go", "Replica.Wake"},
 		{"kv/raftstore/replica/hibernate.go", "Replica.CanFollow"},
-		{"kv/raftstore/store/hibernate.go", "Store.heardFrom"},
 		{"kv/raftstore/store/hibernate.go", "Store.tickRemotes"},
+		{"kv/raftstore/store/hibernate.go", "Store.heardFrom"},
 	},
 	Slow: map[string]string{
 		"Replica.CanHibernate": `return false`,

@@ -719,10 +719,10 @@ var stages = []Stage{
 		ID: "3ab", Project: 3, Title: "Membership change",
 		Handout: "labs/handouts/3ab.md", TestDir: "labs/tests/3ab",
 		Functions: []Function{
-			{"raft/quorum.go", "membership.quorumValue"},
 			{"raft/membership.go", "membership.apply"},
 			{"raft/membership.go", "raft.switchToConfig"},
 			{"raft/membership.go", "raft.progressOf"},
+			{"raft/quorum.go", "membership.quorumValue"},
 			{"raft/membership.go", "raft.assumedConfIndex"},
 			{"raft/membership.go", "raft.checkProposedConf"},
 			{"raft/membership.go", "raft.maybeLeaveJoint"},
@@ -935,8 +935,8 @@ var stages = []Stage{
 		ID: "3cb", Project: 3, Title: "Balancing regions",
 		Handout: "labs/handouts/3cb.md", TestDir: "labs/tests/3cb",
 		Functions: []Function{
-			{"scheduler/balance/placement.go", "stores.check"},
 			{"scheduler/balance/placement.go", "stores.operator"},
+			{"scheduler/balance/placement.go", "stores.check"},
 		},
 		Tests: []Test{
 			{Name: "TestMissingReplicasAreAdded", Points: 6},
@@ -1023,8 +1023,8 @@ var stages = []Stage{
 			{"kv/txn/get.go", "get"},
 			{"kv/txn/get.go", "Read.blockedBy"},
 			{"kv/txn/prewrite.go", "Prewrite"},
-			{"kv/txn/commit.go", "commitKey"},
 			{"kv/txn/commit.go", "committed"},
+			{"kv/txn/commit.go", "commitKey"},
 		},
 		Tests: []Test{
 			{Name: "TestReadWithoutLocks", Points: 2},
@@ -1121,8 +1121,8 @@ var stages = []Stage{
 		Functions: []Function{
 			{"kv/client/percolator/snapshot.go", "Snapshot.BatchGet"},
 			{"kv/client/percolator/transaction.go", "Transaction.BatchGet"},
-			{"kv/client/percolator/resolve.go", "resolve"},
 			{"kv/client/percolator/resolve.go", "endDead"},
+			{"kv/client/percolator/resolve.go", "resolve"},
 			{"kv/client/percolator/commit.go", "commit.run"},
 		},
 		Tests: []Test{

@@ -1,6 +1,6 @@
 // Package given makes the page of a stage's given code: the declarations that a learner needs, with
 // their doc comments and without bodies. It replaces the reading of whole files, most of which is
-// about other stages.
+// about other stages. The page has a section for each function that the learner writes.
 //
 // The reference decides which declarations a page has, and the starter supplies their text:
 //
@@ -15,7 +15,7 @@
 //  2. A type is whole on the first page that has it, because a selection would give the design
 //     away. A struct brings the types that it embeds, and a type brings its constants. There are
 //     two exceptions. Private fields are left out if the stage writes no code in their package. And
-//     a very large struct has comments only on the fields that are needed.
+//     a type with many fields or constants has only those that the stage needs.
 //  3. A type has the methods that the stage needs. If it needs one of only a few, the type's
 //     first page has the others too, so that the choice among them is the learner's.
 //  4. An error type says whether it is used as a pointer.
@@ -26,6 +26,10 @@
 //  7. Any other group of constants or variables has only the names that the stage needs.
 //  8. Each given name that the solution uses or a contract links to is on the page, with its whole
 //     comment. [Code.ReliedOn] returns these names, and doesn't depend on what pages leave out.
+//  9. A declaration stands once on a page, in the section of the first function that needs it. So a
+//     type has the fields for the later sections too. A function that needs nothing new shares the
+//     section before it.
+//  10. A section is sorted by package and name, and never in the order of the solution's calls.
 //
 // Example:
 //

@@ -21,8 +21,13 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// fewMethods is the number of methods up to which a type is shown with all of them.
-const fewMethods = 5
+const (
+	// fewMethods is the number of methods up to which a type is shown with all of them.
+	fewMethods = 5
+	// fewMembers is the same for the fields of a struct, and for the constants of a type. A type
+	// with more of them serves many stages, so its needed ones give no design away.
+	fewMembers = 8
+)
 
 // Code is the code of a course. It is not safe for concurrent use.
 type Code struct {
@@ -65,27 +70,36 @@ func Load(reference overlay.Files, table []course.Stage) (*Code, error) {
 // Page is the given code of a stage.
 type Page struct {
 	Stage    course.Stage
-	Packages []Package // first those in which the learner writes
+	Sections []Section // in the order of the stage's functions
 }
 
-// Package is what a page has of one package.
-type Package struct {
-	Dir    string
-	Rules  []string // as in the package's page: "R4 - Exactly once. ..."
-	Groups []Group  // by name, and last the group without a type
+// Section has the declarations that a function is the first to need.
+type Section struct {
+	Functions []course.Function // that function, and the following ones that need nothing new
+	Groups    []Group           // by package, first the learner's own, and then by name
 }
 
-// Group is a type with its constants and methods.
+// Group is a type with its constants and methods, or the other declarations of a package, or the
+// rules of a package.
 type Group struct {
-	Type         string // "" for the functions and values that belong to no type
+	Dir          string
+	Title        string // the name of the type, otherTitle or rulesTitle
 	Declarations []Declaration
 }
 
-// Declaration is a type, a function without its body, or a group of constants or variables.
+// The titles of the groups that have no type.
+const (
+	otherTitle = "Functions and values"
+	rulesTitle = "Rules"
+)
+
+// Declaration is a type, a function without its body, a group of constants or variables, or a rule.
 type Declaration struct {
 	File      string
-	FirstLine string // of the code in File, after the doc comment
+	FirstLine string // of the code in File, after the doc comment; "" for a rule
 	Text      string // Go, with the doc comment
+
+	function int // the first of the stage's functions that needs the declaration, as an index
 }
 
 // Page returns the page of a stage. It makes the pages of the earlier stages first, because a page
@@ -122,41 +136,58 @@ func (c *Code) nextPage() (Page, error) {
 	own := dirsOf(s)
 	maps.DeleteFunc(others, func(dir string, _ bool) bool { return slices.Contains(own, dir) })
 
-	page := Page{Stage: s}
+	var groups []Group
 	for _, dir := range slices.Concat(own, slices.Sorted(maps.Keys(others))) {
 		files, err := c.starterFiles(dir)
 		if err != nil {
 			return Page{}, fmt.Errorf("read the given code of stage %s: %w", s.ID, err)
 		}
 		selection := selection{Code: c, stage: s, dir: dir, isOwn: !others[dir], used: used, needed: needed}
-		p := Package{Dir: dir, Groups: selection.groups(files)}
 		if selection.isOwn {
-			p.Rules = c.citedRules(s, dir)
+			groups = append(groups, Group{Dir: dir, Title: rulesTitle, Declarations: selection.citedRules()})
 		}
-		if len(p.Groups)+len(p.Rules) > 0 {
-			page.Packages = append(page.Packages, p)
-		}
+		groups = append(groups, selection.groups(files)...)
 	}
-	return page, nil
+	return Page{Stage: s, Sections: sections(s, groups)}, nil
+}
+
+// sections divides the groups of a stage among its functions.
+func sections(s course.Stage, groups []Group) (all []Section) {
+	for i, f := range s.Functions {
+		var needed []Group
+		for _, g := range groups {
+			isForOther := func(d Declaration) bool { return d.function != i }
+			g.Declarations = slices.DeleteFunc(slices.Clone(g.Declarations), isForOther)
+			if len(g.Declarations) > 0 {
+				needed = append(needed, g)
+			}
+		}
+		if len(needed) > 0 || i == 0 {
+			all = append(all, Section{Groups: needed})
+		}
+		last := &all[len(all)-1]
+		last.Functions = append(last.Functions, f)
+	}
+	return all
 }
 
 // addEmbedded adds the type of each needed member, and the types that a needed struct embeds.
-func (c *Code) addEmbedded(needed map[Name]bool) {
-	queue := slices.Collect(maps.Keys(needed))
-	for len(queue) > 0 {
-		name := Name{Dir: queue[0].Dir, Top: queue[0].Top}
-		queue = queue[1:]
-		needed[name] = true
+func (c *Code) addEmbedded(needed firstUses) {
+	var addType func(name Name, function int)
+	addType = func(name Name, function int) {
+		needed.add(name, function)
 		fields, ok := c.checked[name.Dir].Scope().Lookup(name.Top).Type().Underlying().(*types.Struct)
 		if !ok {
-			continue
+			return
 		}
 		for field := range fields.Fields() {
-			embedded, ours := c.nameOf(elementType(field.Type()))
-			if ours && field.Embedded() && !needed[embedded] {
-				queue = append(queue, embedded)
+			if embedded, ours := c.nameOf(elementType(field.Type())); ours && field.Embedded() {
+				addType(embedded, function)
 			}
 		}
+	}
+	for name, function := range maps.Clone(needed) {
+		addType(Name{Dir: name.Dir, Top: name.Top}, function)
 	}
 }
 
@@ -201,8 +232,8 @@ type selection struct {
 	dir   string
 	isOwn bool // the learner writes in this package, and so can use its private names
 
-	used   map[Name]bool // the names in the solution and in the contracts
-	needed map[Name]bool // also the types to which those names belong
+	used   firstUses // the names in the solution and in the contracts
+	needed firstUses // also the types to which those names belong
 }
 
 // groups returns the chosen declarations of the files. In a group the type comes first, then its
@@ -226,11 +257,16 @@ func (s selection) groups(files []*ast.File) []Group {
 	}
 
 	byType := map[string][]Declaration{}
+	add := func(owner string, d Declaration, function int) {
+		d.function = function
+		byType[owner] = append(byType[owner], d)
+	}
 	for _, d := range typeDecls {
 		for _, spec := range d.Specs {
 			spec := spec.(*ast.TypeSpec)
-			if name := spec.Name.Name; s.needs(name, "") {
-				byType[name] = []Declaration{s.typeDeclaration(d, spec, functions[name])}
+			name := spec.Name.Name
+			if function, ok := s.needed[Name{Dir: s.dir, Top: name}]; ok {
+				add(name, s.typeDeclaration(d, spec, functions[name]), function)
 			}
 		}
 	}
@@ -239,36 +275,64 @@ func (s selection) groups(files []*ast.File) []Group {
 		if byType[owner] == nil {
 			owner = ""
 		}
-		isNeeded := func(name placedName) bool { return s.needed[name.Name] }
-		isNewEnum := owner != "" && s.earlierStage(owner, "") == ""
+		isNewEnum := owner != "" && s.earlierStage(owner, "") == "" && len(d.Specs) <= fewMembers
+		function, isNeeded := s.firstUse(d)
 		switch {
 		case isNewEnum:
-			byType[owner] = append(byType[owner], s.declaration(d.Doc, d.Pos(), d.End()))
-		case slices.ContainsFunc(namesOf(s.dir, d), isNeeded):
-			byType[owner] = append(byType[owner], s.neededValues(d))
+			add(owner, s.declaration(d.Doc, d.Pos(), d.End()), byType[owner][0].function)
+		case isNeeded:
+			add(owner, s.neededValues(d), function)
 		}
 	}
 	for owner, all := range functions {
 		if owner != "" && byType[owner] == nil {
 			continue
 		}
-		for _, f := range s.chosen(owner, all) {
-			byType[owner] = append(byType[owner], s.declaration(f.Doc, f.Pos(), f.Type.End()))
+		// The source often has the order of the calls, which would give the solution away.
+		chosen := s.chosen(owner, all)
+		slices.SortFunc(chosen, func(a, b *ast.FuncDecl) int { return compareNames(a.Name.Name, b.Name.Name) })
+		for _, f := range chosen {
+			function, isNeeded := s.firstUse(f)
+			if !isNeeded { // the method is an alternative to the needed ones, and stands with the first
+				for _, other := range chosen {
+					first, _ := s.firstUse(other)
+					function = min(function, first)
+				}
+			}
+			add(owner, s.declaration(f.Doc, f.Pos(), f.Type.End()), function)
 		}
 	}
 
-	var groups []Group
-	for name, declarations := range byType {
-		groups = append(groups, Group{Type: name, Declarations: declarations})
-	}
 	const afterAllNames = "~"
-	order := func(g Group) string { return strings.ToLower(cmp.Or(g.Type, afterAllNames)) + " " + g.Type }
-	slices.SortFunc(groups, func(a, b Group) int { return cmp.Compare(order(a), order(b)) })
+	owners := slices.SortedFunc(maps.Keys(byType), func(a, b string) int {
+		return compareNames(cmp.Or(a, afterAllNames), cmp.Or(b, afterAllNames))
+	})
+	var groups []Group
+	for _, owner := range owners {
+		groups = append(groups, Group{Dir: s.dir, Title: cmp.Or(owner, otherTitle), Declarations: byType[owner]})
+	}
 	return groups
 }
 
+// compareNames orders names as a dictionary does.
+func compareNames(a, b string) int {
+	return cmp.Or(cmp.Compare(strings.ToLower(a), strings.ToLower(b)), cmp.Compare(a, b))
+}
+
 func (s selection) needs(top, member string) bool {
-	return s.needed[Name{Dir: s.dir, Top: top, Member: member}]
+	return s.needed.has(Name{Dir: s.dir, Top: top, Member: member})
+}
+
+// firstUse returns the first function that needs a name of a declaration. If none does, the index
+// is after all functions.
+func (s selection) firstUse(d ast.Decl) (function int, isNeeded bool) {
+	function = len(s.stage.Functions)
+	for _, name := range namesOf(s.dir, d) {
+		if first, ok := s.needed[name.Name]; ok {
+			function = min(function, first)
+		}
+	}
+	return function, function < len(s.stage.Functions)
 }
 
 // markShown records that the page has a type, or a member of a type.
@@ -298,7 +362,7 @@ func (s selection) chosen(owner string, all []*ast.FuncDecl) []*ast.FuncDecl {
 		formats := owner != "" && (f.Name.Name == "String" || f.Name.Name == "Error")
 		return isContract || formats || !s.canUse(f.Name)
 	})
-	isNeeded := func(f *ast.FuncDecl) bool { return s.needed[namesOf(s.dir, f)[0].Name] }
+	isNeeded := func(f *ast.FuncDecl) bool { return s.needed.has(namesOf(s.dir, f)[0].Name) }
 	isNewType := owner != "" && s.earlierStage(owner, "") == ""
 	showsAll := isNewType && len(usable) <= fewMethods && slices.ContainsFunc(usable, isNeeded)
 	return slices.DeleteFunc(usable, func(f *ast.FuncDecl) bool {

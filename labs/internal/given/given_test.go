@@ -47,10 +47,13 @@ func textOf(t *testing.T, id string) string {
 	return page.Markdown(nil)
 }
 
-func declarationsOf(page Page) (all []Declaration) {
-	for _, pkg := range page.Packages {
-		for _, g := range pkg.Groups {
-			all = append(all, g.Declarations...)
+// declarationsOf returns the declarations of some sections, without the rules.
+func declarationsOf(sections ...Section) (all []Declaration) {
+	for _, section := range sections {
+		for _, g := range section.Groups {
+			if g.Title != rulesTitle {
+				all = append(all, g.Declarations...)
+			}
 		}
 	}
 	return all
@@ -64,9 +67,9 @@ func parseText(t *testing.T, d Declaration) ast.Decl {
 	return file.Decls[0]
 }
 
-// namesOn returns all that the text of a page declares.
-func namesOn(t *testing.T, page Page) (names []Name) {
-	for _, d := range declarationsOf(page) {
+// namesOn returns all that the text of some sections declares.
+func namesOn(t *testing.T, sections ...Section) (names []Name) {
+	for _, d := range declarationsOf(sections...) {
 		for _, name := range namesOf(path.Dir(d.File), parseText(t, d)) {
 			names = append(names, name.Name)
 		}
@@ -77,7 +80,7 @@ func namesOn(t *testing.T, page Page) (names []Name) {
 func TestEachNameOnAPageExistsInTheStarter(t *testing.T) {
 	for _, s := range course.Stages() {
 		code, page := pageOf(t, s.ID)
-		for _, name := range namesOn(t, page) {
+		for _, name := range namesOn(t, page.Sections...) {
 			isGiven, err := code.IsGiven(name)
 			require.NoError(t, err)
 			assert.True(t, isGiven, "the page of %s has %s, which the starter lacks", s.ID, name)
@@ -97,7 +100,7 @@ func TestSolutionsRelyOnGivenFieldsButNotOnHelpers(t *testing.T) {
 func TestFunctionsHaveCommentsAndNoBodies(t *testing.T) {
 	for _, s := range course.Stages() {
 		_, page := pageOf(t, s.ID)
-		for _, d := range declarationsOf(page) {
+		for _, d := range declarationsOf(page.Sections...) {
 			if f, ok := parseText(t, d).(*ast.FuncDecl); ok {
 				assert.Nil(t, f.Body, "%s: %s", s.ID, d.FirstLine)
 				isGenerated := strings.HasSuffix(d.File, ".pb.go")
@@ -107,22 +110,65 @@ func TestFunctionsHaveCommentsAndNoBodies(t *testing.T) {
 	}
 }
 
-func TestPageHasAllThatTheContractsLinkTo(t *testing.T) {
+func TestAllThatAContractLinksToIsInItsSectionOrAnEarlierOne(t *testing.T) {
 	for _, s := range course.Stages() {
 		code, page := pageOf(t, s.ID)
-		linked, err := code.Linked(s)
-		require.NoError(t, err)
 		shown := map[string]bool{}
-		for _, name := range namesOn(t, page) {
-			shown[name.String()] = true
-		}
 		for _, f := range s.Functions { // the learner reads these in the stage's files
 			shown[f.Name] = true
 		}
-		for _, name := range linked {
-			assert.True(t, shown[name.String()], "the page of %s lacks %s", s.ID, name)
+		for _, section := range page.Sections {
+			for _, name := range namesOn(t, section) {
+				shown[name.String()] = true
+			}
+			for _, f := range section.Functions {
+				for _, name := range code.linked(f) {
+					assert.True(t, shown[name.String()], "%s: the section of %s lacks %s", s.ID, f.Name, name)
+				}
+			}
 		}
 	}
+}
+
+// functionsOf returns the names of each section's functions.
+func functionsOf(page Page) (names []string) {
+	for _, section := range page.Sections {
+		names = append(names, section.names())
+	}
+	return names
+}
+
+func TestSectionsFollowTheTasks(t *testing.T) {
+	_, page := pageOf(t, "2ba")
+	want := []string{"engineLog.stageAppend", "Replica.persist", "Store.effects", "Store.finishTurn"}
+	assert.Equal(t, want, functionsOf(page))
+}
+
+func TestFunctionThatNeedsNothingNewSharesASection(t *testing.T) {
+	_, page := pageOf(t, "2aa")
+	assert.Contains(t, functionsOf(page), "raft.campaign, raft.handleVoteResp")
+}
+
+func TestSectionHasWhatTheHelpersOfItsFunctionUse(t *testing.T) {
+	_, page := pageOf(t, "3ba")
+	add := Name{Dir: "kv/raftstore/store", Top: "Store", Member: "add"}
+	require.Equal(t, "Store.targetPeer", page.Sections[1].names())
+	assert.Contains(t, namesOn(t, page.Sections[1]), add, "only the helper createPeer calls it")
+}
+
+func TestNoNameIsTwiceOnAPage(t *testing.T) {
+	for _, s := range course.Stages() {
+		_, page := pageOf(t, s.ID)
+		seen := map[Name]bool{}
+		for _, name := range namesOn(t, page.Sections...) {
+			assert.False(t, seen[name], "the page of %s repeats %s", s.ID, name)
+			seen[name] = true
+		}
+	}
+}
+
+func TestMethodsAreSortedByNameAndNotByTheirCalls(t *testing.T) {
+	assert.Regexp(t, `(?s)Store\) background\(.*Store\) countLogWrite\(.*Store\) send\(`, textOf(t, "2ba"))
 }
 
 func TestFieldsOfTheSolutionStayHidden(t *testing.T) {
@@ -142,16 +188,23 @@ func TestFieldsOfTheSolutionStayHidden(t *testing.T) {
 }
 
 func TestStructsAndEnumsAreWholeOnTheirFirstPage(t *testing.T) {
-	assert.Contains(t, textOf(t, "2aa"), "\tMsgTimeoutNow", "a type of message that 2aa doesn't use")
 	page := textOf(t, "2ba")
-	assert.Regexp(t, `\tChecksums +\[\]Checksum`, page, "a field that 2ba doesn't use")
+	assert.Contains(t, page, "\tBuffered Durability", "a constant that 2ba doesn't use")
+	assert.Regexp(t, `\tOwner +uint64`, page, "a field that 2ba doesn't use")
 	assert.Contains(t, page, "type appliedState struct", "a struct that Replica embeds")
+}
+
+func TestLargeTypesHaveOnlyTheNeededMembers(t *testing.T) {
+	assert.Regexp(t, `type Stats struct {\n\tDataWrites .*\n\t// Other fields are left out.\n}`, textOf(t, "2ba"))
+	page := textOf(t, "2aa")
+	assert.Contains(t, page, "// MsgVote requests a vote")
+	assert.NotContains(t, page, "MsgReadIndexResp")
 }
 
 func TestLaterPageNamesThePageThatHasTheUnusedFields(t *testing.T) {
 	page := textOf(t, "3bb")
-	assert.NotRegexp(t, `\tChecksums +\[\]Checksum`, page)
-	assert.Regexp(t, `type Work struct {[^}]*// More: make read STAGE=2ba.code\n}`, page)
+	assert.NotRegexp(t, `\tOwner +uint64`, page)
+	assert.Regexp(t, `type State struct {[^}]*// More: make read STAGE=2ba.code\n}`, page)
 }
 
 func TestGroupOfErrorsHasOnlyTheUsedOnes(t *testing.T) {
@@ -195,17 +248,16 @@ func TestPageHasEachNameThatTheStageReliesOnWithItsComment(t *testing.T) {
 	for _, s := range course.Stages() {
 		code, page := pageOf(t, s.ID)
 		shown := map[Name]string{}
-		for _, d := range declarationsOf(page) {
+		for _, d := range declarationsOf(page.Sections...) {
 			maps.Copy(shown, commentsOf(path.Dir(d.File), parseText(t, d)))
 		}
 		written := map[Name]string{}
-		for _, pkg := range page.Packages {
-			files, err := code.starterFiles(pkg.Dir)
-			require.NoError(t, err)
-			for _, file := range files {
-				for _, d := range file.Decls {
-					maps.Copy(written, commentsOf(pkg.Dir, d))
-				}
+		for _, d := range declarationsOf(page.Sections...) {
+			dir := path.Dir(d.File)
+			isIn := func(file *ast.File) bool { return code.fset.File(file.Pos()).Name() == d.File }
+			file := code.parsed[dir][slices.IndexFunc(code.parsed[dir], isIn)]
+			for _, d := range file.Decls {
+				maps.Copy(written, commentsOf(dir, d))
 			}
 		}
 		names, err := code.ReliedOn(s)
@@ -239,7 +291,7 @@ func TestCitedRulesAreQuotedWhole(t *testing.T) {
 func TestFilesLinkToTheLinesOfTheReadersTree(t *testing.T) {
 	_, page := pageOf(t, "2ba")
 	tree := overlay.Files{"raft/types.go": []byte("package raft\n\ntype Entry struct {\n")}
-	assert.Contains(t, page.Markdown(tree), "[`types.go`](../../raft/types.go#L3)")
+	assert.Contains(t, page.Markdown(tree), "[`raft/types.go`](../../raft/types.go#L3)")
 }
 
 // word matches a word of prose or of code, but no lone "//" or "}".
@@ -254,7 +306,7 @@ func TestPagesAreShort(t *testing.T) {
 		code, page := pageOf(t, s.ID)
 		files := map[string]bool{}
 		fileWords := 0
-		for _, d := range declarationsOf(page) {
+		for _, d := range declarationsOf(page.Sections...) {
 			if !files[d.File] {
 				files[d.File] = true
 				fileWords += countWords(string(code.starter[d.File]))

@@ -74,28 +74,59 @@ func (c *Code) check(dir string) (*checked, error) {
 	return p, nil
 }
 
-// needs returns the names that a stage needs. Some of them may be absent from the starter.
-func (c *Code) needs(s course.Stage) (map[Name]bool, error) {
+// firstUses maps each name that a stage needs to the first function that needs it, as an index into
+// the stage's Functions.
+type firstUses map[Name]int
+
+// add records that a function needs a name.
+func (u firstUses) add(name Name, function int) {
+	if first, ok := u[name]; !ok || function < first {
+		u[name] = function
+	}
+}
+
+func (u firstUses) has(name Name) bool {
+	_, ok := u[name]
+	return ok
+}
+
+// needs returns the names that a stage needs. Some of them may be absent from the starter. A
+// function needs what its contract links to, what it uses, and what its helpers use.
+func (c *Code) needs(s course.Stage) (firstUses, error) {
 	solution, err := starter.Solution(c.reference, s)
 	if err != nil {
 		return nil, err
 	}
-	needed := map[Name]bool{}
-	for _, d := range solution {
-		p, err := c.check(path.Dir(d.File))
-		if err != nil {
+	for _, dir := range dirsOf(s) {
+		if _, err := c.check(dir); err != nil {
 			return nil, err
 		}
-		for node := range ast.Preorder(find(p, d.Function)) {
-			id, _ := node.(*ast.Ident)
-			c.need(needed, p.uses[id])
+	}
+	helpers := slices.DeleteFunc(solution, func(d starter.Declaration) bool {
+		return slices.Contains(s.Functions, d.Function)
+	})
+
+	needed := firstUses{}
+	isReached := func(helper starter.Declaration) bool {
+		names := namesOf(path.Dir(helper.File), c.find(helper.Function))
+		return slices.ContainsFunc(names, func(name placedName) bool { return needed.has(name.Name) })
+	}
+	for i, f := range s.Functions {
+		for _, name := range c.linked(f) {
+			needed.add(name, i)
+		}
+		c.addUses(needed, f, i)
+		for slices.ContainsFunc(helpers, isReached) {
+			next := slices.IndexFunc(helpers, isReached)
+			c.addUses(needed, helpers[next].Function, i)
+			helpers = slices.Delete(helpers, next, next+1)
 		}
 	}
-	linked, err := c.Linked(s)
-	for _, name := range linked {
-		needed[name] = true
+	// The solution doesn't name these helpers: they are methods that it calls through an interface.
+	for _, helper := range helpers {
+		c.addUses(needed, helper.Function, len(s.Functions)-1)
 	}
-	return needed, err
+	return needed, nil
 }
 
 // ReliedOn returns the names on which a solution of a stage relies: those that the stage needs and
@@ -136,17 +167,22 @@ func (c *Code) IsGiven(name Name) (bool, error) {
 	return c.given[name.Dir][name], nil
 }
 
-// need adds an object to the needed names. A variable or a constant also needs its type, or the
-// type of its elements.
-func (c *Code) need(needed map[Name]bool, object types.Object) {
-	if name, ok := c.nameOf(object); ok {
-		needed[name] = true
-	}
-	variable, isVariable := object.(*types.Var)
-	_, isConstant := object.(*types.Const)
-	if isConstant || (isVariable && !variable.IsField()) {
-		if name, ok := c.nameOf(elementType(object.Type())); ok {
-			needed[name] = true
+// addUses records that a function needs all names in the declaration d. A variable or a constant
+// also needs its type, or the type of its elements.
+func (c *Code) addUses(needed firstUses, d course.Function, function int) {
+	uses := c.checked[path.Dir(d.File)].uses
+	for node := range ast.Preorder(c.find(d)) {
+		id, _ := node.(*ast.Ident)
+		object := uses[id]
+		if name, ok := c.nameOf(object); ok {
+			needed.add(name, function)
+		}
+		variable, isVariable := object.(*types.Var)
+		_, isConstant := object.(*types.Const)
+		if isConstant || (isVariable && !variable.IsField()) {
+			if name, ok := c.nameOf(elementType(object.Type())); ok {
+				needed.add(name, function)
+			}
 		}
 	}
 }
@@ -172,9 +208,9 @@ func (c *Code) nameOf(object types.Object) (Name, bool) {
 	return name, ok
 }
 
-// find returns the declaration of a function, a type or a group, which must be in the package.
-func find(p *checked, f course.Function) ast.Decl {
-	for _, file := range p.files {
+// find returns the declaration of a function, a type or a group. Its package must be checked.
+func (c *Code) find(f course.Function) ast.Decl {
+	for _, file := range c.checked[path.Dir(f.File)].files {
 		for _, d := range file.Decls {
 			for _, name := range namesOf("", d) {
 				if name.String() == f.Name {
@@ -190,23 +226,18 @@ func find(p *checked, f course.Function) ast.Decl {
 // the name. It skips an index, as in entries[i].
 var docLink = regexp.MustCompile(`(?:^|[^\w\])])\[\*?([A-Za-z_][\w.]*)\]`)
 
-// Linked returns the names of this module to which the contracts of a stage link, in the order of
-// the contracts.
-func (c *Code) Linked(s course.Stage) (names []Name, err error) {
-	for _, f := range s.Functions {
-		p, err := c.check(path.Dir(f.File))
-		if err != nil {
-			return nil, err
-		}
-		contract := find(p, f).(*ast.FuncDecl).Doc.Text()
-		for _, link := range docLink.FindAllStringSubmatch(contract, -1) {
-			name, ok := c.nameOf(resolve(p.Package, strings.Split(link[1], ".")))
-			if ok && !slices.Contains(names, name) {
-				names = append(names, name)
-			}
+// contract returns the doc comment of a function. Its package must be checked.
+func (c *Code) contract(f course.Function) string { return c.find(f).(*ast.FuncDecl).Doc.Text() }
+
+// linked returns the names of this module to which the contract of a function links.
+func (c *Code) linked(f course.Function) (names []Name) {
+	from := c.checked[path.Dir(f.File)].Package
+	for _, link := range docLink.FindAllStringSubmatch(c.contract(f), -1) {
+		if name, ok := c.nameOf(resolve(from, strings.Split(link[1], "."))); ok {
+			names = append(names, name)
 		}
 	}
-	return names, nil
+	return names
 }
 
 // TypeOf returns the type of a function, a method or a field as the source spells it, but without

@@ -22,9 +22,6 @@ import (
 )
 
 const (
-	// largeStructWords is the size above which a struct has comments only on the needed fields.
-	// Such a struct holds the state of all stages, so its needed fields give no design away.
-	largeStructWords = 200
 	// smallTypeWords is the size up to which a type keeps its fields on every page. A note in their
 	// place would save nothing.
 	smallTypeWords = 12
@@ -73,7 +70,7 @@ func (s selection) typeDeclaration(d *ast.GenDecl, spec *ast.TypeSpec, methods [
 func (s selection) typeComment(name string, doc *ast.CommentGroup) string {
 	sentence := new(godoc.Package).Synopsis(doc.Text())
 	standsAlone := strings.HasSuffix(sentence, ".") // it doesn't introduce a list or a diagram
-	if s.used[Name{Dir: s.dir, Top: name}] || s.earlierStage(name, "") == "" || !standsAlone {
+	if s.used.has(Name{Dir: s.dir, Top: name}) || s.earlierStage(name, "") == "" || !standsAlone {
 		return s.source(nil, doc.Pos(), doc.End())
 	}
 	return comment(sentence)
@@ -100,7 +97,7 @@ func (s selection) shortened(spec *ast.TypeSpec, fields *ast.FieldList, whole st
 		}
 	}
 	_, isStruct := spec.Type.(*ast.StructType)
-	isLarge := isStruct && words > largeStructWords
+	isLarge := isStruct && len(usable) > fewMembers
 
 	var lines []string
 	shownIn := "" // the stage whose page has the fields that are left out
@@ -109,24 +106,27 @@ func (s selection) shortened(spec *ast.TypeSpec, fields *ast.FieldList, whole st
 		isNeeded := slices.ContainsFunc(fieldNames(field), func(id *ast.Ident) bool { return s.needs(top, id.Name) })
 		isEmbedded := field.Names == nil
 		earlier := s.earlierStage(top, name)
-		s.markShown(top, name)
 		switch {
-		case !isNeeded && !isEmbedded && earlier != "" && words > smallTypeWords:
+		case isNeeded || isEmbedded:
+		case isLarge:
+			continue
+		case earlier != "" && words > smallTypeWords:
 			shownIn = max(shownIn, earlier) // the later page may have private fields too
-		case !isNeeded && isLarge:
-			lines = append(lines, s.source(nil, field.Pos(), field.End()))
-		default:
-			lines = append(lines, s.fieldText(field))
+			continue
 		}
+		s.markShown(top, name)
+		lines = append(lines, s.fieldText(field))
 	}
-	if !isLarge && len(lines) == len(fields.List) {
+	if len(lines) == len(fields.List) {
 		return whole
 	}
 
-	if shownIn != "" {
+	switch {
+	case shownIn != "":
 		lines = append(lines, restNote(shownIn))
-	}
-	if len(usable) < len(fields.List) && isStruct {
+	case len(lines) < len(usable):
+		lines = append(lines, "// Other fields are left out.")
+	case isStruct:
 		lines = append(lines, "// Private fields are left out.")
 	}
 	head := "type " + s.source(nil, spec.Pos(), fields.Opening+1)
@@ -153,7 +153,7 @@ func (s selection) neededValues(d *ast.GenDecl) Declaration {
 		return result
 	}
 	note := "// Other names are left out."
-	if earlier := s.earlierStage(typeOfConstants(d), ""); earlier != "" {
+	if earlier := s.earlierStage(typeOfConstants(d), ""); earlier != "" && len(d.Specs) <= fewMembers {
 		note = restNote(earlier)
 	}
 	head := s.source(d.Doc, d.Pos(), d.Lparen+1)
@@ -197,30 +197,40 @@ func comment(text string) string {
 // or "//	G2  an append deletes". Its group is the id.
 var ruleStart = regexp.MustCompile(`^//\s+([A-Z]\d+)(?: - |  )`)
 
-// citedRules returns those rules of a package that the contracts or the handout of a stage cite.
-func (c *Code) citedRules(s course.Stage, dir string) (rules []string) {
-	citing := string(c.reference[s.Handout])
-	for _, f := range s.Functions {
-		citing += find(c.checked[path.Dir(f.File)], f).(*ast.FuncDecl).Doc.Text()
-	}
-	cited := starter.Words(citing)
-
+// citedRules returns those rules of the package that the contracts or the handout cite.
+func (s selection) citedRules() (rules []Declaration) {
+	file := path.Join(s.dir, "doc.go")
 	inCitedRule := false
-	for line := range strings.Lines(string(c.starter[path.Join(dir, "doc.go")])) {
-		text := strings.Join(strings.Fields(strings.TrimPrefix(line, "//")), " ")
+	for line := range strings.Lines(string(s.starter[file])) {
+		text := strings.TrimSpace(strings.TrimPrefix(line, "//"))
 		start := ruleStart.FindStringSubmatch(line)
 		switch {
 		case start != nil:
-			if inCitedRule = slices.Contains(cited, start[1]); inCitedRule {
-				rules = append(rules, text)
+			function := s.firstToCite(start[1])
+			if inCitedRule = function >= 0; inCitedRule {
+				rules = append(rules, Declaration{File: file, Text: text, function: function})
 			}
 		case text == "" || !strings.HasPrefix(line, "//"):
 			inCitedRule = false
 		case inCitedRule:
-			rules[len(rules)-1] += " " + text
+			rules[len(rules)-1].Text += " " + text
 		}
 	}
+	for i := range rules {
+		rules[i].Text = comment(rules[i].Text)
+	}
 	return rules
+}
+
+// firstToCite returns the first function whose contract cites a rule, or -1. A rule that only the
+// handout cites belongs to the first function in the rule's package.
+func (s selection) firstToCite(rule string) int {
+	cites := func(text string) bool { return slices.Contains(starter.Words(text), rule) }
+	function := slices.IndexFunc(s.stage.Functions, func(f course.Function) bool { return cites(s.contract(f)) })
+	if function < 0 && cites(string(s.reference[s.stage.Handout])) {
+		return slices.IndexFunc(s.stage.Functions, func(f course.Function) bool { return path.Dir(f.File) == s.dir })
+	}
+	return function
 }
 
 // Markdown returns the page as it would stand beside the stage's handout. If tree is not nil, the
@@ -228,43 +238,54 @@ func (c *Code) citedRules(s course.Stage, dir string) (rules []string) {
 func (p Page) Markdown(tree overlay.Files) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# %s. The given code\n\n", p.Stage.ID)
-	b.WriteString("These are the declarations that the stage needs, without their bodies.\n" +
-		"Skim them, and come back when a contract names one. The contracts stand\n" +
-		"above the functions that you write, in:\n\n")
-	for _, file := range p.Stage.Files() {
-		fmt.Fprintf(&b, "- %s\n", p.link(tree, file, Declaration{File: file}))
-	}
-	for _, pkg := range p.Packages {
-		fmt.Fprintf(&b, "\n## Package %s\n", pkg.Dir)
-		if len(pkg.Rules) > 0 {
-			doc := path.Join(pkg.Dir, "doc.go")
-			fmt.Fprintf(&b, "\n### Rules\n\nIn %s:\n\n```go\n", p.link(tree, "doc.go", Declaration{File: doc}))
-			for i, rule := range pkg.Rules {
-				if i > 0 {
-					b.WriteString("\n")
-				}
-				b.WriteString(comment(rule) + "\n")
+	b.WriteString("Read a section when you begin its function. It has the declarations that\n" +
+		"this function is the first to need, without their bodies. The fields of a\n" +
+		"type stand in the first section that has the type.\n")
+	for _, section := range p.Sections {
+		var files []string
+		for _, f := range section.Functions {
+			if link := p.link(tree, f.File, Declaration{File: f.File}); !slices.Contains(files, link) {
+				files = append(files, link)
 			}
-			b.WriteString("```\n")
 		}
-		for _, g := range pkg.Groups {
-			p.writeGroup(&b, tree, g)
+		fmt.Fprintf(&b, "\n## For %s\n\nYou write in %s.\n", section.names(), strings.Join(files, ", "))
+		for _, g := range section.Groups {
+			p.writeGroup(&b, tree, g, path.Dir(section.Functions[0].File))
 		}
 	}
 	return b.String()
 }
 
-func (p Page) writeGroup(b *strings.Builder, tree overlay.Files, g Group) {
+// names returns the names of the section's functions: "raft.handleVoteResp, raft.countVotes".
+func (s Section) names() string {
+	var names []string
+	for _, f := range s.Functions {
+		names = append(names, f.Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// writeGroup writes a group for a learner who writes in the package dir.
+func (p Page) writeGroup(b *strings.Builder, tree overlay.Files, g Group, dir string) {
+	title := g.Title
+	if g.Dir != dir && title != otherTitle && title != rulesTitle {
+		title = path.Base(g.Dir) + "." + title
+	}
 	var files, links, texts []string
 	for _, d := range g.Declarations {
 		texts = append(texts, strings.TrimSpace(d.Text))
-		if !slices.Contains(files, d.File) {
-			files = append(files, d.File)
-			links = append(links, p.link(tree, path.Base(d.File), d))
+		if slices.Contains(files, d.File) {
+			continue
 		}
+		label := path.Base(d.File)
+		if len(files) == 0 { // the other files are in the same directory
+			label = d.File
+		}
+		files = append(files, d.File)
+		links = append(links, p.link(tree, label, d))
 	}
-	fmt.Fprintf(b, "\n### %s\n\nIn %s:\n\n```go\n%s\n```\n",
-		cmp.Or(g.Type, "Functions and values"), strings.Join(links, ", "), strings.Join(texts, "\n\n"))
+	fmt.Fprintf(b, "\n### %s\n\nIn %s:\n\n", title, strings.Join(links, ", "))
+	fmt.Fprintf(b, "```go\n%s\n```\n", strings.Join(texts, "\n\n"))
 }
 
 // link returns a label as code. If the tree has the declaration's file, the label links to its
