@@ -55,6 +55,8 @@ type write struct {
 
 // HasReady reports whether Ready would return any work. It is false between Ready and Advance. It
 // changes nothing, and doesn't read Storage.
+//
+// See [raft.outputDue].
 func (rn *RawNode) HasReady() bool {
 	r := rn.r
 	if rn.outstanding {
@@ -101,6 +103,8 @@ func (r *raft) outputDue() bool {
 // If Storage fails, Ready returns the zero Ready and the wrapped error. That call uses up no Number
 // and needs no Advance, and the next call returns all the work. Ready panics with ErrReadyTwice if
 // the caller has not called Advance for the previous Ready.
+//
+// See [raft.buildOutput], [raftLog.applyLimit] and [raft.releaseUncommitted].
 func (rn *RawNode) Ready() (Ready, error) {
 	if rn.outstanding {
 		panic(ErrReadyTwice)
@@ -289,9 +293,7 @@ func (rn *RawNode) Applied(index uint64) {
 // Only the later writes stay in r.log.writes. That list is already correct if the log was truncated
 // or a newer snapshot has arrived.
 //
-// See [unstable.stableTo], [raft.appliedTo] and [raft.persisted]. The writes come from Ready, whose
-// helpers are [raft.outputDue], [raft.buildOutput], [raftLog.applyLimit] and
-// [raft.releaseUncommitted].
+// See [unstable.stableTo], [raft.appliedTo] and [raft.persisted].
 func (r *raft) persistedTo(number uint64) {
 	writes := r.log.writes
 	n := 0

@@ -257,6 +257,7 @@ func (r *Replica) clearInstalled(w *Work) {
 //
 // The store can have crashed before, during or after the installation. The next turn starts an
 // unfinished installation again, or cleans up after a finished one. No applied entry is undone.
+// The caller then creates the raft node, and pauses applying if [Replica.installing] is true.
 //
 // An error of [snapshot.DecodeHeader] is returned.
 //

@@ -11,8 +11,10 @@ import (
 )
 
 // Message goes from one store to another. Normally it is a raft message between two peers of a
-// region, with the fields that a store needs to find the receiver and to detect stale senders. No
-// MsgSnap crosses the network: a snapshot is sent as a Stream.
+// region, with the fields that a store needs to find the receiver and to detect stale senders.
+//
+// A snapshot crosses the network as a Stream. The receiving store then makes a Message of the type
+// MsgSnap for it, only to find or create the peer.
 type Message struct {
 	Kind     Kind // the zero value means a raft message
 	RegionID uint64

@@ -257,7 +257,8 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 // out in order, and can crash between any two; [replica.Work] says what depends on what.
 //
 // An empty field of w gets no effect. All regions share one WriteLog. The background effects come
-// last. s.stats counts the log writes and the data writes.
+// last. s.stats counts the log writes and the data writes. The caller inserts the effects for
+// w.Checksums.
 //
 // See [Store.send], [Store.countLogWrite] and [Store.background].
 func (s *Store) effects(w *replica.Work) []Effect {
