@@ -8,61 +8,48 @@ import "fmt"
 // MessageType is the type of a message.
 type MessageType uint8
 
-// The message types. The table shows the fields that each type uses, and what the message means.
-// The three types that are marked "no term" are requests that a node forwards to its leader. A
-// response has a second row if it means something else with Reject set.
-//
-//	type               fields           meaning
-//	MsgProp            Entries          propose these types and payloads
-//	                                    (no term)
-//	MsgApp             Index LogTerm    append Entries after the entry
-//	                   Entries Commit   (Index, LogTerm) (§5.3)
-//	                   Context
-//	MsgAppResp         Index Context    the log matches the leader's up to
-//	                                    Index
-//	MsgAppResp         Reject Index     the entry before the append, at Index,
-//	                   Hint LogTerm     is missing; the logs may match up to
-//	                   Context          the entry (Hint, LogTerm)
-//	MsgVote            Index LogTerm    request a vote for Term; the log ends
-//	                   Force            at (Index, LogTerm) (§5.2, §5.4.1)
-//	MsgVoteResp        Reject           grant or reject the vote
-//	MsgPreVote         as MsgVote       ask whether a vote for Term would be
-//	                                    granted (dissertation §9.6)
-//	MsgPreVoteResp     Reject           grant or reject the pre-vote
-//	MsgHeartbeat       Commit Context   assert leadership; Commit never
-//	                                    exceeds the follower's match index
-//	MsgHeartbeatResp   Context          answer the heartbeat that had this
-//	                                    Context
-//	MsgHeartbeatResp   Reject Hint      also request a snapshot that covers
-//	                   Context          the entry at Hint
-//	MsgSnap            Snapshot         replace the log and the state by this
-//	                                    snapshot (§7)
-//	MsgTimeoutNow      -                campaign immediately
-//	                                    (dissertation §3.10)
-//	MsgTransferLeader  Context          transfer leadership to the node whose
-//	                                    id is Context (no term)
-//	MsgReadIndex       Context          ask for the index at which a read is
-//	                                    linearizable (no term)
-//	MsgReadIndexResp   Index Context    answer with that index
-//	                                    (dissertation §6.4)
-//
-// The four messages of an election also say what their sender knows to be committed: Commit is the
-// index of that entry, and Hint is its term. These two fields are filled in when the message enters
-// the outbox.
+// The message types. Each comment names the fields that its type uses.
 const (
+	// MsgProp forwards a proposal to the leader: the types and payloads of Entries. It has no term.
 	MsgProp MessageType = iota + 1
+	// MsgApp appends Entries after the entry (Index, LogTerm) (§5.3). It also has Commit and
+	// Context.
 	MsgApp
+	// MsgAppResp says that the log matches the leader's up to Index. With Reject, the entry before
+	// the append, at Index, is missing, and the logs may match up to the entry (Hint, LogTerm).
+	// Both forms have Context.
 	MsgAppResp
+	// MsgVote requests a vote for Term. The sender's log ends at (Index, LogTerm) (§5.2, §5.4.1).
+	// It also has Force.
+	//
+	// The four messages of an election also say what their sender knows to be committed: Commit is
+	// the index of that entry, and Hint is its term. These two fields are filled in when the
+	// message enters the outbox.
 	MsgVote
+	// MsgVoteResp grants the vote, or with Reject refuses it.
 	MsgVoteResp
+	// MsgPreVote asks whether a vote for Term would be granted (dissertation §9.6). It has the
+	// fields of MsgVote.
 	MsgPreVote
+	// MsgPreVoteResp grants the pre-vote, or with Reject refuses it.
 	MsgPreVoteResp
+	// MsgHeartbeat asserts leadership. Its Commit never exceeds the follower's match index. It also
+	// has Context.
 	MsgHeartbeat
+	// MsgHeartbeatResp answers the heartbeat that had this Context. With Reject, it also requests a
+	// snapshot that covers the entry at Hint.
 	MsgHeartbeatResp
+	// MsgSnap replaces the log and the state by Snapshot (§7).
 	MsgSnap
+	// MsgTimeoutNow tells its receiver to campaign immediately (dissertation §3.10).
 	MsgTimeoutNow
+	// MsgTransferLeader forwards a request to the leader: to transfer its leadership to the node
+	// whose id is Context. It has no term.
 	MsgTransferLeader
+	// MsgReadIndex asks the leader for the index at which the read with this Context is
+	// linearizable. It has no term.
 	MsgReadIndex
+	// MsgReadIndexResp answers with that Index, and repeats Context (dissertation §6.4).
 	MsgReadIndexResp
 )
 

@@ -121,11 +121,8 @@ func (r *Replica) processReady(w *Work) error {
 	return r.apply(rd.CommittedEntries, w)
 }
 
-// Done reports that the Work of the last Ready was carried out. Done tells raft two things: the
-// Ready with the number r.inProgress.number is persisted (Persisted), and the entries up to
-// r.inProgress.applied are applied (Applied). A field that is 0 means that there is nothing to
-// report. Each value is reported only once. Readers now have the view of this turn, so r.published
-// equals r.next afterwards.
+// Done reports that the Work of the last Ready was carried out. It tells raft once what is
+// persisted and what is applied ([Replica.inProgress]). Readers now have the view of this turn.
 func (r *Replica) Done() {
 	if r.inProgress.number > 0 {
 		r.node.Persisted(r.inProgress.number)

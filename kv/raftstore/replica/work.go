@@ -55,10 +55,12 @@ type Work struct {
 	// Released are the ranges that Data deletes because this store gives them up.
 	Released []region.Range
 
-	// Answers are answers to requests. They come after Data, because they depend on it.
+	// Answers are answers to requests. They come after Data, because a client's next read must find
+	// the data.
 	Answers []Answer
 
-	// Views are the new states of the peers.
+	// Views are the new states of the peers. They come after Data, because a view must not be ahead
+	// of the data.
 	Views []View
 
 	// The rest runs in the background.

@@ -50,7 +50,7 @@ func (s *Store) takeWaiting() []*peer {
 // no task. It returns this turn's effects with an Apply for s.applying.job among them.
 //
 // Each region's entries must reach the engine in log order. In a turn that writes no data, the job
-// doesn't wait for the log write.
+// doesn't wait for the log write, which comes before any data write in effects.
 //
 // See [Store.takeWaiting] and [replica.Replica.StartApply].
 func (s *Store) startApply(effects []Effect) []Effect {

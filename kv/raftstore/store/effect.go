@@ -1,16 +1,4 @@
 // Effects: what a store asks its driver to do.
-
-package store
-
-import (
-	"tinykv/kv/engine"
-	"tinykv/kv/raftstore/raftlog"
-	"tinykv/kv/raftstore/replica"
-)
-
-// Effect is one thing for the driver to do. The effects of a turn are carried out in order; a crash
-// may happen between any two. If a write fails, the remaining effects are skipped, and Fail is
-// called instead of Done. Messages may be lost without a failure.
 //
 // A turn has these effects, in this order. Empty ones are left out.
 //
@@ -26,6 +14,20 @@ import (
 //
 // Config.AsyncApply adds Apply, and Config.AsyncLogWrites adds SyncLog. Both come as early in the
 // turn as they can.
+
+package store
+
+import (
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+)
+
+// Effect is one thing for the driver to do. The effects of a turn are carried out in order; a crash
+// may happen between any two. If a write fails, the remaining effects are skipped, and Fail is
+// called instead of Done. Messages may be lost without a failure.
+//
+// The effects of a turn have the order of the fields of [replica.Work], which gives the reasons.
 type Effect interface{ effect() }
 
 // is reports whether an effect is of kind E.
