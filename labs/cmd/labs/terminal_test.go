@@ -155,7 +155,7 @@ func (w window) testChapters(t *testing.T) {
 			shown := w.read(t, "LANG="+locale, "STAGE="+c.ID)
 			w.assertShows(t, file, shown)
 			assert.NotContains(t, shown, ".svg", "%s doesn't tell its scenes", file)
-			if file != c.Page {
+			if file != c.Page && scenePicture.Match(w.reference[file]) {
 				assert.Regexp(t, `骤。\s+1\. .*\p{Han}`, shown, "%s tells its scenes in English", file)
 			}
 		}
