@@ -38,6 +38,9 @@ func (s Stage) IsOptimization() bool { return s.Slow != nil }
 // own.
 func (s Stage) InDatabase() bool { return s.Project != 6 }
 
+// OffersHunt reports whether a learner who has passed the stage is led to a bug hunt in it.
+func (s Stage) OffersHunt() bool { return s.ID >= "2ab" }
+
 // Command returns the command that runs one test of the stage. A seed can be appended as SEED=7.
 func (s Stage) Command(test string) string {
 	if s.ID == Together.ID {

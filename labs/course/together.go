@@ -12,6 +12,6 @@ var Together = Stage{
 	},
 }
 
-// HasEnding reports whether a learner who has completed the project is led to a bug hunt, and to
-// the run of [Together]. These are the projects that build the distributed system.
+// HasEnding reports whether a learner who has completed the project is led to the run of
+// [Together]. These are the projects that build the distributed system.
 func HasEnding(project int) bool { return 2 <= project && project <= 4 }

@@ -81,7 +81,7 @@ func printNextFunction(out io.Writer, r *grade.Report) {
 	}
 }
 
-// printEnding leads to a bug hunt and to a run of all stages together, if the project is complete.
+// printEnding leads to a run of all stages together, if the project is complete.
 func printEnding(out io.Writer, here *workspace.Tree, project int) error {
 	last, err := report.ReadLast(here.Root)
 	if err != nil || !course.HasEnding(project) {
@@ -93,10 +93,9 @@ func printEnding(out io.Writer, here *workspace.Tree, project int) error {
 			return nil
 		}
 	}
-	fmt.Fprintf(out, "\nProject %d is complete. Two things end it:\n\n", project)
-	fmt.Fprintf(out, "  try to break it    make soak STAGE=%s MINUTES=1   (all your code, all faults)\n",
+	fmt.Fprintf(out, "\nProject %d is complete.\n\n", project)
+	fmt.Fprintf(out, "  try to break it    make soak STAGE=%s MINUTES=1    (one cluster, all faults)\n",
 		course.Together.ID)
-	fmt.Fprintf(out, "  hunt a bug         make hunt STAGE=%d   (you get only a run that fails)\n", project)
 	if project == 2 {
 		fmt.Fprintln(out, "\nWe then recommend Raft once more, with your own design: make read STAGE=6a")
 	}
@@ -114,6 +113,9 @@ func printNextStage(out io.Writer, here *workspace.Tree, done course.Stage) erro
 		command = "make read STAGE=" + done.ID
 	}
 	fmt.Fprintf(out, "\n  see it run         %s    (%q in %s)\n", command, h.words.SeeItRun, h.file)
+	if done.OffersHunt() {
+		fmt.Fprintf(out, "  hunt a bug         make hunt STAGE=%s    (you get only a run that fails)\n", done.ID)
+	}
 	if later := course.After(course.Stages(), done.ID); len(later) > 0 {
 		if chapter, ok := later[0].Chapter(); ok {
 			fmt.Fprintf(out, "  read this first    make read STAGE=%s    (%s)\n", chapter.ID, chapter.Title)

@@ -148,36 +148,44 @@ func makeIgnoresSettings(t *testing.T) {
 	assert.NoError(t, err, string(out))
 }
 
+// stepsAfter returns the steps that a learner is offered when a stage passes.
+func stepsAfter(t *testing.T, id string) string {
+	t.Helper()
+	done, _ := course.ByID(id)
+	var out bytes.Buffer
+	require.NoError(t, printNextStage(&out, &workspace.Tree{Root: "../../.."}, done))
+	return out.String()
+}
+
 func TestCompletedStageNamesTheNext(t *testing.T) {
 	stages := course.Stages()
-	var out bytes.Buffer
-	here := &workspace.Tree{Root: "../../.."}
-	require.NoError(t, printNextStage(&out, here, stages[0]))
-	assert.Contains(t, out.String(), "make play")
-	assert.Contains(t, out.String(), "make read STAGE="+stages[1].ID)
-	out.Reset()
-	require.NoError(t, printNextStage(&out, here, stages[len(stages)-1]))
-	assert.NotContains(t, out.String(), "the next stage")
+	assert.Contains(t, stepsAfter(t, stages[0].ID), "make read STAGE="+stages[1].ID)
+	assert.NotContains(t, stepsAfter(t, stages[len(stages)-1].ID), "the next stage")
+}
+
+func TestCompletedStageOffersItsHuntFromReplicationOn(t *testing.T) {
+	for _, s := range course.Before(course.Stages(), "2ab") {
+		assert.NotContains(t, stepsAfter(t, s.ID), "make hunt")
+	}
+	for _, s := range course.From(course.Stages(), "2ab") {
+		assert.Contains(t, stepsAfter(t, s.ID), "make hunt STAGE="+s.ID+" ")
+	}
 }
 
 func TestCompletedStageNamesTheChapterBeforeTheNext(t *testing.T) {
 	for id, chapter := range map[string]string{"2ac": "put", "3ba": "split", "4a": "transaction"} {
-		done, _ := course.ByID(id)
-		var out bytes.Buffer
-		require.NoError(t, printNextStage(&out, &workspace.Tree{Root: "../../.."}, done))
-		assert.Contains(t, out.String(), "make read STAGE="+chapter+" ")
-		assertFits(t, id, out.String())
+		steps := stepsAfter(t, id)
+		assert.Contains(t, steps, "make read STAGE="+chapter+" ")
+		assertFits(t, id, steps)
 	}
 }
 
 func TestCompletedStageNamesTheHandoutOfTheLocale(t *testing.T) {
 	t.Setenv("LC_ALL", "zh_CN.UTF-8")
-	var out bytes.Buffer
-	require.NoError(t, printNextStage(&out, &workspace.Tree{Root: "../../.."}, course.Stages()[0]))
-	assert.Contains(t, out.String(), `"运行看看" in labs/handouts/1a.zh.md`)
+	assert.Contains(t, stepsAfter(t, "1a"), `"运行看看" in labs/handouts/1a.zh.md`)
 }
 
-func TestCompleteProjectLeadsToAHuntAndASoak(t *testing.T) {
+func TestCompleteProjectLeadsToASoak(t *testing.T) {
 	t.Chdir(t.TempDir())
 	here := &workspace.Tree{Root: ".", Learner: true, Setup: workspace.Setup{From: "3ca"}}
 	ending := func(passed string) string {
@@ -192,7 +200,7 @@ func TestCompleteProjectLeadsToAHuntAndASoak(t *testing.T) {
 			assert.Empty(t, ending(s.ID), "3ca is open")
 		}
 	}
-	assert.Regexp(t, `(?s)make soak STAGE=all .*make hunt STAGE=3 `, ending("3ca"))
+	assert.Contains(t, ending("3ca"), "make soak STAGE=all ")
 }
 
 func TestEndOfProjectTwoRecommendsOwnDesign(t *testing.T) {

@@ -26,6 +26,7 @@ func TestEachStageHasMistakesToHunt(t *testing.T) {
 		require.NoError(t, err)
 		assert.NotEmpty(t, mistakes, "make hunt needs a mutant of %s that mutant.Huntable accepts", s.ID)
 		for _, e := range mistakes {
+			assert.NotRegexp(t, `_(8|16|64|100|256|1024)_`, e.Name, "%s: a limit needs arbitrary = true", s.ID)
 			for _, edit := range e.Edits {
 				assert.NotRegexp(t, `if false|false &&|true \|\|`, edit.New, "%s gives itself away", e.Name)
 			}

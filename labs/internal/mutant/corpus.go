@@ -35,6 +35,7 @@ type Entry struct {
 	Bug         string         `toml:"bug"`         // in a mutant: what is wrong
 	Consequence string         `toml:"consequence"` // in a mutant: what it does to the system
 	Survives    string         `toml:"survives"`    // in a mutant that no test can kill: the reason
+	Arbitrary   bool           `toml:"arbitrary"`   // in a mutant: the mistake is an arbitrary limit
 	Why         string         `toml:"why"`         // in a variant: why it is correct
 	Variant     string         `toml:"variant"`     // in a mutant: the variant that it changes; "": the reference
 	Edits       []overlay.Edit `toml:"edit"`
@@ -143,7 +144,7 @@ func (e Entry) InVariant() bool { return e.Variant != "" }
 
 // check returns what is wrong with the entry, or "".
 func (e *Entry) check() string {
-	hasFieldOfMutant := e.Bug != "" || e.Consequence != "" || e.Survives != "" || e.InVariant()
+	hasFieldOfMutant := e.Bug != "" || e.Consequence != "" || e.Survives != "" || e.Arbitrary || e.InVariant()
 	switch {
 	case !entryName.MatchString(e.Name):
 		return "the name is not in snake_case"
@@ -154,7 +155,7 @@ func (e *Entry) check() string {
 	case e.Kind == Variants && e.Why == "":
 		return "it needs a why"
 	case e.Kind == Variants && hasFieldOfMutant:
-		return "only mutants have bug, consequence, survives and variant"
+		return "only mutants have bug, consequence, survives, arbitrary and variant"
 	case len(e.Edits) == 0:
 		return "it has no edits"
 	}

@@ -14,6 +14,7 @@
 //	bug = "each operation is committed in its own transaction"
 //	consequence = "a reader or a crash sees half a batch"
 //	survives = "why no test can kill it"     # optional
+//	arbitrary = true                         # optional: it adds a limit, such as "at most 8 peers"
 //	variant = "sorted_batch"                 # optional: the edits change this variant
 //	  [[mutant.edit]]
 //	  file = "kv/engine/badger/commit.go"

@@ -19,7 +19,8 @@ var telltale = regexp.MustCompile(
 	`\b(true|false) (&&|\|\|)|(&&|\|\||\bif|\bfor|\bcase) (true|false)\b|\b_ = |\b_, _ = |\b0 ?\*|//`)
 
 // Huntable returns the mutants of a stage that can pass for honest mistakes: a test kills them,
-// they are in the reference's files of the stage, and their text doesn't give them away.
+// they are in the reference's files of the stage, and their text doesn't give them away. An
+// arbitrary limit shows that the tests have large cases, but no person makes such a mistake.
 func Huntable(reference overlay.Files, s course.Stage) ([]Entry, error) {
 	entries, err := parseCorpus(reference, Mutants, s)
 	if err != nil {
@@ -30,7 +31,7 @@ func Huntable(reference overlay.Files, s course.Stage) ([]Entry, error) {
 		return addsTelltale || !slices.Contains(s.Files(), edit.File)
 	}
 	entries = slices.DeleteFunc(entries, func(e Entry) bool {
-		return e.Survives != "" || e.InVariant() || slices.ContainsFunc(e.Edits, isUnfit)
+		return e.Survives != "" || e.Arbitrary || e.InVariant() || slices.ContainsFunc(e.Edits, isUnfit)
 	})
 	return entries, nil
 }
