@@ -116,11 +116,19 @@ func printNextStage(out io.Writer, here *workspace.Tree, done course.Stage) erro
 	if done.OffersHunt() {
 		fmt.Fprintf(out, "  hunt a bug         make hunt STAGE=%s    (you get only a run that fails)\n", done.ID)
 	}
-	if later := course.After(course.Stages(), done.ID); len(later) > 0 {
-		if chapter, ok := later[0].Chapter(); ok {
-			fmt.Fprintf(out, "  read this first    make read STAGE=%s    (%s)\n", chapter.ID, chapter.Title)
-		}
-		fmt.Fprintf(out, "  the next stage     make read STAGE=%s    (%s)\n", later[0].ID, later[0].Title)
+
+	later := course.After(course.Stages(), done.ID)
+	required := slices.IndexFunc(later, func(s course.Stage) bool { return !s.Bonus })
+	if required < 0 {
+		return nil
+	}
+	next := later[required]
+	if chapter, ok := next.Chapter(); ok {
+		fmt.Fprintf(out, "  read this first    make read STAGE=%s    (%s)\n", chapter.ID, chapter.Title)
+	}
+	fmt.Fprintf(out, "  the next stage     make read STAGE=%s    (%s)\n", next.ID, next.Title)
+	for _, bonus := range later[:required] {
+		fmt.Fprintf(out, "  optional bonus     make read STAGE=%s    (%s)\n", bonus.ID, bonus.Title)
 	}
 	return nil
 }
@@ -130,6 +138,9 @@ func printNextStage(out io.Writer, here *workspace.Tree, done course.Stage) erro
 func printNextSteps(out io.Writer, r *grade.Report) {
 	for _, s := range r.Stages {
 		if s.Points() == s.MaxPoints() { // any failures come from earlier stages, as the summary has said
+			continue
+		}
+		if s.Stage.Bonus && !report.HasFailure(s) && slices.ContainsFunc(r.Stages, lacksRequiredPoints) {
 			continue
 		}
 		if slices.ContainsFunc(r.Stages, report.HasFailure) {
@@ -147,6 +158,10 @@ func printNextSteps(out io.Writer, r *grade.Report) {
 		}
 		return
 	}
+}
+
+func lacksRequiredPoints(s grade.StageResult) bool {
+	return !s.Stage.Bonus && s.Points() < s.MaxPoints()
 }
 
 // seedArgument matches the seed in a make command.

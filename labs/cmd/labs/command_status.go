@@ -71,12 +71,9 @@ afterwards. Run the stage again to see whether that mistake is gone.`,
 					return err
 				}
 			}
-			for _, l := range lines {
-				if l.Open() {
-					// The stage's row of the board may have scrolled away.
-					fmt.Fprintf(out, "next: make project%s    (%d of %d points)\n", l.Stage, l.Points, l.MaxPoints)
-					break
-				}
+			if next, ok := report.Next(lines); ok {
+				// The stage's row of the board may have scrolled away.
+				fmt.Fprintf(out, "next: make project%s    (%d of %d points)\n", next.Stage, next.Points, next.MaxPoints)
 			}
 			return nil
 		},
@@ -89,8 +86,8 @@ func printOverview(out io.Writer, lines []report.Line) error {
 		return err
 	}
 	example := lines[0]
-	if i := slices.IndexFunc(lines, report.Line.Open); i >= 0 {
-		example = lines[i]
+	if next, ok := report.Next(lines); ok {
+		example = next
 	}
 	_, err := fmt.Fprintf(out, "for the details of a project or a stage: make status STAGE=%s\n", example.Stage)
 	return err

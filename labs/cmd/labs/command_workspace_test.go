@@ -163,6 +163,23 @@ func TestCompletedStageNamesTheNext(t *testing.T) {
 	assert.NotContains(t, stepsAfter(t, stages[len(stages)-1].ID), "the next stage")
 }
 
+func TestCompletedStageNamesTheRequiredStageBeforeABonus(t *testing.T) {
+	assert.Regexp(t, `the next stage +make read STAGE=3ca .*\n +optional bonus +make read STAGE=3bc `,
+		stepsAfter(t, "3bb"))
+}
+
+func TestRunOfAProjectLeadsToTheRequiredStageBeforeABonus(t *testing.T) {
+	var r grade.Report
+	for _, id := range []string{"3bc", "3ca"} {
+		s, _ := course.ByID(id)
+		stub := grade.TestResult{Outcome: grade.NotImplemented, MaxPoints: 1}
+		r.Stages = append(r.Stages, grade.StageResult{Stage: s, Tests: []grade.TestResult{stub}})
+	}
+	var out bytes.Buffer
+	printNextSteps(&out, &r)
+	assert.Contains(t, out.String(), "make read STAGE=3ca")
+}
+
 func TestCompletedStageOffersItsHuntFromReplicationOn(t *testing.T) {
 	for _, s := range course.Before(course.Stages(), "2ab") {
 		assert.NotContains(t, stepsAfter(t, s.ID), "make hunt")

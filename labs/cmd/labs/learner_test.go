@@ -142,6 +142,9 @@ func TestLearnerWalksProjectsOneToFour(t *testing.T) {
 	all := course.Stages()
 	for i, s := range course.Before(all, "5a") {
 		next := all[i+1]
+		if next.Bonus {
+			next = all[i+2]
+		}
 		l.solve(s)
 		output, err := l.run("make project" + s.ID)
 		if !assert.NoError(t, err, output) {

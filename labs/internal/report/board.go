@@ -19,6 +19,7 @@ import (
 // Line is a stage on the board.
 type Line struct {
 	Stage, Title      string
+	Bonus             bool // its project is complete without it
 	Given             bool // the learner got its solution; it is in the sum only if Points > 0
 	Written           bool // it has no stubs, and no results either
 	Points, MaxPoints int
@@ -33,7 +34,7 @@ func Lines(r *grade.Report) []Line {
 	var lines []Line
 	for _, s := range r.Stages {
 		lines = append(lines, Line{
-			Stage: s.Stage.ID, Title: s.Stage.Title, Points: s.Points(), MaxPoints: s.MaxPoints(),
+			Stage: s.Stage.ID, Title: s.Stage.Title, Bonus: s.Stage.Bonus, Points: s.Points(), MaxPoints: s.MaxPoints(),
 			Passed: s.PassedTests(), Tests: len(s.Tests), Duration: s.Duration(), State: state(s),
 		})
 	}
@@ -95,6 +96,19 @@ func MarkWritten(lines []Line, written func(stage string) bool) {
 
 // Open reports whether the stage lacks points, or should be tested again.
 func (l Line) Open() bool { return !l.Given && !l.Written && (l.Points < l.MaxPoints || l.Note != "") }
+
+// Next returns the line of the stage to work on: the first open one that is required, or else the
+// first open bonus. ok is false if no stage is open.
+func Next(lines []Line) (next Line, ok bool) {
+	i := slices.IndexFunc(lines, func(l Line) bool { return l.Open() && !l.Bonus })
+	if i < 0 {
+		i = slices.IndexFunc(lines, Line.Open)
+	}
+	if i < 0 {
+		return Line{}, false
+	}
+	return lines[i], true
+}
 
 // counts reports whether the line's points are in the sum.
 func (l Line) counts() bool { return !l.Given || l.Points > 0 }

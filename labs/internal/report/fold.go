@@ -5,12 +5,12 @@ package report
 import "slices"
 
 // FoldProjects returns the lines with a single line for each project whose stages are all in the
-// same state, such as "passed" or "not run yet". The project of the first open stage keeps its
+// same state, such as "passed" or "not run yet". The project of the [Next] stage keeps its
 // lines, because the learner is working on it.
 func FoldProjects(lines []Line) []Line {
 	current := ""
-	if i := slices.IndexFunc(lines, Line.Open); i >= 0 {
-		current = lines[i].project()
+	if next, ok := Next(lines); ok {
+		current = next.project()
 	}
 	var folded []Line
 	for len(lines) > 0 {

@@ -34,3 +34,12 @@ func TestProjectWhoseStagesDifferIsNotFolded(t *testing.T) {
 	lines := []Line{untouchedLine("1a"), passedLine("2a"), untouchedLine("2b"), passedLine("3a"), edited}
 	assert.Equal(t, lines, FoldProjects(lines))
 }
+
+func TestBonusIsNextOnlyAfterAllRequiredStages(t *testing.T) {
+	bonus := untouchedLine("3b")
+	bonus.Bonus = true
+	next, _ := Next([]Line{passedLine("3a"), bonus, untouchedLine("3c")})
+	assert.Equal(t, "3c", next.Stage)
+	next, _ = Next([]Line{passedLine("3a"), bonus, passedLine("3c")})
+	assert.Equal(t, "3b", next.Stage)
+}

@@ -155,7 +155,7 @@ const EditedSince = "edited since"
 func (l *Last) Lines(stages []course.Stage, sources func(course.Stage) string) []Line {
 	var lines []Line
 	for _, s := range stages {
-		line := Line{Stage: s.ID, Title: s.Title, MaxPoints: s.Points(), Tests: len(s.Tests)}
+		line := Line{Stage: s.ID, Title: s.Title, Bonus: s.Bonus, MaxPoints: s.Points(), Tests: len(s.Tests)}
 
 		// Make a StageResult from the stored results, to describe it like the result of a run.
 		result := grade.StageResult{Stage: s}
