@@ -38,6 +38,18 @@ func (s Stage) IsOptimization() bool { return s.Slow != nil }
 // own.
 func (s Stage) InDatabase() bool { return s.Project != 6 }
 
+// Play returns the command that starts a database which runs the stage's code. The stage must be
+// [Stage.InDatabase].
+func (s Stage) Play() string {
+	switch {
+	case s.Project == 1: // clusters use Pebble
+		return "make play ENGINE=badger"
+	case s.ID == "5d":
+		return "make play WITH=async-apply"
+	}
+	return "make play"
+}
+
 // OffersHunt reports whether a learner who has passed the stage is led to a bug hunt in it.
 func (s Stage) OffersHunt() bool { return s.ID >= "2ab" }
 

@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,6 +17,7 @@ func init() { register(overlayCommand()) }
 
 func overlayCommand() *cobra.Command {
 	current := false
+	idle := ""
 	command := &cobra.Command{
 		Use:   "overlay [STAGE]",
 		Short: "Print a file for go build -overlay that completes your code",
@@ -52,24 +54,32 @@ The file describes your code as it is now. Run the command again after changes.
 			if err != nil {
 				return err
 			}
-			fmt.Fprintln(cmd.ErrOrStderr(), whose(own))
+			fmt.Fprintln(cmd.ErrOrStderr(), whose(own, strings.Fields(idle)...))
 			fmt.Fprintln(cmd.OutOrStdout(), path)
 			return nil
 		},
 	}
 	command.Flags().BoolVar(&current, "current", false,
 		"use your finished stages, and the last one that is begun and not finished")
+	command.Flags().StringVar(&idle, "idle", "",
+		"the `stages` or projects that the program doesn't run, as in '1a 6': they aren't named as yours")
 	return command
 }
 
-// whose returns a sentence that says which stages of the program have the learner's code.
-func whose(own []course.Stage) string {
+// whose returns a sentence that says which stages of a program have the learner's code. The program
+// doesn't run the stages whose ids begin with one of the words in idle.
+func whose(own []course.Stage, idle ...string) string {
 	if len(own) == 0 {
 		return "All code is the reference's: a stage is yours when all its functions are written."
 	}
-	var ids []string
+	var running []string
 	for _, s := range own {
-		ids = append(ids, s.ID)
+		if !slices.ContainsFunc(idle, func(word string) bool { return strings.HasPrefix(s.ID, word) }) {
+			running = append(running, s.ID)
+		}
 	}
-	return fmt.Sprintf("Your code: %s. The rest is the reference's.", strings.Join(ids, ", "))
+	if len(running) == 0 {
+		return "This command runs none of your stages. All code that runs is the reference's."
+	}
+	return fmt.Sprintf("Your code: %s. The rest is the reference's.", strings.Join(running, ", "))
 }

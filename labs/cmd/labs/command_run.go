@@ -108,11 +108,12 @@ func printNextStage(out io.Writer, here *workspace.Tree, done course.Stage) erro
 	if err != nil {
 		return err
 	}
-	command := "make play"
+	command := done.Play()
 	if !done.InDatabase() {
 		command = "make read STAGE=" + done.ID
 	}
-	fmt.Fprintf(out, "\n  see it run         %s    (%q in %s)\n", command, h.words.SeeItRun, h.file)
+	fmt.Fprintf(out, "\n  see it run         %s\n", command)
+	fmt.Fprintf(out, "                     (%q in %s)\n", h.words.SeeItRun, h.file)
 	if done.OffersHunt() {
 		fmt.Fprintf(out, "  hunt a bug         make hunt STAGE=%s    (you get only a run that fails)\n", done.ID)
 	}

@@ -225,8 +225,7 @@ func printOwnStages(w io.Writer, here *workspace.Tree) error {
 	if err != nil {
 		return err
 	}
-	own = slices.DeleteFunc(own, func(s course.Stage) bool { return s.Project == 1 || !s.InDatabase() })
-	fmt.Fprintln(w, whose(own))
+	fmt.Fprintln(w, whose(own, "1", "6"))
 	return nil
 }
 

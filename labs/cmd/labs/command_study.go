@@ -158,6 +158,8 @@ func sayWhoseCode(w io.Writer, here *workspace.Tree) error {
 	if err != nil || !here.Learner {
 		return err
 	}
+	// No study runs the engine of 1a.
+	own = slices.DeleteFunc(own, func(s course.Stage) bool { return s.ID == "1a" || !s.InDatabase() })
 	if len(own) == 0 {
 		fmt.Fprintln(w, "All stages run the reference's code. make study NAME=ladder measures your project 5.")
 		return nil

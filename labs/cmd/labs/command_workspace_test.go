@@ -180,6 +180,12 @@ func TestRunOfAProjectLeadsToTheRequiredStageBeforeABonus(t *testing.T) {
 	assert.Contains(t, out.String(), "make read STAGE=3ca")
 }
 
+func TestCompletedStageNamesTheCommandThatRunsItsCode(t *testing.T) {
+	assert.Contains(t, stepsAfter(t, "1a"), "make play ENGINE=badger\n")
+	assert.Contains(t, stepsAfter(t, "2aa"), "make play\n")
+	assert.Contains(t, stepsAfter(t, "5d"), "make play WITH=async-apply\n")
+}
+
 func TestCompletedStageOffersItsHuntFromReplicationOn(t *testing.T) {
 	for _, s := range course.Before(course.Stages(), "2ab") {
 		assert.NotContains(t, stepsAfter(t, s.ID), "make hunt")

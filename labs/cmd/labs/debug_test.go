@@ -5,6 +5,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -46,6 +47,26 @@ func TestOwnTestsRunAllFinishedStages(t *testing.T) {
 	out, err := typed(t, overlayCommand(), "", "--current")
 	require.NoError(t, err)
 	assert.Contains(t, out, "Your code: 1a, 2aa, 2ab, 2ac.")
+}
+
+func TestPlayNamesOnlyTheStagesThatItRuns(t *testing.T) {
+	l := enterWorkspace(t)
+	for _, id := range []string{"1a", "2aa", "5d", "6a"} {
+		l.write(id)
+		l.declare(l.stage(id).Files()[0], "// This file is mine.")
+	}
+	for command, want := range map[string]string{
+		"make play":          "Your code: 2aa.",
+		"make play STORES=1": "runs none of your stages",
+		l.stage("1a").Play(): "Your code: 1a.",
+		l.stage("5d").Play(): "Your code: 2aa, 5d.",
+	} {
+		idle := regexp.MustCompile(`--idle '(.*?)'`).FindStringSubmatch(l.succeeds(command + " --dry-run"))
+		require.NotNil(t, idle, command)
+		out, err := typed(t, overlayCommand(), "", "--idle", idle[1])
+		require.NoError(t, err)
+		assert.Contains(t, out, want, command)
+	}
 }
 
 func TestPackageSelectsTheCodeOfItsTests(t *testing.T) {

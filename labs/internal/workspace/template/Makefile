@@ -13,6 +13,11 @@ graded = $(if $(PKG),$(shell GOWORK=off GOFLAGS='$(GOFLAGS)' go list -e $(PKG) |
 one_stage = $(if $(word 2,$(1)),$(error PKG has the tests of several stages: name one),$(1))
 code = $(or $(call given,STAGE),$(call one_stage,$(graded)),--current)
 
+# idle names the stages and projects that make play doesn't run. A standalone store has no Raft.
+badger = $(filter badger,$(ENGINE))
+standalone = $(or $(badger),$(filter 1,$(STORES)))
+idle = $(if $(badger),,1a) $(if $(standalone),2 3a 3b 5) $(if $(findstring async-apply,$(WITH)),,5d) 6
+
 .DEFAULT_GOAL := help
 .PHONY: help play sql unit debug test status read book watch study soak replay scenes hunt hint outline solution catchup update \
 	overlay raftkv balance FORCE
@@ -34,11 +39,11 @@ status: labs ## points of all stages, and what is not implemented | STAGE=2aa
 # Without the segmented log, the stores use the log that you write in 2ba.
 play: labs ## run your code on three stores that you can kill | ENGINE=badger WITH=async-apply
 	@[ -x bin/tinykv ] || echo "building the server; the first time this takes a few minutes"
-	@overlay=$$($(LABS) overlay) && go build -overlay="$$overlay" -o bin/tinykv ./kv/cmd/tinykv
+	@overlay=$$($(LABS) overlay --idle '$(idle)') && go build -overlay="$$overlay" -o bin/tinykv ./kv/cmd/tinykv
 	@./bin/tinykv play --log-dir .labs/play --without segmented-log $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
 
 sql: labs $(if $(TIDB),,bin/tidb-server) ## run TiDB on your code, with a SQL prompt | TIDB=path
-	@overlay=$$($(LABS) overlay) && go build -overlay="$$overlay" -o bin/tinykv ./kv/cmd/tinykv
+	@overlay=$$($(LABS) overlay --idle '1a 4d 5d 6') && go build -overlay="$$overlay" -o bin/tinykv ./kv/cmd/tinykv
 	@./bin/tinykv sql --tidb-server '$(or $(TIDB),bin/tidb-server)' --log-dir .labs/play --without segmented-log $(FLAGS)
 
 bin/tidb-server: kv/tests/tidb/go.mod
@@ -102,7 +107,7 @@ raftkv: modules ## build bin/raftkv, a key-value service on your Raft of 6a
 	@go build -o bin/raftkv ./labs/textbook/raftkv
 
 balance: labs ## simulate your scheduler of 3cb for some hours | FLAGS='--svg mine.svg'
-	@overlay=$$($(LABS) overlay) && go run -overlay="$$overlay" ./scheduler/sim $(FLAGS)
+	@overlay=$$($(LABS) overlay --idle '1 2 3a 3b 4 5 6') && go run -overlay="$$overlay" ./scheduler/sim $(FLAGS)
 
 overlay: labs ## print the file that an editor's debugger needs | STAGE=2ab
 	@$(LABS) overlay $(code)
