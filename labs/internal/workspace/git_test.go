@@ -82,13 +82,13 @@ func TestSettingsOfGitBreakNeitherStartNorUpdate(t *testing.T) {
 	assert.Contains(t, string(read(t, w, updatedTest)), "// A new test.\n")
 }
 
-// workAndRun changes one file of a new workspace and adds another. Then it runs the line of the
-// workspace's README that has the command.
+// workAndRun changes one file of a new workspace and adds another. Then it runs the lines of the
+// workspace's README that have the command, in the folder of those files.
 func workAndRun(t *testing.T, command string) *Tree {
 	w := made(t, clone(t), "1a")
-	line := regexp.MustCompile(".*" + command + ".*").Find(read(t, w, "README.md"))
-	require.NotEmpty(t, line)
-	shell(t, w, "echo '// mine' >> kv/a/a.go; echo 'package a' > kv/a/mine.go; "+string(line))
+	lines := regexp.MustCompile(`(.*&&\n)*.*` + command + ".*").Find(read(t, w, "README.md"))
+	require.NotEmpty(t, lines)
+	shell(t, w, "cd kv/a; echo '// mine' >> a.go; echo 'package a' > mine.go; "+string(lines))
 	return w
 }
 
