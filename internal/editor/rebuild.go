@@ -32,6 +32,11 @@ func init() {
 	}
 	stage, inTests := strings.CutPrefix(pkg, "labs/tests/")
 	graded := inTests && '0' <= stage[0] && stage[0] <= '9' // the name of a stage begins with a digit
+	command := "make project" + stage
+	if pkg == "labs/together" {
+		stage, graded = "all", true
+		command = "make soak STAGE=all"
+	}
 	inEditor := os.Getenv(editorEnv) != ""
 	if !graded && !inEditor {
 		// The learner's own test may pass without the other stages, so let it run as it is.
@@ -48,7 +53,7 @@ func init() {
 	}
 	if !inEditor {
 		exit(fmt.Errorf("go test alone lacks the reference's code for the other stages: "+
-			"run make project%s in the root of the workspace", stage))
+			"run %s in the root of the workspace", command))
 	}
 	if err != nil {
 		exit(err)

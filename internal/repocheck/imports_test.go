@@ -226,7 +226,7 @@ var directions = map[string][]string{
 	"labs/study/...":     {"labs/study/...", "raft", "raft/rafttest", "kv/...", "internal/..."},
 	"labs/textbook/...":  {"labs/textbook/...", "kv/engine", "kv/security", "internal/sys/..."}, // project 6
 	"labs/study/request": {},
-	"labs/together":      {"kv/sim", "raft"},
+	"labs/together":      {"kv/sim", "raft", "internal/editor"},
 }
 
 // standardOnly lists the packages that import nothing outside the standard library.

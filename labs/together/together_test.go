@@ -3,6 +3,7 @@ package together
 import (
 	"testing"
 
+	_ "tinykv/internal/editor" // in a workspace, these tests need the reference's code too
 	"tinykv/kv/sim"
 	"tinykv/raft"
 )

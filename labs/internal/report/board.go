@@ -255,6 +255,9 @@ func overview(w io.Writer, r *grade.Report) error {
 		for _, f := range functions {
 			fmt.Fprintf(&b, "  %s %s\n", st.todo.Render("○"), f)
 		}
+		for _, s := range r.Stages {
+			b.WriteString(leftoverPanic(s))
+		}
 	}
 	if _, err := io.WriteString(w, b.String()); err != nil {
 		return err
@@ -320,6 +323,17 @@ func unimplemented(r *grade.Report) (functions []string, called bool) {
 // hasStubs reports whether a stage has functions that panic. The stubs of an optimization don't
 // panic; they are only slow.
 func hasStubs(s grade.StageResult) bool { return len(s.Unimplemented) > 0 && !s.Stage.IsOptimization() }
+
+// leftoverPanic explains why a stage that passes all of its tests still has stubs. For any other
+// stage it returns "".
+func leftoverPanic(s grade.StageResult) string {
+	passesAll := s.Passed() && len(s.Tests) == len(s.Stage.Tests)
+	if !passesAll || !hasStubs(s) {
+		return ""
+	}
+	return fmt.Sprintf("  All tests of %s pass, but your code still has a stub's panic. Remove or\n"+
+		"  reword it: until then, make play and later stages use the reference's %[1]s.\n", s.Stage.ID)
+}
 
 // notes writes notices, each after an empty line.
 func notes(w io.Writer, all []string) error {

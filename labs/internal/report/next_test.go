@@ -3,9 +3,11 @@
 package report_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
@@ -56,4 +58,18 @@ func TestNoNextFunctionWithoutStubs(t *testing.T) {
 	s := halfWritten()
 	s.Unimplemented = nil
 	assert.Empty(t, report.NextFunction(s))
+}
+
+func TestStubsPanicThatNoTestReachesIsExplained(t *testing.T) {
+	summary := func(passed ...string) string {
+		s := halfWritten()
+		for _, name := range passed {
+			s.Tests = append(s.Tests, grade.TestResult{Test: name, Outcome: grade.Passed})
+		}
+		var out strings.Builder
+		require.NoError(t, report.Summary(&out, &grade.Report{Stages: []grade.StageResult{s}}))
+		return out.String()
+	}
+	assert.Contains(t, summary("TestPut", "TestGet", "TestScan"), "still has a stub's panic")
+	assert.NotContains(t, summary("TestPut"), "panic", "the other tests may need the stubs")
 }

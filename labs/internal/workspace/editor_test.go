@@ -82,6 +82,15 @@ func TestEditorRunsALearnersOwnTestWithTheOverlay(t *testing.T) {
 	assert.Contains(t, out, "1b solved")
 }
 
+func TestGoTestOfAllStagesTogetherNamesTheSoak(t *testing.T) {
+	w, goTest := editorWorkspace(t, "labs/together")
+	require.NoError(t, overlay.Files{"labs/together/e_test.go": read(t, w, "labs/tests/1a/e_test.go")}.WriteTo(w.Root))
+	out, err := goTest("TINYKV_EDITOR=")
+	assert.Error(t, err)
+	assert.Contains(t, out, "run make soak STAGE=all")
+	assert.NotContains(t, out, "panic")
+}
+
 const racyTest = `package a
 
 import "testing"
