@@ -119,7 +119,8 @@ func (p *progress) sent(entries []Entry) {
 
 // handleAppend is the follower's side of AppendEntries (figure 2). m comes from the leader of
 // r.term, but can be late or a duplicate. The follower sends one MsgAppResp, after its disk write.
-// r.members doesn't matter: a node that was just added knows no members, not even itself.
+// r.members doesn't matter: it can lack the leader, and a node that was just added knows no
+// members, not even itself.
 //
 // If the follower accepts m, its log equals the leader's log up to the end of m. It never loses an
 // entry that agrees with the leader. It acknowledges and commits as much as m proves. If m begins

@@ -105,8 +105,8 @@ func (r *raft) maybeTransferAfterRemoval() {
 func (r *raft) abortTransfer() { r.leader.transferee = None }
 
 // handleTimeoutNow handles a MsgTimeoutNow of r.term. It counts only if it comes from the leader
-// that this node follows. The request holds for the rest of the term, and the node obeys as soon as
-// it can ([raft.maybeCampaignForTransfer]).
+// that this node follows, even if r.members lacks that leader. The request holds for the rest of
+// the term, and the node obeys as soon as it can ([raft.maybeCampaignForTransfer]).
 func (r *raft) handleTimeoutNow(m *Message) {
 	if r.lead != m.From {
 		return

@@ -115,6 +115,11 @@ func TestVoteNeedsUpToDateLog(t *testing.T) {
 				terms.Broken(t, c.LastSteps(), "term 5, whether the vote is granted or not", n.Describe())
 			}
 		}
+
+		c := newCluster(t, upToDate)
+		if !grantsVote(c.StartOutdated(), raft.Message{Type: kind, From: 2, Term: 1}) {
+			c.Broken("granted: the candidate's configuration may be newer than the voter's (§6)", "not granted")
+		}
 	}
 }
 
@@ -236,6 +241,12 @@ func TestLeaderOfLaterTermIsKnown(t *testing.T) {
 	n = c.StartEmpty(1, raft.ConfState{})
 	n.Receive(heartbeat(2, 1))
 	n.MustBe(raft.StateFollower, 1)
+
+	n = newCluster(t, terms).StartOutdated()
+	n.Receive(heartbeat(2, 1))
+	n.MustBe(raft.StateFollower, 1)
+	n.Receive(raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: 4})
+	n.MustBe(raft.StateCandidate, 5)
 }
 
 // Leader stickiness: a node that has heard from its leader within the last ElectionTicks (10) gives

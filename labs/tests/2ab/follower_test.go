@@ -71,6 +71,10 @@ func TestAppendNeedsMatchingPreviousEntry(t *testing.T) {
 	n := newcomer(newCluster(t, matching))
 	responseTo(n, app(1, 0, 0, 0, 1))
 	hasLog(n, 1)
+
+	n = newCluster(t, matching).StartOutdated()
+	responseTo(n, app(1, 0, 0, 0, 1))
+	hasLog(n, 1)
 }
 
 // Conflicting entries are replaced, matching ones are kept (figure 2, AppendEntries 3 and 4).
@@ -223,6 +227,12 @@ func TestHeartbeatAdvancesCommit(t *testing.T) {
 	n = newcomer(newCluster(t, followerCommit), 1)
 	n.Receive(raft.Message{Type: raft.MsgHeartbeat, From: 2, Term: 1, Commit: 1})
 	committed(n, 1)
+
+	c = newCluster(t, followerCommit)
+	n = c.StartOutdated(1)
+	sent := n.Receive(raft.Message{Type: raft.MsgHeartbeat, From: 2, Term: 1, Commit: 1})
+	committed(n, 1)
+	c.Check(len(find(sent, raft.MsgHeartbeatResp, 2)) == 1, "one response to node 2", "%s", format(sent))
 }
 
 // Entries 1 and 2 are committed. The leaders of terms 3 and 4 each replace entry 3. The leader of

@@ -371,6 +371,12 @@ func TestSnapshotOlderThanMembershipIsInstalled(t *testing.T) {
 	if err := n.Campaign(); !errors.Is(err, raft.ErrNotPromotable) {
 		c.Brokenf("ErrNotPromotable: the node is no voter yet", "%v", err)
 	}
+
+	// The node's own configuration may be out of date too, and lack the leader.
+	c = newCluster(t, answers)
+	n = c.StartOutdated()
+	n.MustStep(snap(2, 1, snapshotAt(9, 1, voters(1, 2, 3, 4))))
+	ack(n, n.HandleReadies(), 9)
 }
 
 func TestSnapshotSharesNoMemory(t *testing.T) {

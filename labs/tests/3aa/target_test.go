@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"testing"
 
+	"tinykv/labs/tests/raftharness"
 	"tinykv/raft"
 )
 
@@ -64,6 +65,11 @@ func TestTimeoutNowNeedsCurrentLeader(t *testing.T) {
 		c.Check(requestsVotes == tt.want && inNextTerm == tt.want, fmt.Sprintf("node %d campaigns: %v", tt.id, tt.want),
 			"%d vote requests, term %d", len(asked), n.Term())
 	}
+
+	// The leader need not be in the node's configuration.
+	c := raftharness.New(t, obeysLeader)
+	c.StartOutdated()
+	obeys(c, 1)
 }
 
 // A candidate, or a node that doesn't know the leader, ignores TimeoutNow.

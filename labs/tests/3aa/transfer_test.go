@@ -324,4 +324,12 @@ func TestFollowerForwardsTransfer(t *testing.T) {
 			"%d of them: %+v", len(asked), asked)
 		leads(c, to, term+1)
 	}
+
+	// Only the leader can judge the target, because a follower's configuration may be out of date.
+	c := raftharness.New(t, forwards)
+	c.StartOutdated()
+	n := follower(c, 1, 5)
+	transfer(n, 5)
+	asked := find(n.Drain(), raft.MsgTransferLeader, 2)
+	c.Check(len(asked) == 1, "one TransferLeader to node 2, for node 5", "%d of them", len(asked))
 }

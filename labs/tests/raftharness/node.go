@@ -74,6 +74,14 @@ func (c *Cluster) StartEmpty(id uint64, conf raft.ConfState, options ...Option) 
 	return c.Start(id, LogOf(conf), options...)
 }
 
+// StartOutdated starts node 1 with a log of these terms, and with a configuration that lacks
+// node 2.
+func (c *Cluster) StartOutdated(logTerms ...uint64) *Node {
+	c.T.Helper()
+	c.Logf("node 2 was added while node 1 was away, so node 1 knows only the voters 1 3 4")
+	return c.Start(1, LogOf(Voters(1, 3, 4), logTerms...))
+}
+
 // Restart restarts the node from its disk.
 func (n *Node) Restart() *Node {
 	n.Cluster.T.Helper()
