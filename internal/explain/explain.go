@@ -57,8 +57,8 @@ func message(head, did, want, got string, notes ...string) string {
 	var b strings.Builder
 	b.WriteString(head + "\n")
 	part(&b, "done:", did)
-	part(&b, "expected:", want)
-	part(&b, "got:", got)
+	part(&b, "expected:", beginning(want))
+	part(&b, "got:", beginning(got))
 	for _, n := range notes {
 		if n == "" {
 			continue
@@ -74,6 +74,17 @@ func message(head, did, want, got string, notes ...string) string {
 		}
 	}
 	return strings.TrimRight(b.String(), "\n")
+}
+
+// beginning returns the first lines of a long result. A report that is too long loses its middle,
+// and must still have the labels of both results then.
+func beginning(result string) string {
+	const kept = maxReportLines / 3
+	lines := strings.Split(result, "\n")
+	if len(lines) <= kept {
+		return result
+	}
+	return fmt.Sprintf("%s\n(%d more lines)", strings.Join(lines[:kept], "\n"), len(lines)-kept)
 }
 
 // part writes one labelled part, with all lines indented alike.

@@ -114,6 +114,11 @@ func TestLongReportKeepsItsEnds(t *testing.T) {
 	require.Contains(t, lines[maxReportLines], "SEED=7")
 }
 
+func TestLongResultsKeepTheirLabels(t *testing.T) {
+	long := strings.Repeat("a line\n", 500)
+	require.Regexp(t, `(?s)expected: a line.*got: +a line`, report(message("rule", long, long, long), t, "1a", 1))
+}
+
 func TestUnchangedNoticesWrites(t *testing.T) {
 	type request struct{ Keys [][]byte }
 	for name, write := range InOrder(map[string]func(r *request){

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -59,12 +60,13 @@ func (r *reporter) failureText(out Outcome, when string) string {
 		when += fmt.Sprintf(", in the scenario %q", r.scenarioName)
 	}
 	failure := strings.TrimSpace(out.Err.Error())
-	got := firstLines(strings.Split(failure, "\n"), failureLines)
+	expected, got := resultsOf(failure)
 	head := r.headline(Invariant(out.Err)) + "\n" +
+		section("expected:", expected...) +
 		section("got:", got...) +
 		section("when:", when+"; times are in "+r.unit)
 
-	room := bodyLines - len(got) // the lines that are left for the other sections
+	room := bodyLines - len(expected) - len(got) // the lines that are left for the other sections
 	if len(out.Story) > 0 {
 		return head + section("steps:", lastLines(out.Story, room)...)
 	}
@@ -78,6 +80,20 @@ func (r *reporter) failureText(out Outcome, when string) string {
 	room -= len(story)
 	events := about.lastEvents(out.EventLog, room)
 	return head + section("steps:", story...) + section("at last:", events...) + section("nodes:", states...)
+}
+
+// comparison matches a failure that has both results. Its groups are the place of the failure, the
+// expected result and the actual one.
+var comparison = regexp.MustCompile(`^(.*?)expected: (.*?); got: ((?s).*)`)
+
+// resultsOf returns the lines of what a failure has expected, if it says so, and of what it got. In
+// one line, a long expected result would push the actual one off the screen.
+func resultsOf(failure string) (expected, got []string) {
+	if m := comparison.FindStringSubmatch(failure); m != nil {
+		expected = []string{m[2]}
+		failure = m[1] + m[3]
+	}
+	return expected, firstLines(strings.Split(failure, "\n"), failureLines)
 }
 
 // section returns lines under a label, or "" if there are none.

@@ -31,6 +31,11 @@ func TestReportOfALongRunFitsOneScreen(t *testing.T) {
 	assert.NotContains(t, report, "Heartbeat")
 }
 
+func TestExpectedResultIsAPartOfItsOwn(t *testing.T) {
+	out := Outcome{Err: Failure{Invariant: "equal", Text: "store 2: expected: a=1; got: a=2"}}
+	assert.Contains(t, new(reporter).failureText(out, "now"), "    expected: a=1\n    got:      equal: store 2: a=2\n")
+}
+
 // The story has 20 lines. That is more than storyLines, but it fits the screen, so nothing is cut.
 func TestShrunkStoryIsWhole(t *testing.T) {
 	out := Outcome{Err: Failure{Invariant: "durable", Text: "lost"}, State: strings.Repeat("a node\n", 9)}

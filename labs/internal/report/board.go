@@ -238,7 +238,7 @@ func Summary(w io.Writer, r *grade.Report) error {
 	if err := overview(w, r); err != nil {
 		return err
 	}
-	_, err := io.WriteString(w, newStyle(w).verdict(r))
+	_, err := io.WriteString(w, reasons(r)+"\n"+newStyle(w).total(r)+"\n")
 	return err
 }
 
@@ -273,13 +273,13 @@ func overview(w io.Writer, r *grade.Report) error {
 	return notes(w, r.Notices)
 }
 
-// verdict returns the last lines of a summary: why points are kept or withheld, and their sum.
-func (s style) verdict(r *grade.Report) string {
+// reasons returns the paragraphs that say why points are kept or withheld.
+func reasons(r *grade.Report) string {
 	text := ""
 	for _, stage := range r.Stages {
 		text += Blames(stage) + withheld(stage)
 	}
-	return text + "\n" + s.total(r) + "\n"
+	return text
 }
 
 // total returns the last line of a run.

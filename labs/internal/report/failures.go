@@ -223,11 +223,29 @@ func (p *Progress) printNames(b *strings.Builder, names []string) {
 	b.WriteString(strings.Join(list, "\n") + "\n")
 }
 
-// Shorten returns a failure's message in at most the given number of lines. A longer one keeps its
-// beginning, which names the rule, and its end, which has the last steps and what was expected.
+// Shorten returns a failure's message in at most the given number of lines. It shortens the longest
+// parts, so that no part pushes out another. What was expected and got keeps its beginning. Any
+// other part also keeps its end, which has the last steps.
 func Shorten(message string, lines int) string {
-	const head = 6                       // the lines to keep of the beginning
-	const least = 16                     // a smaller value of the argument lines counts as this one
-	tail := max(lines, least) - head - 1 // one line says how many lines are left out
-	return fold(message, head, tail)
+	const head = 6   // the lines to keep of a beginning
+	const least = 16 // a smaller value of the argument lines counts as this one
+	lines = max(lines, least)
+	parts := partsOf(message)
+	for limit := lines; ; limit-- {
+		var folded []string
+		for _, part := range parts {
+			first := min(head, limit/2)
+			if hasLabel(part, resultLabels) {
+				first = limit - 1
+			}
+			folded = append(folded, fold(part, first, limit-first-1)) // one line counts those left out
+		}
+		message = strings.Join(folded, "\n")
+		if strings.Count(message, "\n") < lines {
+			return message
+		}
+		if limit == leastLines { // the message has too many parts
+			return fold(message, head, lines-head-1)
+		}
+	}
 }

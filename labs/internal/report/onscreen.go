@@ -16,13 +16,26 @@ import (
 // is the label.
 var partLabel = regexp.MustCompile(`^ +([a-z]+(?: [a-z]+)?): `)
 
-// storyLabels are the labels of the parts that tell how the test came to fail.
-var storyLabels = []string{"done", "steps", "at last", "nodes"}
+// storyLabels are the labels of the parts that tell how the test came to fail, or name the files
+// that tell it.
+var storyLabels = []string{"done", "steps", "at last", "nodes", "when", "trace", "picture"}
+
+// resultLabels are the labels of the parts that the reader must see.
+var resultLabels = []string{"expected", "got"}
+
+// leastLines is the length of the shortest part: two lines, and one that says that it goes on.
+const leastLines = 3
+
+func hasLabel(part string, labels []string) bool {
+	m := partLabel.FindStringSubmatch(part)
+	return m != nil && slices.Contains(labels, m[1])
+}
 
 // OnScreen returns a failure's message for w, such that its headline and what was expected and got
 // stay on the screen while linesBelow more lines are printed. If the message is too long for that,
 // its steps move above its headline, where the reader can scroll to them. If the rest is still too
-// long, its longest parts lose their ends. If w is no terminal, the message stays as it is.
+// long, its longest parts lose their ends. If that isn't enough, its notes move up too. If w is no
+// terminal, the message stays as it is.
 func OnScreen(w io.Writer, message string, linesBelow int) string {
 	if !screen.IsTerminal(w) {
 		return message
@@ -48,27 +61,41 @@ func arrange(message string, columns, rows int) string {
 	if rowsOf(message, columns) <= rows {
 		return message
 	}
-	var story []string
-	var rest [][]string // the lines of each other part
-	for _, part := range partsOf(message) {
-		if m := partLabel.FindStringSubmatch(part); m != nil && slices.Contains(storyLabels, m[1]) {
+	var story, verdict, notes, rest []string // rest has the verdict and the notes in their order
+	for i, part := range partsOf(message) {
+		switch {
+		case hasLabel(part, storyLabels):
 			story = append(story, part)
-		} else {
-			rest = append(rest, strings.Split(screen.Fit(part, columns), "\n"))
+			continue
+		case i == 0 || hasLabel(part, resultLabels):
+			verdict = append(verdict, part)
+		default:
+			notes = append(notes, part)
 		}
+		rest = append(rest, part)
 	}
+	if shown := squeeze(rest, columns, rows); rowsOf(shown, columns) <= rows {
+		return strings.Join(append(story, shown), "\n")
+	}
+	return strings.Join(append(slices.Concat(story, notes), squeeze(verdict, columns, rows)), "\n")
+}
 
-	const leastLines = 3 // a part keeps two lines, and one that says that it goes on
-	for len(rest) > 0 && rowsOf(strings.Join(slices.Concat(rest...), "\n"), columns) > rows {
-		longest := slices.MaxFunc(rest, func(a, b []string) int { return cmp.Compare(len(a), len(b)) })
+// squeeze joins parts, and cuts the ends of the longest until all fit or none can be shorter.
+func squeeze(parts []string, columns, rows int) string {
+	var lines [][]string // of each part
+	for _, part := range parts {
+		lines = append(lines, strings.Split(screen.Fit(part, columns), "\n"))
+	}
+	for len(lines) > 0 && rowsOf(strings.Join(slices.Concat(lines...), "\n"), columns) > rows {
+		longest := slices.MaxFunc(lines, func(a, b []string) int { return cmp.Compare(len(a), len(b)) })
 		if len(longest) <= leastLines {
 			break
 		}
-		i := slices.IndexFunc(rest, func(part []string) bool { return len(part) == len(longest) })
+		i := slices.IndexFunc(lines, func(part []string) bool { return len(part) == len(longest) })
 		last := len(longest) - 2
-		rest[i] = append(longest[:last], indentationOf(longest[last])+"…")
+		lines[i] = append(longest[:last], indentationOf(longest[last])+"…")
 	}
-	return strings.Join(slices.Concat(story, slices.Concat(rest...)), "\n")
+	return strings.Join(slices.Concat(lines...), "\n")
 }
 
 // partsOf splits a message before each label, and before a line that is less indented than the

@@ -1,10 +1,12 @@
 package report
 
 import (
+	"math/rand/v2"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 const headline = "INV-2ab.1 is broken: a rule.\n"
@@ -43,4 +45,27 @@ func TestRuleExpectedAndGotStayOnTheScreen(t *testing.T) {
 func TestLongStackKeepsItsBeginning(t *testing.T) {
 	message := "crashed: index out of range\n" + strings.Repeat("a frame\n", 30)
 	assert.Equal(t, "crashed: index out of range\na frame\na frame\n…\n", lastRows(message, 4))
+}
+
+// A message is first shortened for the output, and then arranged for the screen.
+func TestExpectedAndGotOfAnyReportAreOnTheScreen(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 0))
+	labels := []string{"done:", "expected:", "got:", "note:", "when:", "steps:", "trace:", "replay:"}
+	for range 100 {
+		message := headline
+		for _, label := range labels {
+			further := []int{0, 2, 70}[random.IntN(3)]
+			words := strings.Repeat(" word", 30*random.IntN(2))
+			message += strings.Replace(part(label, further), "first", "first"+words, 1)
+		}
+		lines := 30 + random.IntN(20)
+		short := Shorten(message+"at a.go:1", lines)
+		require.Less(t, strings.Count(short, "\n"), lines)
+		require.Regexp(t, `(?s)expected: first.*got: first`, lastRows(short, 6+random.IntN(12)))
+	}
+}
+
+func TestShortenedStepsKeepTheirEnd(t *testing.T) {
+	message := headline + part("done:", 70) + "              the last step\n" + part("got:", 70)
+	assert.Contains(t, Shorten(message, 30), "the last step\n    got: first")
 }

@@ -243,7 +243,14 @@ func (p *Progress) Summary(r *grade.Report) error {
 	if len(r.Stages) > 1 {
 		above = "\n" + p.heading(p.kept.stage) + above
 	}
-	below := p.kept.below + p.style.verdict(r)
+	total := "\n" + p.style.total(r) + "\n"
+	below := p.kept.below + reasons(r) + total
+	_, rows := screen.Size(p.w)
+	if room := rows - Rows(p.w, below) - TrailerLines; room < len(resultLabels)*leastLines {
+		// The reasons of several stages would push what was expected and got off the screen.
+		above = reasons(r) + above
+		below = p.kept.below + total
+	}
 	message := OnScreen(p.w, p.kept.message, Rows(p.w, below)+TrailerLines)
 	_, err := io.WriteString(p.w, above+message+"\n"+below)
 	return err

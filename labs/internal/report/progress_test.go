@@ -397,3 +397,20 @@ func TestSharedBlameWaitsUntilTheStageHasNoOtherFailure(t *testing.T) {
 	assert.Contains(t, report.Blames(grade.StageResult{Tests: []grade.TestResult{shared}}), "STAGE=2aa")
 	assert.Empty(t, report.Blames(grade.StageResult{Tests: []grade.TestResult{shared, own}}))
 }
+
+func TestBlamesOfManyStagesDoNotPushTheFailureOffTheScreen(t *testing.T) {
+	stage := grade.StageResult{Stage: course.Stage{ID: "3aa"}}
+	for _, guilty := range []string{"2aa", "2ab", "2ac"} {
+		stage.Stage.Tests = append(stage.Stage.Tests, course.Test{Name: "Test" + guilty})
+		stage.Tests = append(stage.Tests, grade.TestResult{
+			Stage: "3aa", Test: "Test" + guilty, Outcome: grade.Failed, Blame: grade.Blame{Stage: guilty},
+			Message: "a rule\n    expected: 1\n    got:      2",
+		})
+	}
+	r := &grade.Report{Stages: []grade.StageResult{stage}}
+	var out bytes.Buffer
+	p := report.NewProgress(&out, []course.Stage{stage.Stage}, nil, report.ProgressOptions{})
+	p.Finish(r)
+	require.NoError(t, p.Summary(r))
+	assert.Regexp(t, `(?s)your stage 2ac.*expected: 1`, out.String())
+}

@@ -67,10 +67,11 @@ func (n *node) failf(rules, want, format string, args ...any) {
 	n.report(name, rules, name+": "+want, fmt.Sprintf(format, args...))
 }
 
-// fail is like failf, but prints the state of the store as what holds instead. Here want is a
-// format, and args are its arguments.
+// fail is like failf, but prints the state of the store as what holds instead: only that of
+// the regions which want names, if it names any. Here want is a format, and args are its arguments.
 func (n *node) fail(rules, want string, args ...any) {
-	n.failf(rules, fmt.Sprintf(want, args...), "%s", strings.ReplaceAll(n.Store.String(), "; ", "\n    "))
+	want = fmt.Sprintf(want, args...)
+	n.failf(rules, want, "%s", strings.ReplaceAll(n.Store.Describe(want), "; ", "\n    "))
 }
 
 // check calls fail unless ok.

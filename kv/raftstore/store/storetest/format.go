@@ -3,6 +3,7 @@
 package storetest
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -230,8 +231,9 @@ func formatView(v *replica.View) string {
 	return text
 }
 
-// describeDisks shows the log state and the applied position of each region that has a log.
-func (s *Store) describeDisks() string {
+// describeDisks shows the log state and the applied position of each region that has a log, and
+// that concerns a check.
+func (s *Store) describeDisks(check string) string {
 	var parts []string
 	states := s.logStates()
 	for _, id := range slices.Sorted(maps.Keys(states)) {
@@ -241,11 +243,21 @@ func (s *Store) describeDisks() string {
 	if len(parts) == 0 {
 		return "its disks are empty"
 	}
-	return strings.Join(parts, "; ")
+	return joinRegions(parts, check)
+}
+
+// joinRegions joins the descriptions of the regions that concern a check.
+func joinRegions(parts []string, check string) string {
+	parts = slices.DeleteFunc(parts, func(part string) bool { return !concerns(regionName, part, check) })
+	return cmp.Or(strings.Join(parts, "; "), "nothing")
 }
 
 // String describes the store: what it published last, and what its disks hold.
-func (s *Store) String() string {
+func (s *Store) String() string { return s.Describe("") }
+
+// Describe is like String. But if the text of a check names regions, as in "region 7", Describe
+// leaves out all other regions.
+func (s *Store) Describe(check string) string {
 	if !s.Running() {
 		return fmt.Sprintf("store %d is down", s.ID)
 	}
@@ -254,5 +266,5 @@ func (s *Store) String() string {
 		v := s.Views[id]
 		parts = append(parts, formatView(&v))
 	}
-	return fmt.Sprintf("store %d: %s; on disk: %s", s.ID, strings.Join(parts, "; "), s.describeDisks())
+	return fmt.Sprintf("store %d: %s; on disk: %s", s.ID, joinRegions(parts, check), s.describeDisks(check))
 }

@@ -1,4 +1,4 @@
-// Tests of the text that a failed test shows for a batch.
+// Tests of the text that a failed test shows for a batch and for a store.
 
 package storetest
 
@@ -21,4 +21,13 @@ func TestStepsTellTheLastSplitFromTheSafePoint(t *testing.T) {
 	batch := PutBatch("a", "1")
 	batch.RaiseSafePoint(7)
 	assert.Equal(t, "{a=1 safe point}", FormatBatch(batch))
+}
+
+func TestStoreIsDescribedOnlyByTheRegionAtFault(t *testing.T) {
+	c := New(t, Options{})
+	leader := c.Elect(1)
+	c.MustSucceed(leader.Split(1, "g"))
+	regions := func(check string) []string { return regionName.FindAllString(leader.Describe(check), -1) }
+	assert.Len(t, regions("an answer to request 1"), 4, "two regions, each with its view and its disk")
+	assert.Equal(t, []string{"region 1", "region 1"}, regions("the log of region 1 is compacted"))
 }

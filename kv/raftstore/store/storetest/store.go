@@ -99,7 +99,7 @@ func (s *Store) TryStart() error {
 	}
 	if !s.Cluster.options.Quiet {
 		s.loggedStates = s.logStates()
-		s.Cluster.Logf("store %d starts: %s", s.ID, s.describeDisks())
+		s.Cluster.Logf("store %d starts: %s", s.ID, s.describeDisks(""))
 	}
 	return nil
 }
