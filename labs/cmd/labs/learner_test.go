@@ -343,6 +343,7 @@ func TestLearnerIsToldTheRuleOfTheCheckThatFailed(t *testing.T) {
 		{"2ac", "advance_covers_what_came_later", "TestInputBetweenReadyAndAdvance", "INV-2ac.7 is broken"},
 		{"4b", "repetition_replaces_the_lock", "TestReadersPassLocksWithoutAChange", "INV-4b.7 is broken"},
 		{"4d", "any_answer_is_a_rollback", "TestLostCommitOfThePrimaryIsUndetermined", "a response was lost"},
+		{"4d", "commit_waits_for_younger_transactions", "TestGeneratedCommits", "INV-4d.8"},
 		{"6b", "commit_ignores_a_rollback_record", "TestSmallWorlds", "INV-6b.3 is broken"},
 	} {
 		t.Run(c.id, func(t *testing.T) {

@@ -29,6 +29,12 @@ import (
 // generatedKeys are in three regions: keys with the same first letter are in the same one.
 var generatedKeys = []string{"a", "aa", "b", "c"}
 
+// errMayNotWait stands for the WriteConflictError that the client's own checkWait returns.
+var errMayNotWait error = &txn.WriteConflictError{}
+
+// wantGivingUp is what a failure expects of a commit that may not wait.
+const wantGivingUp = "the WriteConflictError of checkWait, and no further call: to wait for these locks could deadlock"
+
 // size says what is large in a case. It is zero in a small one.
 type size struct {
 	keys     int // more keys, in up to 20 more regions, and as many transactions that lock them
@@ -125,7 +131,10 @@ func (a *adversary) require(rule explain.Rule, ok bool, want string) {
 func (a *adversary) call(format string, args ...any) {
 	a.Logf(format, args...)
 	if a.mustFence && !strings.HasPrefix(format, "checkWait") {
-		a.require(fast, false, "checkWait comes first, with c.unanswered set: a request has got no answer")
+		a.require(patient, false, "checkWait comes first, with c.unanswered set: a request has got no answer")
+	}
+	if a.failure == errMayNotWait {
+		a.require(patient, false, wantGivingUp)
 	}
 	if a.failure != nil {
 		a.require(reported, false, fmt.Sprintf("no further call, and the error %.80q", a.failure))
@@ -146,13 +155,12 @@ func (a *adversary) fail(oneIn int, errs ...error) error {
 // checkError checks the error that the client has returned.
 func (a *adversary) checkError(err error) {
 	a.Rule = reported
-	conflict, isConflict := errors.AsType[*txn.WriteConflictError](a.failure)
 	switch {
 	case a.failure == nil:
 		a.Check(err == nil, "no error", "%s", explain.Error(err))
-	case isConflict && conflict.StartTS == 0: // an empty conflict stands for the client's own error
-		a.Check(errors.As(err, new(*txn.WriteConflictError)), "the WriteConflictError of checkWait", "%s",
-			explain.Error(err))
+	case a.failure == errMayNotWait:
+		a.Rule = patient
+		a.Check(errors.As(err, new(*txn.WriteConflictError)), wantGivingUp, "%s", explain.Error(err))
 	default:
 		a.Check(errors.Is(err, a.failure), "an error that wraps: "+a.failure.Error(), "%s", explain.Error(err))
 	}
@@ -486,7 +494,7 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 	if err == nil && slices.ContainsFunc(a.met, a.forbidsWait) {
 		a.mustFence = a.unanswered && a.async
 		if !a.mustFence {
-			a.failure = &txn.WriteConflictError{} // the error of checkWait
+			a.failure = errMayNotWait
 		}
 	}
 	return result, err
@@ -527,7 +535,7 @@ func (a *adversary) CheckSecondaryLocks(_ context.Context, keys [][]byte, _ uint
 		return txn.SecondaryStatus{Locks: []*txn.KeyIsLockedError{{Key: keys[0]}}}, nil
 	}
 	a.Logf("  -> rolled back")
-	a.failure = &txn.WriteConflictError{} // the error of checkWait
+	a.failure = errMayNotWait
 	return txn.SecondaryStatus{}, nil
 }
 

@@ -320,7 +320,7 @@ func TestPrewriteResolvesLocksAndTriesTheRestAgain(t *testing.T) {
 // The client's transaction starts at 1, and meets a lock of the live transaction 7. Waiting for a
 // younger transaction could cause a deadlock, so Commit must fail.
 func TestCommitDoesNotWaitForAYoungerTransaction(t *testing.T) {
-	r := newRecorder(t, resolves)
+	r := newRecorder(t, patient)
 	younger := lockOf(7, "b", mvcc.KindPut)
 	prewrites := 0
 	r.status = always(txn.Status{Lock: &younger.Lock})

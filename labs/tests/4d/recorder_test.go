@@ -39,7 +39,8 @@ var (
 	resolves = explain.Rule{ID: "INV-4d.7",
 		Says: "a client that meets a lock asks the primary, and commits or rolls back the lock accordingly"}
 	patient = explain.Rule{ID: "INV-4d.8",
-		Says: "a client never ends a transaction that is alive: it passes its locks, or waits"}
+		Says: "a client never ends a transaction that is alive: it passes its locks, waits, or gives up. " +
+			"A commit gives up if its wait could cause a deadlock"}
 	reported = explain.Rule{ID: "INV-4d.9",
 		Says: "errors of the cluster are returned"}
 	isolated = explain.Rule{ID: "INV-4d.10",
