@@ -27,7 +27,8 @@ func (s *timedStore) rollBackInTheFuture(t *testing.T, key string) {
 // Its commit lands below the rollback record, which says that no older version exists.
 func TestRollbackInTheFutureHidesAWriteWithoutALock(t *testing.T) {
 	withTimedStore(t, func(t *testing.T, s *timedStore) {
-		ctx, row, index := t.Context(), []byte("row"), []byte("index")
+		ctx := t.Context()
+		row, index := []byte("row"), []byte("index")
 		s.rollBackInTheFuture(t, "index")
 
 		startTS := s.timestamp()

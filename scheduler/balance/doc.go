@@ -42,11 +42,12 @@
 //	B5  the same events lead to the same decisions
 //	B6  a patrol starts no leadership transfer while 32 to the same store are under way, or 64 from the same store.
 //	    An overloaded store gets no leaders for the sake of balance
-//	B7  a region with too many replicas first loses one that doesn't work (repair.go)
+//	B7  a patrol that finds too many replicas first removes one that doesn't work (repair.go). A move
+//	    that is under way still removes its source, for which it has added a replica
 //
 // Operators need not be durable. An operator that ends early, for example because the scheduler
 // restarts, may leave a learner behind. A later patrol promotes that learner. The region then has a
-// replica too many, and another patrol removes the worst replica.
+// replica too many, and another patrol removes a broken replica (B7), or else the worst one.
 //
 // A replica may have to leave a store that is not lost (repair.go): the store is out of space, the
 // replica has not responded to its leader for DownAfter, the store reports that the replica will

@@ -247,6 +247,10 @@ func TestExtraReplicaThatDoesNotWorkGoesFirst(t *testing.T) {
 		"silent":  func(s *balancetest.Simulation, _ *cluster.RegionInfo) { s.Kill(4) },
 		"down":    func(_ *balancetest.Simulation, r *cluster.RegionInfo) { r.Down = peerOn(r, 4) },
 		"pending": func(_ *balancetest.Simulation, r *cluster.RegionInfo) { r.Pending = peerOn(r, 4) },
+		"silent, and another is down": func(s *balancetest.Simulation, r *cluster.RegionInfo) {
+			s.Kill(4)
+			r.Down = peerOn(r, 3)
+		},
 		"silent, and another is pending": func(s *balancetest.Simulation, r *cluster.RegionInfo) {
 			s.Kill(4)
 			r.Pending = peerOn(r, 3)

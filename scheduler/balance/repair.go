@@ -139,19 +139,19 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 	return nil
 }
 
-// brokenPeer returns a peer of r that is down, or else one that lags. If a region has too many
-// replicas, such a peer goes first, as in PD: without a working one, the region would survive one
-// failure less.
-func (b *Balancer) brokenPeer(c *cluster.Cluster, r *cluster.RegionInfo, now int64) (broken region.Peer, found bool) {
-	for _, p := range r.Region.Peers {
-		if b.isFailing(c, p.StoreID, now) || isRetired(c, p) || slices.Contains(r.Down, p.ID) {
-			return p, true
-		}
-		if slices.Contains(r.Pending, p.ID) {
-			broken, found = p, true
+// brokenPeer returns the peer of r that works least, or false if all peers work. If a region has
+// too many replicas, such a peer goes first, as in PD: without a working one, the region would
+// survive one failure less.
+func (b *Balancer) brokenPeer(c *cluster.Cluster, r *cluster.RegionInfo, now int64) (region.Peer, bool) {
+	isDead := func(p region.Peer) bool { return b.isFailing(c, p.StoreID, now) || isRetired(c, p) }
+	isDown := func(p region.Peer) bool { return slices.Contains(r.Down, p.ID) } // perhaps only for this leader
+	lags := func(p region.Peer) bool { return slices.Contains(r.Pending, p.ID) }
+	for _, isBroken := range []func(region.Peer) bool{isDead, isDown, lags} {
+		if i := slices.IndexFunc(r.Region.Peers, isBroken); i >= 0 {
+			return r.Region.Peers[i], true
 		}
 	}
-	return broken, found
+	return region.Peer{}, false
 }
 
 // checkAsIfLost returns the operator that r would need if the store s, which is not lost, were

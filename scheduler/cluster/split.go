@@ -12,7 +12,7 @@ import (
 	"tinykv/kv/region"
 )
 
-// The limits of one split, which is a single entry in the region's log. Stores have the same limits.
+// The limits of one split, which is a single entry in the region's log. Stores have them too.
 const (
 	MaxNewRegions = 2048
 	maxSplitBytes = 1 << 20 // counts all keys together

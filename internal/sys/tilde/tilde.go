@@ -24,7 +24,7 @@ func Check(path string) error {
 	if home, err := os.UserHomeDir(); err == nil && inHome {
 		instead = home + path[1:]
 	}
-	return fmt.Errorf("%s would name a folder ~, and not your home directory: write %s", path, instead)
+	return fmt.Errorf("the ~ in %s is not your home directory, but part of a name: write %s", path, instead)
 }
 
 // CheckFlags calls Check for the value of each flag that is set.

@@ -83,7 +83,8 @@ func DecodeSplit(d *regionbin.Decoder) *Split {
 	}
 }
 
-// maxHeaderBytes has room for two keys of maximum size and thousands of peers.
+// maxHeaderBytes has room for two keys of maximum size, the ids of the largest split (20 KiB), and
+// a thousand peers.
 const maxHeaderBytes = 128 << 10
 
 const (

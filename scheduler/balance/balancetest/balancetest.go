@@ -319,16 +319,10 @@ func (s *Simulation) merge(source cluster.RegionInfo) {
 	to := slices.Sorted(slices.Values(stores(&target)))
 	s.check("orders", slices.Equal(from, to), "regions that merge are on the same stores", "%v and %v", from, to)
 
-	// The target's range grows to the right or to the left, by the source's range.
-	targetKeys := &target.Region.Range
-	sourceKeys := source.Region.Range
-	if len(targetKeys.End) > 0 && bytes.Equal(targetKeys.End, sourceKeys.Start) {
-		targetKeys.End = sourceKeys.End
-	} else {
-		sourceIsLeft := len(sourceKeys.End) > 0 && bytes.Equal(sourceKeys.End, targetKeys.Start)
-		s.check("orders", sourceIsLeft, "regions that merge are neighbours", "%v and %v", sourceKeys, *targetKeys)
-		targetKeys.Start = sourceKeys.Start
-	}
+	targetKeys, sourceKeys := &target.Region.Range, source.Region.Range
+	targetIsLeft := len(targetKeys.End) > 0 && bytes.Equal(targetKeys.End, sourceKeys.Start)
+	s.check("orders", targetIsLeft, "a region merges into its left neighbour", "%v into %v", sourceKeys, *targetKeys)
+	targetKeys.End = sourceKeys.End
 	target.Region.Epoch.Version = max(target.Region.Epoch.Version, source.Region.Epoch.Version) + 1
 	target.ApproximateSize += source.ApproximateSize
 	target.ApproximateKeys += source.ApproximateKeys
