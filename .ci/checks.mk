@@ -122,8 +122,8 @@ stress/nodes: ## integration tests with fault injection, in virtual time | RUNS=
 stress/waits: ## contend for keys, without faults and with stalled clients | RUNS=300 SEED=1
 	go test -count=1 -cpu 1 -timeout 12h -v -run '^Test(NothingStalls|BankInEachMix|StalledClients|LargeValues)' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
 
-stress/large: ## count the work among 10,000 regions; explain large failures
-	go test -count=1 ./kv/raftstore/store ./internal/explain
+stress/large: ## the seeds and sizes that make test and make race leave out
+	go test -count=1 ./kv/raftstore/store ./internal/explain ./raft/rafttest ./scheduler/balance
 	go test -count=1 -run 'ManyRegions|WithABacklog' ./kv/node
 
 stress/health: ## cause each problem, follow its remedy, and see the cluster heal
@@ -145,7 +145,7 @@ stress/chaos: ## kill real stores, also at fail points; check histories | ROUNDS
 
 stress/recovery: ## quorum loss and unsafe recovery | RUNS=100 SEED=1
 	go test -count=1 -run '^TestSurvivorOfThree' ./kv/cmd/tinykv
-	go test -count=1 -cpu 1 -timeout 12h -v -run '^TestLossOfAMajority$$|^TestRecoveryIncludes' ./kv/node -regions 50 -runs $(or $(RUNS),20) -seed $(or $(SEED),1)
+	go test -count=1 -cpu 1 -timeout 12h -v -run '^TestLossOfAMajority$$|^TestRecoveryIncludes|^TestInterruptedBackup' ./kv/node -regions 50 -runs $(or $(RUNS),20) -seed $(or $(SEED),1)
 
 stress/backup: ## back up a busy cluster and restore it: checksums, memory, rates | MIB=1024
 	go test -count=1 -timeout 90m -v -run '^TestBackupOfABusyCluster' ./kv/cmd/tinykv -backup-mib $(or $(MIB),256)

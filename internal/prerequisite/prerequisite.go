@@ -43,3 +43,12 @@ func Long(t testing.TB, command string) {
 		t.Skip("takes long: run " + command)
 	}
 }
+
+// Size returns full if [HasTime], and otherwise short. A test takes its number of seeds or the size
+// of its data from it.
+func Size[T any](short, full T) T {
+	if HasTime() {
+		return full
+	}
+	return short
+}

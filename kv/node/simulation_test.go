@@ -37,7 +37,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "seed of the first run of TestWholeNodes")
-	runs      = flag.Uint64("runs", 2, "number of runs of TestWholeNodes")
+	runs      = flag.Uint64("runs", 1, "number of runs of TestWholeNodes")
 )
 
 // coverageRuns is the number of runs that reach everything in mustHappen.

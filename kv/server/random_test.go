@@ -12,12 +12,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"tinykv/internal/prerequisite"
 )
 
 func TestRandomRequestsAreAnswered(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range prerequisite.Size[uint64](2, 10) {
 		storage, _ := newEngineStorage(t)
 		server := New(storage, Options{Timestamp: func(context.Context) (uint64, error) { return 15, nil }})
 		server.lockWaits.holder = time.Microsecond // waits for pessimistic locks end at once

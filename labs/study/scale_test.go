@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/study/request"
 )
 
@@ -20,7 +21,8 @@ func gain(t *testing.T, g growth, stores int) float64 {
 }
 
 func TestThroughputOfRandomKeysGrowsWithTheStores(t *testing.T) {
-	const stores, linear = 24, 24 / 3
+	stores := prerequisite.Size(12, 24)
+	linear := float64(stores) / 3
 	for _, g := range []growth{randomPuts, randomGets} {
 		assert.GreaterOrEqual(t, gain(t, g, stores), 0.8*linear, g.name)
 	}
@@ -33,7 +35,7 @@ func TestOneRaftGroupGainsLittleFromMoreStores(t *testing.T) {
 }
 
 func TestAscendingKeysGainLittleFromMoreStores(t *testing.T) {
-	assert.Less(t, gain(t, ascendingPuts, 24), 1.2)
+	assert.Less(t, gain(t, ascendingPuts, prerequisite.Size(12, 24)), 1.2)
 }
 
 func TestLongestTableOfScaleOutFitsTheTerminal(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/internal/simkit"
 )
 
@@ -24,7 +25,7 @@ func parseText(text string) ([]Decision, error) {
 
 // Replaying the trace of a run gives the same run.
 func TestTraceReplaysTheRun(t *testing.T) {
-	for _, scenario := range scenarios {
+	for _, scenario := range prerequisite.Size(scenarios[:2], scenarios) {
 		scenario.opts.LogEvents = true
 		run := Run(1, scenario.opts)
 		decisions, err := parseText(run.Trace().Format())

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/region"
 	"tinykv/scheduler/balance"
 	"tinykv/scheduler/balance/balancetest"
@@ -253,7 +254,7 @@ func TestMergeEndsWhenItsTargetChanges(t *testing.T) {
 // Each seed mixes small regions, hot regions, a new store and changing leader policies. The test
 // has no assertion of its own: commit fails if the cluster doesn't come to rest.
 func TestAllSchedulersTogetherComeToRest(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range prerequisite.Size[uint64](8, 40) {
 		opts := balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}
 		s := settled(t, seed, opts, "a", "a", "b", "b", "c", "c", "d")
 		rate := func() cluster.Rate { // half of all rates are zero

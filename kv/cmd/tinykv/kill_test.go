@@ -33,7 +33,7 @@ import (
 )
 
 var (
-	kills = flag.Int("kills", 6, "number of kills of TestKilled, for each engine and for a cluster")
+	kills = flag.Int("kills", 3, "number of kills of TestKilled, for each engine and for a cluster")
 	seed  = flag.Uint64("seed", 1, "seed of the moments, values and victims")
 )
 

@@ -220,7 +220,11 @@ func TestPlayRefusesBadNumbersOfStores(t *testing.T) {
 
 func TestPlayEndedByASignalLeavesNothing(t *testing.T) {
 	forStores(t, func(t *testing.T, stores string) {
-		for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP} {
+		signals := []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}
+		if stores == "3" && !prerequisite.HasTime() {
+			signals = signals[:1]
+		}
+		for _, signal := range signals {
 			c := newCommand(t, "play", "--stores", stores)
 			c.start()
 			c.do("put a 1", "OK\n")

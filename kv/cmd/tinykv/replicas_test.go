@@ -73,6 +73,7 @@ func TestReplicasFollowTheStores(t *testing.T) {
 // Six stores are in three zones, and each region has five replicas. No zone gets more than two of
 // them. So every region keeps its majority when both stores of one zone are killed.
 func TestWritesSucceedWhenAZoneFails(t *testing.T) {
+	prerequisite.Long(t, "make stress NAME=placement")
 	cfg := play.Config{Dir: t.TempDir(), Program: program}
 	cfg.Balance.Replicas = 5
 	cfg.Balance.LocationLabels = []string{"zone"}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/raftstore/store/storetest"
 )
 
@@ -45,7 +46,7 @@ func TestAllocationsOfPut(t *testing.T) {
 			var count uint64
 			leader.Call = func(f func()) { count += allocations(f) }
 			syncs := leader.Core.Stats().LogSyncs
-			rounds := 2000 / tt.together
+			rounds := prerequisite.Size(500, 2000) / tt.together
 			for range rounds {
 				putTogether(leader, tt.together)
 			}

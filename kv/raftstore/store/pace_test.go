@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
@@ -237,7 +238,7 @@ func useAll(s *storetest.Store) {
 }
 
 func TestOverloadEndsWithItsCause(t *testing.T) {
-	for slow := 1; slow <= 3; slow++ {
+	for _, slow := range prerequisite.Size([]int{2}, []int{1, 2, 3}) {
 		t.Run(fmt.Sprint(slow, " slow stores"), func(t *testing.T) {
 			c := pacedCluster(t)
 			c.Store(1).Restart(storetest.KeepAll)

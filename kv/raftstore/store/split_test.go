@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/replica"
@@ -163,10 +164,10 @@ func largestSplit() (keys []string) {
 	return keys
 }
 
-// A split writes the records of all its regions in one batch. Here they have five peers each, and
-// the writes of the same turn nearly fill a batch.
+// A split writes the records of all its regions in one batch. Here they have up to five peers each,
+// and the writes of the same turn nearly fill a batch.
 func TestLargestSplitFitsIntoOneBatch(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Stores: 5})
+	c := storetest.New(t, storetest.Options{Stores: prerequisite.Size(1, 5)})
 	leader := c.Elect(1)
 	c.Network = storetest.DropTypes(raft.MsgVote, raft.MsgPreVote) // the elections would only take time
 	large := strings.Repeat("v", 5<<20)
