@@ -117,7 +117,7 @@ func (rn *RawNode) BroadcastCommit() {
 
 // CommitTo tells this node that its entries up to index are committed, although no leader has said
 // so. It is for an application that has learned the commit index from another group. The entries
-// must be in this node's log, and committed.
+// must be in this node's log, and committed. The commit index never falls.
 func (rn *RawNode) CommitTo(index uint64) { rn.r.log.commitTo(index) }
 
 // softState returns the node's current role and leader.

@@ -64,11 +64,11 @@ func (r *Replica) Touch() { r.idle.ticks = 0 }
 // CanHibernate reports whether this peer is a leader that needs no more ticks. It is false if
 // Config.HibernateTicks is 0.
 //
-// The region must have been idle for that many ticks and up to now ([idleness]), and the peer must
-// have no work left ([Replica.isSettled]). Nothing may be outstanding that only a tick would
-// repeat, end or start: replication to a silent or lagging member, a member that is reported as
-// down or pending, a transfer, or a compaction. All conditions about members may skip a member for
-// which [Replica.canHibernateWithout] is true.
+// The region must have been idle for that many ticks, and since the last tick too ([idleness]). The
+// peer must have no work left ([Replica.isSettled]). Nothing may be outstanding that only a tick
+// would repeat, end or start: replication to a silent or lagging member, a member that is reported
+// as down or pending, a transfer, or a compaction. All conditions about members may skip a member
+// for which [Replica.canHibernateWithout] is true.
 func (r *Replica) CanHibernate() bool {
 	idleLongEnough := r.cfg.HibernateTicks != 0 && r.idle.ticks >= r.cfg.HibernateTicks
 	if !idleLongEnough || !r.node.IsLeader() || !r.isSettled() {
@@ -123,19 +123,19 @@ func (r *Replica) addIncarnation(messages []Message) {
 	}
 }
 
-// CanFollow reports whether this follower can hibernate after m. That requires that m comes from
-// the follower's leader in the current term, and is that leader's last append before hibernation.
-// Message.Incarnation marks such an append. The follower must need nothing more from that leader,
-// and have no work left ([Replica.isSettled]).
+// CanFollow reports whether this follower can hibernate, now that raft has stepped m. That requires
+// that m comes from the follower's leader in the current term, and is that leader's last append
+// before hibernation. Message.Incarnation marks such an append. The follower must need nothing more
+// from that leader, and have no work left ([Replica.isSettled]).
 func (r *Replica) CanFollow(m *Message) bool {
 	isLastAppend := m.Incarnation != 0 && m.Raft.Type == raft.MsgApp
 	fromLeader := m.Raft.Term == r.node.Term() && r.node.Lead() == m.From.ID
 	return isLastAppend && fromLeader && m.Raft.Index == r.node.LastIndex() && r.isSettled()
 }
 
-// IsWokenBy reports whether m ends the hibernation of this peer. Every message does, with two
-// exceptions. One is a message that the peer refuses ([Replica.checkMessage]). The other is a
-// normal response to this leader's last appends and heartbeats, which gives the leader nothing to
+// IsWokenBy reports whether the raft message m ends the hibernation of this peer. Every message
+// does, with two exceptions. One is a message that the peer refuses ([Replica.checkMessage]). The
+// other is a response to this leader's last appends and heartbeats that gives the leader nothing to
 // do.
 func (r *Replica) IsWokenBy(m *Message) bool {
 	response := m.Raft.Type == raft.MsgHeartbeatResp || m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject

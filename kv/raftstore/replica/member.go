@@ -242,10 +242,10 @@ func (r *Replica) Destroy(w *Work) {
 	w.Views = append(w.Views, View{Region: r.region, Peer: r.peer, Removed: true})
 }
 
-// deleteRange adds the deletion of keys that this store gives up to b, a batch of w.Data. The
-// store's own records in engine.Meta stay. The peer's view is withdrawn first (withdrawView), so
-// readers notice the change before the keys are gone. Work.Released tells the store that the keys
-// are free.
+// deleteRange adds the deletion of keys that this store gives up to b, which must be or become a
+// part of w.Data. The store's own records in engine.Meta stay. The peer's view is withdrawn first
+// (withdrawView), so readers notice the change before the keys are gone. Work.Released tells the
+// store that the keys are free.
 func (r *Replica) deleteRange(w *Work, b *engine.Batch, keys region.Range) {
 	r.withdrawView(w)
 	w.Released = append(w.Released, keys)

@@ -162,9 +162,9 @@ func (r *Replica) allHaveLog() bool {
 	})
 }
 
-// applyPrepareMerge applies c, the entry at position, in the source. If c is out of date or the
-// configuration is joint, nothing changes, and the proposer gets an EpochNotMatchError with
-// a.region.
+// applyPrepareMerge applies c, the entry at position, in the source, and returns the proposer's
+// error. If c.Epoch is not the region's epoch or the configuration is joint, nothing changes, and
+// that error is an EpochNotMatchError with a.region.
 //
 // Otherwise the source is frozen, also after a restart ([Merging], [frozenEpoch]). No read succeeds
 // any more ([appliedState.CheckMerging]). The request for the merge stays unanswered until the
@@ -194,18 +194,19 @@ func (s *appliedState) CheckMerging() error {
 }
 
 // applyCommitMerge applies c in the target. result is the proposer's answer, and err stops the
-// store. If c is out of date, nothing changes, and result is an EpochNotMatchError with a.region.
-// If [appliedState.isMember] is false, nothing changes either, and both results are nil.
+// store. If c.Epoch is not the region's epoch, nothing changes, and result is an EpochNotMatchError
+// with a.region. If [appliedState.isMember] is false, nothing changes either, and both results are
+// nil.
 //
 // Otherwise the source's peer exists (Config.Peer) and is [Replica.readyToMerge], but may never get
 // its PrepareMerge ([appliedState.freeze]). All stores get the same result nevertheless. a.region
-// has the keys of both regions, and the lowest Version that makes it newer than both. Its Merged
-// lists the source's Merged, then the target's Merged, then the source's id, and keeps only the
-// last [maxMerged] ids. Copies of the old regions don't change.
+// has the keys of both regions, the same ConfVer, and the lowest Version above both Versions. Its
+// Merged lists the source's Merged, then the target's Merged, then the source's id, and keeps only
+// the last [maxMerged] ids. Copies of the old regions don't change.
 //
 // The source's peer ends ([Replica.endMerged]). Its pairs now belong to the target. All else that
-// remains of it in the data store is a tombstone with its frozen region. A restart finds the whole
-// merge or nothing of it.
+// remains of it in the data store is a tombstone with its frozen region, and no applied position
+// ([appliedKey]). A restart finds the whole merge or nothing of it.
 //
 // err wraps ErrCorrupt if freeze or [checkMerge] fails.
 func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {

@@ -12,9 +12,10 @@ import (
 // peers. Each change of the hard state is written, even a commit index alone. No vote or
 // acknowledgement leaves before it is durable, and rd causes no sync that it doesn't need.
 //
-// A large w.Log is written in parts, so raft must be able to restart from any prefix of w.Log. The
-// region may have no log yet. [Replica.acceptSnapshot] has work to do even if rd has no snapshot,
-// and persist returns its error.
+// A large w.Log is written in parts, so raft must be able to restart from any prefix of w.Log. Raft
+// accepts entries of a later term than the hard state has. The region may have no log yet.
+// [Replica.acceptSnapshot] has work to do even if rd has no snapshot, and persist returns its
+// error.
 //
 // See [Replica.appendEntries], [Replica.ensureLogExists] and [Replica.buildMessages].
 func (r *Replica) persist(rd *raft.Ready, w *Work) error {
@@ -64,7 +65,7 @@ func (r *Replica) claimLog(w *Work) {
 	}
 }
 
-// appendEntries appends entries to the log, if there are any.
+// appendEntries appends entries to the log, if there are any. A peer that gets entries has a log.
 func (r *Replica) appendEntries(entries []raft.Entry, w *Work) {
 	if len(entries) == 0 {
 		return

@@ -46,8 +46,9 @@ type NewRegion struct {
 	Campaign bool   // this store led the region that was split, so the new peer campaigns at once
 }
 
-// Split proposes to split this peer's region, which it must lead. The request id gets its answer
-// when this peer applies the split. Until then readers have no lease ([Replica.splitPending]).
+// Split proposes to split this peer's region. The caller has checked that the peer leads. The
+// request id gets its answer when this peer applies the split. Until then readers have no lease
+// ([Replica.splitPending]).
 //
 // After an error nothing was proposed. Errors: ErrBadSplit, from [checkSplit] or for a command that
 // is too large to encode; errors from [Replica.trackProposal].
@@ -156,15 +157,18 @@ func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []regi
 // Afterwards a.region is what remains of the old region, and a.w.Created has this store's peer of
 // each new region. Each new peer has the role of the old peer on its store, in a valid
 // [raft.ConfState], and has applied [InitialPosition]. A joint configuration stays joint, with its
-// AutoLeave. A restart finds the whole split or nothing of it, however large its records are.
+// AutoLeave.
+//
+// applySplit writes the record of each region, also of the old one. Only Peer, Region and ConfState
+// are set there. A restart finds the whole split or nothing of it, however large its records are.
 //
 // A new region gets no peer here if [appliedState.isMember] is false, or if Config.Superseded says
 // so. Then this store gives up that region's keys ([Replica.deleteRange]), and leaves any record of
 // it alone.
 //
 // No pending read is answered from the old range: each gets an EpochNotMatchError with the new
-// a.region. The other stores apply the split without waiting for a tick
-// ([raft.RawNode.BroadcastCommit]).
+// a.region, to which the store adds the other regions. The other stores apply the split without
+// waiting for a tick ([raft.RawNode.BroadcastCommit]).
 func (a *applier) applySplit(c *command.Split) error {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}

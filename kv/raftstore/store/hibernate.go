@@ -96,7 +96,8 @@ func (s *Store) wakeFollowers(storeID uint64, wakeOne func(*peer)) {
 // append, and so has an Incarnation.
 //
 // If the sender has restarted, the hibernating peers whose leaders were on that store wake up, and
-// no others. The silence before msg counts towards their election timeouts.
+// no others. The silence before msg counts towards their election timeouts. heardFrom leaves
+// remoteStore.incarnation as it is.
 //
 // See [Store.remote] and [Store.wakeSoon].
 func (s *Store) heardFrom(msg *replica.Message) {

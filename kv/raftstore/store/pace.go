@@ -50,7 +50,7 @@ func (s *Store) wakeSoon(p *peer) {
 
 // wakeForSilence is wakeSoon for a peer that shares its region with a silent store. If that store
 // is back before it is the peer's turn, the peer goes on hibernating. So a store that was only slow
-// doesn't get an election in each region as further work.
+// doesn't get an election in each region as further work. A second call does no harm.
 func (s *Store) wakeForSilence(p *peer) {
 	if p.activity == awake || !s.isOverloaded() {
 		s.wake(p)

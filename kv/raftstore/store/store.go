@@ -180,9 +180,9 @@ func (s *Store) tickAwake(at time.Duration) {
 	}
 }
 
-// add makes a replica a running peer of this store. The region's state becomes normal or
-// uninitialized. A store has one peer of a region at a time, so add also records that all peers of
-// the region with lower ids were removed.
+// add makes a replica a running peer of this store, and enqueues it. The region's state becomes
+// normal or uninitialized. A store has one peer of a region at a time, so add also records that all
+// peers of the region with lower ids were removed.
 func (s *Store) add(r *replica.Replica) *peer {
 	sl := s.slot(r.RegionID())
 	state := uninitialized

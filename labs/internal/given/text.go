@@ -24,7 +24,7 @@ import (
 const (
 	// smallTypeWords is the size up to which a type keeps its fields on every page. A note in their
 	// place would save nothing.
-	smallTypeWords = 12
+	smallTypeWords = 20
 	// commentColumns is the width of the comments that a page adds.
 	commentColumns = 90
 )

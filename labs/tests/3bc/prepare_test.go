@@ -25,8 +25,10 @@ func TestImpossibleMergesAreRefused(t *testing.T) {
 		t.Helper()
 		c := leader.Cluster
 		last := leader.LogState(source).Last
+		c.Network = storetest.DropAll // an impossible merge must not commit, because it would stop the stores
 		r := leader.Merge(source, target)
 		c.Run()
+		c.Network = nil
 		c.Check(errors.Is(r.Err(), store.ErrBadMerge), "ErrBadMerge: "+why, "%s", r)
 		c.Check(leader.LogState(source).Last == last, "the leader proposes nothing", "%s", leader)
 	}

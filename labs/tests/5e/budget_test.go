@@ -91,7 +91,7 @@ func TestBudgetOfSecondHibernation(t *testing.T) {
 	budget.Budget{
 		What:      "messages, 40 ticks, after a failover",
 		Max:       80,
-		Reference: 80,
+		Reference: 40,
 		Limit:     16,
 		Advice:    "Regions can hibernate again with their new leaders: see wake and Wake.",
 	}.Count(t, len(c.Sent))
