@@ -105,7 +105,7 @@ func TestUnloggedBufferedWriteCostsNoDisk(t *testing.T) {
 // that survive must be a prefix of all writes, and must include the synced ones. The four seeds
 // cover writing with and without the buffer, and opening the image with and without a log.
 func TestUnloggedCrashKeepsAPrefix(t *testing.T) {
-	for _, seed := range prerequisite.Size([]uint64{0, 2}, []uint64{0, 1, 2, 3}) {
+	for _, seed := range prerequisite.Size([]uint64{0, 3}, []uint64{0, 1, 2, 3}) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 7))
 			disk := vfs.NewCrashableMem()

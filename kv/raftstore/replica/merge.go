@@ -200,9 +200,9 @@ func (s *appliedState) CheckMerging() error {
 //
 // Otherwise the source's peer exists (Config.Peer) and is [Replica.readyToMerge], but may never get
 // its PrepareMerge ([appliedState.freeze]). All stores get the same result nevertheless. a.region
-// has the keys of both regions, the same ConfVer, and the lowest Version above both Versions. Its
-// Merged lists the source's Merged, then the target's Merged, then the source's id, and keeps only
-// the last [maxMerged] ids. Copies of the old regions don't change.
+// has the keys of both regions, the target's ConfVer, and the lowest Version above both Versions.
+// Its Merged lists the source's Merged, then the target's Merged, then the source's id, and keeps
+// only the last [maxMerged] ids. Copies of the old regions don't change.
 //
 // The source's peer ends ([Replica.endMerged]). Its pairs now belong to the target. All else that
 // remains of it in the data store is a tombstone with its frozen region, and no applied position

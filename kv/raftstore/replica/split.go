@@ -167,7 +167,7 @@ func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []regi
 // it alone.
 //
 // No pending read is answered from the old range: each gets an EpochNotMatchError with the new
-// a.region, to which the store adds the other regions. The other stores apply the split without
+// a.region, to which the store adds other regions. The other stores apply the split without
 // waiting for a tick ([raft.RawNode.BroadcastCommit]).
 func (a *applier) applySplit(c *command.Split) error {
 	if c.Epoch != a.region.Epoch {
