@@ -48,7 +48,7 @@ study: labs ## see what each optimization gains and costs | NAME=ladder FLAGS='-
 # Many tests wait for timers, so more packages run at a time than there are cores. But a package can take 1 GB, and a
 # laptop may have only 8. The go command starts the packages in the order given.
 test: modules ## run the short tests of the database, and the graded tests
-	@echo "This takes about two minutes on two cores, and up to eight the first time,"
+	@echo "This takes about four minutes on two cores, and up to ten the first time,"
 	@echo "when the dependencies are compiled."
 	@sh .ci/go-test -short -vet=off -timeout 40m -p 4 \
 		./kv/cmd/tinykv ./scheduler/... ./raft/... $$(go list -e ./... | grep -vxF "$$(go list -e $(TOOLS))")
