@@ -249,6 +249,7 @@ func TestImpossibleCommitMergeStopsStore(t *testing.T) {
 	_, s = newFollower(t, covered, 2)
 	commit(s, 2, prepare(first), command.RollbackMerge{Index: 6, Term: 7})
 	stops(s, 1, "this merge was rolled back")
+	mergesOtherwise(t)
 }
 
 // A region merges into its left neighbour. All stores then have the same regions and data.
@@ -297,6 +298,7 @@ func TestHibernatingTargetWakesUp(t *testing.T) {
 	c.Heal()
 	c.Tick(4)
 	c.MustSucceed(merge)
+	mustHaveMerged(leader, `1 ["", end)`)
 }
 
 // The leader (store 1) or a follower (store 2) crashes before each of its effects in turn. Its disk

@@ -132,6 +132,15 @@ func TestFrozenSourceRefusesRequests(t *testing.T) {
 		leader.Restart(storetest.KeepAll)
 		c.Campaign(leader.ID, 2)
 	}
+
+	// When the target has a quorum again, the merge ends, and the target serves the key.
+	c.Rule = ends
+	c.Heal()
+	c.Campaign(leader.ID, 1)
+	c.Tick(5)
+	c.Check(leader.View(2).Removed, "store 1 has ended the merge", "%s", leader)
+	mustHaveMerged(leader, `1 ["", end)`)
+	leader.MustPut("b", "3")
 }
 
 func TestPendingReadsFailAtPrepareMerge(t *testing.T) {

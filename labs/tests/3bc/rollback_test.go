@@ -55,12 +55,14 @@ func TestMergeIsRolledBackIfTargetChanges(t *testing.T) {
 	earlier, later := leader.Merge(2, 1), leader.Merge(3, 2)
 	c.MustSucceed(earlier)
 	mustFail[*region.EpochNotMatchError](later)
+	mustHaveMerged(leader, `1 ["", "c"), 3 ["c", end)`)
 	leader.MustPut("c", "3")
 }
 
 // Store 2 misses a membership change of the target, and then becomes the leader of the frozen
 // source. On store 2, the target's epoch is older than the one that the PrepareMerge expects. That
-// doesn't mean that the merge has failed, so store 2 must wait.
+// doesn't mean that the merge has failed, so store 2 must wait. The merge succeeds when the
+// target's messages arrive again.
 func TestSourceWaitsForLaggingTarget(t *testing.T) {
 	c, leader := newCluster(t, decided, storetest.Options{})
 	c.Network = lose(1, 2)
@@ -71,6 +73,12 @@ func TestSourceWaitsForLaggingTarget(t *testing.T) {
 	next := c.CampaignBehind(leader, c.Store(2), 2)
 	c.Tick(2)
 	mustWaitAsLeader(next)
+
+	c.Rule = ends
+	c.Heal()
+	c.Tick(5)
+	c.Check(next.View(2).Removed, "store 2 has ended the merge", "%s", next)
+	mustHaveMerged(next, `1 ["", end)`)
 }
 
 // mustWaitAsLeader ends the test unless region 2 is still frozen, and the store has not tried to

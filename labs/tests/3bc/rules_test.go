@@ -181,6 +181,16 @@ func mustHave(s *storetest.Store, want string) {
 	s.Cluster.Check(ranges(s) == want, fmt.Sprintf("store %d has the regions %s", s.ID, want), "%s", ranges(s))
 }
 
+// mustHaveMerged is mustHave after a merge that has succeeded. Wrong regions then break the rule of
+// the merge's result, whichever rule the test is about.
+func mustHaveMerged(s *storetest.Store, want string) {
+	s.Cluster.T.Helper()
+	rule := s.Cluster.Rule
+	s.Cluster.Rule = covered
+	mustHave(s, want)
+	s.Cluster.Rule = rule
+}
+
 // mustHold ends the test unless a store has exactly these pairs.
 func mustHold(s *storetest.Store, want string) {
 	s.Cluster.T.Helper()
