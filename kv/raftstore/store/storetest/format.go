@@ -4,6 +4,7 @@ package storetest
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
@@ -90,8 +91,18 @@ func FormatEntry(e *raft.Entry) string {
 	return fmt.Sprintf("%s %q", name, e.Data)
 }
 
-// metaNames names the records of a peer in the column family meta, by the first byte of their keys.
-var metaNames = map[byte]string{'a': "applied position", 'o': "origin", 'r': "region record", 's': "last split"}
+// metaNames names a peer's other keys in the column family meta, by their first byte.
+var metaNames = map[byte]string{'a': "applied position", 'o': "origin", 's': "last split"}
+
+// formatMetaKey names a key of the column family meta. A record is named with its region, because
+// the batch of a split or a merge has the records of several regions.
+func formatMetaKey(key []byte) string {
+	const keyBytes = 9 // the first byte and the region's id
+	if key[0] == 'r' && len(key) == keyBytes {
+		return fmt.Sprint("record of region ", binary.BigEndian.Uint64(key[1:]))
+	}
+	return metaNames[key[0]]
+}
 
 // FormatBatch shows the operations of a batch: {a=1 delete b}.
 func FormatBatch(b *engine.Batch) string {
@@ -105,7 +116,7 @@ func FormatBatch(b *engine.Batch) string {
 		case op.RaisesSafePoint():
 			parts = append(parts, "safe point")
 		case op.CF == engine.Meta && len(op.Key) > 0:
-			parts = append(parts, metaNames[op.Key[0]])
+			parts = append(parts, formatMetaKey(op.Key))
 		case op.Kind == engine.OpPut:
 			parts = append(parts, fmt.Sprintf("%s%s=%s", family, formatBytes(op.Key), formatBytes(op.Value)))
 		case op.Kind == engine.OpDelete:

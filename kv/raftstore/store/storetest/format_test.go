@@ -7,6 +7,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/region"
 )
 
 // The keys of the last split and of the safe point both begin with 's'.
@@ -21,6 +25,13 @@ func TestStepsTellTheLastSplitFromTheSafePoint(t *testing.T) {
 	batch := PutBatch("a", "1")
 	batch.RaiseSafePoint(7)
 	assert.Equal(t, "{a=1 safe point}", FormatBatch(batch))
+}
+
+func TestBatchNamesTheRegionOfEachRecord(t *testing.T) {
+	var batch engine.Batch
+	replica.PutRecord(&batch, &replica.Record{Region: region.Region{ID: 9}})
+	replica.PutRecord(&batch, &replica.Record{Region: region.Region{ID: 1}})
+	assert.Equal(t, "{record of region 9 record of region 1}", FormatBatch(&batch))
 }
 
 func TestStoreIsDescribedOnlyByTheRegionAtFault(t *testing.T) {
