@@ -427,12 +427,16 @@ func printReplays(t grade.TestResult, faint func(label, text string)) {
 }
 
 // missingFunctions returns the names of the stubs that a test called, in a text of at most the
-// given width.
+// given width. If the names don't fit, it leaves out their receivers before it cuts the text.
 func missingFunctions(t grade.TestResult, columns int) string {
-	var names []string
+	var names, short []string
 	for _, function := range t.Unimplemented {
 		name, _, _ := strings.Cut(function, " in ")
 		names = append(names, name)
+		short = append(short, name[strings.LastIndex(name, ".")+1:])
 	}
-	return Cut("needs "+strings.Join(names, ", "), max(columns, leastTitle))
+	if text := "needs " + strings.Join(names, ", "); len(text) <= columns {
+		return text
+	}
+	return Cut("needs "+strings.Join(short, ", "), max(columns, leastTitle))
 }

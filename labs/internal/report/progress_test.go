@@ -162,12 +162,14 @@ func TestFinishedStageStaysFinishedAfterAFailure(t *testing.T) {
 }
 
 // An output that is not a terminal counts as 80 columns wide. Each case has the stubs that a test
-// called; its key is the expected end of the test's row. The longest list of stubs is cut.
+// called; its key is the expected end of the test's row. A long list loses its receivers, and is
+// then cut.
 func TestProgressFitsTheTerminal(t *testing.T) {
 	for want, stubs := range map[string][]string{
 		"0/2  needs walk\n":                        {"walk in kv/engine/badger/scan.go"},
 		"0/2  needs iterator.walkBothWays\n":       {"iterator.walkBothWays in kv/engine/badger/scan.go"},
-		"0/2  needs iterator.walkBothWays, ite…\n": {"iterator.walkBothWays in scan.go", "iterator.seek in scan.go"},
+		"0/2  needs walkBothWays, seek\n":          {"iterator.walkBothWays in scan.go", "iterator.seek in scan.go"},
+		"0/2  needs walkBothWays, seekToTheLas…\n": {"walkBothWays in scan.go", "seekToTheLastKey in scan.go"},
 	} {
 		test := grade.TestResult{
 			Stage:         "1a",
