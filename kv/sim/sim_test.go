@@ -186,7 +186,7 @@ func TestSeeds(t *testing.T) {
 			s.Options.Overloaded = sim.BySeed
 			s.Options.OtherLog = newSegmentDisk
 			if !prerequisite.HasTime() {
-				s.Seeds = 2       // together they turn each BySeed switch on and off
+				s.Seeds = 2       // together they turn both asynchronous modes on and off
 				s.MustCover = nil // too few to reach every coverage point
 			}
 			sim.RunSeeds(t, s)
