@@ -18,7 +18,7 @@ func TestGeneratedEffects(t *testing.T) {
 		// An event that is listed several times is more likely.
 		Events: []m.Event{
 			m.Merge, m.Merge, m.Merge, m.Merge, m.Merge, m.Split, m.Split, m.ChangePeer, m.Transfer, m.CatchUp,
-			m.Repeat, m.Snapshot, m.Slow, m.Read,
+			m.Repeat, m.Snapshot, m.Slow, m.Read, m.MissPrepareMerge,
 		},
 	}.Run(t)
 }

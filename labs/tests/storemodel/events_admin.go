@@ -22,8 +22,12 @@ import (
 // Transfer moves the region's leadership.
 func Transfer(w *world) {
 	n := w.asked(w.region)
-	rc := n.context(w.region)
-	to := explain.Pick(w.c, w.region.Last().Peers...)
+	n.transfer(w.region, explain.Pick(w.c, w.region.Last().Peers...))
+}
+
+// transfer asks the store to move the leadership of the region h to a peer.
+func (n *node) transfer(h *regionmodel.History, to region.Peer) {
+	rc := n.context(h)
 	q := question{name: fmt.Sprintf("transfer region %d to store %d", rc.RegionID, to.StoreID), context: rc}
 	n.request(q, func(id uint64) store.Event {
 		return store.TransferLeader{ID: id, RequestContext: rc, To: to.ID}
@@ -282,13 +286,7 @@ func (n *node) split(h *regionmodel.History, at []string) *request {
 // Merge merges the region (the source) into another region (the target). Other requests for the
 // source or the target may arrive in the same turn, and make the merge fail.
 func Merge(w *world) {
-	h := w.region
-	if len(h.Last().Range.Start) == 0 { // the first region has no left neighbour, so draw again
-		h = explain.Pick(w.c, w.live()...)
-	}
-	targets := slices.DeleteFunc(w.live(), func(o *regionmodel.History) bool {
-		return !regionmodel.CanMerge(&h.Last().Region, &o.Last().Region)
-	})
+	h, targets := w.drawSource()
 	if w.c.OneIn(8) || len(targets) == 0 {
 		targets = w.live()
 	}
@@ -309,6 +307,39 @@ func Merge(w *world) {
 	case 3:
 		w.changePeer(target)
 	}
+}
+
+// MissPrepareMerge begins a merge whose target the store w.victim leads. That store misses the
+// source's PrepareMerge, and so many entries behind it that a leader would compact its log.
+func MissPrepareMerge(w *world) {
+	h, targets := w.drawSource()
+	if len(targets) == 0 {
+		return
+	}
+	target := targets[0]
+	if peer, member := target.Last().PeerOn(w.victim.ID); member {
+		w.asked(target).transfer(target, peer)
+		w.run(untilIdle)
+	}
+	w.cut(link{store: w.victim.ID, region: h.ID, delivery: storetest.Drop})
+	n := w.asked(h)
+	n.merge(h, target)
+	for range compactEntries {
+		n.put(h)
+	}
+}
+
+// drawSource draws the source of a merge. It also returns the regions into which the source can
+// merge: its left neighbour, or none.
+func (w *world) drawSource() (source *regionmodel.History, targets []*regionmodel.History) {
+	source = w.region
+	if len(source.Last().Range.Start) == 0 { // the first region has no left neighbour, so draw again
+		source = explain.Pick(w.c, w.live()...)
+	}
+	targets = slices.DeleteFunc(w.live(), func(o *regionmodel.History) bool {
+		return !regionmodel.CanMerge(&source.Last().Region, &o.Last().Region)
+	})
+	return source, targets
 }
 
 // merge asks the store to merge the region h into target, and registers the check of the answer.
