@@ -100,6 +100,7 @@ func (n *node) endFaults() {
 	n.slow = nil
 	n.paused = false
 	n.down = false
+	n.idle = false // what a fault has held back may change the views
 }
 
 // stepJobs lets each background job take a step, except for the jobs of the given kinds. It reports
