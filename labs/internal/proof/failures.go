@@ -55,7 +55,7 @@ func checkFailures(ctx context.Context, p *prover, s course.Stage) (problems []s
 	if err != nil {
 		return []string{err.Error()}, nil
 	}
-	entries = sample(p.Reference, slices.DeleteFunc(entries, mutant.Entry.InVariant))
+	entries = sample(p.Reference, s, slices.DeleteFunc(entries, mutant.Entry.InVariant))
 	if len(entries) == 0 {
 		return []string{mutant.Mutants.File(s) + " needs a mutant that changes only functions"}, nil
 	}
@@ -81,14 +81,19 @@ func checkFailures(ctx context.Context, p *prover, s course.Stage) (problems []s
 }
 
 // sample returns mutants from the beginning, the middle and the end of a corpus, which are usually
-// in different functions.
-func sample(reference overlay.Files, entries []mutant.Entry) (chosen []mutant.Entry) {
+// in different functions. It takes none that edits a file outside the stage's own, because the
+// grader may rightly send the learner to an earlier stage.
+func sample(reference overlay.Files, s course.Stage, entries []mutant.Entry) (chosen []mutant.Entry) {
+	isForeign := func(edit overlay.Edit) bool { return !slices.Contains(s.Files(), edit.File) }
 	for part := range wrongPrograms {
 		// Take the first mutant of this part that a test kills, and that fits into one program with
 		// the mutants chosen so far.
 		from := part * len(entries) / wrongPrograms
 		to := (part + 1) * len(entries) / wrongPrograms
 		for _, e := range entries[from:to] {
+			if slices.ContainsFunc(e.Edits, isForeign) {
+				continue
+			}
 			with := append(slices.Clone(chosen), e)
 			if _, err := mutant.Combine(reference, with); err == nil && e.Survives == "" {
 				chosen = with
