@@ -2,6 +2,10 @@
 // pair stays on the disk, and in the engine's estimates, until a compaction merges the pair with
 // its tombstone. An idle store never compacts. So the store watches the deletions that it applies,
 // and compacts the ranges that have many. TiKV's check for tombstones does the same.
+//
+// The store can miss a deletion in two ways. A restart loses the counts. And the engine's estimate
+// of a range may lack the pairs in memtables, which reach the disk if their flush has begun. Then
+// the space stays in use until the engine compacts by itself, or until the deletion is repeated.
 
 package node
 

@@ -14,7 +14,8 @@ import (
 
 // ApproximateSize implements engine.Engine. It assumes that the pairs in memtables are
 // distributed like the pairs on disk, and that the pairs of a table have about the same size. While
-// there is no table on disk, it reads the pairs of the range.
+// there is no table on disk, it reads the pairs of the range. Once an Unlogged engine has a table,
+// the pairs in its memtables don't count at all.
 func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error) {
 	if err := e.gate.Enter(); err != nil {
 		return 0, err
@@ -57,7 +58,7 @@ func (e *Engine) approximateSize(lower, upper []byte) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	inMemory := e.db.Metrics().WAL.Size // the size of the memtables
+	inMemory := e.db.Metrics().WAL.Size // the size of the memtables, or 0 without a write-ahead log
 	shareOfMemory := uint64(float64(inMemory) * float64(onDisk) / float64(total))
 	return max(uncompressed, onDisk) + shareOfMemory, nil
 }
