@@ -589,9 +589,14 @@ var regionFaults = []fault{
 				require.NoError(p.t, p.put(fmt.Sprint("y", i)))
 			}
 			time.Sleep(2 * cutTime)
+
+			// The scheduler may have made the follower lead already. Ask only the leader: a request
+			// would wake the two other peers without it, and they could elect one of themselves.
 			peer := p.follower.store().View(old).Peer
 			for _, m := range []*machine{p.leader, p.other} {
-				_ = m.store().TransferLeader(p.ctx, old, peer.ID) // one of the two leads
+				if m.store().View(old).Leads() {
+					require.NoError(p.t, m.store().TransferLeader(p.ctx, old, peer.ID))
+				}
 			}
 			return p.endsInTime
 		},
