@@ -3,15 +3,16 @@
 // its tombstone. An idle store never compacts. So the store watches the deletions that it applies,
 // and compacts the ranges that have many. TiKV's check for tombstones does the same.
 //
-// The store can miss a deletion in two ways. A restart loses the counts. And the engine's estimate
-// of a range may lack the pairs in memtables, which reach the disk if their flush has begun. Then
-// the space stays in use until the engine compacts by itself, or until the deletion is repeated.
+// Some space returns only when the engine compacts by itself. The counts are in memory, so a
+// restart loses them. And pairs that were deleted in a memtable can stay if their range is filled
+// again, or if a later flush writes them, for example because an open snapshot can read them.
 
 package node
 
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -60,26 +61,31 @@ type deletedRange struct {
 
 // Write implements engine.Engine.
 func (e *watchedEngine) Write(b *engine.Batch, d engine.Durability) error {
+	// Measure the ranges first: the installation of a snapshot deletes a range, and then fills it
+	// again. In a range deletion, Key is the start and Value is the end.
+	var ranges []deletedRange
 	for op := range b.Ops() {
-		switch {
-		case op.Kind == engine.OpDeleteRange:
-			// Measure the range now: the installation of a snapshot deletes a range, and then fills
-			// it again. In a range deletion, Key is the start and Value is the end.
-			r := e.measure(op.CF, region.Range{Start: bytes.Clone(op.Key), End: bytes.Clone(op.Value)})
-			e.note(func(all *deletions) { all.ranges = append(all.ranges, r) })
-		case op.Kind == engine.OpDelete && op.CF != engine.Lock && op.CF != engine.Meta:
-			// Deleted locks don't count, because most locks never reach the disk. The store's own
-			// records in Meta don't count either.
-			e.note(func(all *deletions) { all.addKey(op.Key) })
+		if op.Kind == engine.OpDeleteRange {
+			keys := region.Range{Start: bytes.Clone(op.Key), End: bytes.Clone(op.Value)}
+			ranges = append(ranges, e.measure(op.CF, keys))
 		}
 	}
-	return e.Engine.Write(b, d)
-}
+	if err := e.Engine.Write(b, d); err != nil {
+		return err
+	}
 
-func (e *watchedEngine) note(change func(*deletions)) {
+	// Note the deletions only now, so that no compaction begins before their tombstones exist.
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	change(&e.deleted)
+	e.deleted.ranges = append(e.deleted.ranges, ranges...)
+	for op := range b.Ops() {
+		// Deleted locks don't count, because most locks never reach the disk. The store's own
+		// records in Meta don't count either.
+		if op.Kind == engine.OpDelete && op.CF != engine.Lock && op.CF != engine.Meta {
+			e.deleted.addKey(op.Key)
+		}
+	}
+	return nil
 }
 
 // takeDeletions returns the deletions of this round, and begins the next round.
@@ -94,6 +100,62 @@ func (e *watchedEngine) takeDeletions() deletions {
 func (e *watchedEngine) measure(cf engine.CF, keys region.Range) deletedRange {
 	size, _ := e.ApproximateSize(cf, keys.Start, keys.End) // after an error nothing is compacted
 	return deletedRange{cf: cf, keys: keys, bytes: size}
+}
+
+// measureAfterFlush waits for a running flush, and measures the small ranges of d again. An
+// estimate may lack the pairs in memtables. If such pairs are deleted after their flush has begun,
+// they reach the disk all the same.
+func (e *watchedEngine) measureAfterFlush(ctx context.Context, d *deletions) error {
+	p, ok := e.Engine.(*pebble.Engine)
+	hasDeletions := d.count > 0 || len(d.ranges) > 0
+	if !ok || !hasDeletions {
+		return nil
+	}
+	if err := p.AwaitFlush(ctx); err != nil {
+		return err
+	}
+
+	var errs []error
+	for i, r := range d.ranges {
+		if r.bytes >= minReclaimBytes {
+			continue
+		}
+		r = e.measure(r.cf, r.keys)
+		if r.bytes < minReclaimBytes {
+			continue
+		}
+		// The range may have grown by new pairs instead, such as those of a snapshot.
+		refilled, err := e.isHalfLive(ctx, r)
+		if err != nil {
+			errs = append(errs, err)
+		} else if !refilled {
+			d.ranges[i] = r
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// isHalfLive reports whether the live pairs of r take at least half of r.bytes. It reads up to
+// that many bytes.
+func (e *watchedEngine) isHalfLive(ctx context.Context, r deletedRange) (bool, error) {
+	snap, err := e.Snapshot()
+	if err != nil {
+		return false, err
+	}
+	defer snap.Close()
+	it, err := snap.Iterator(r.cf, engine.IterOptions{Lower: r.keys.Start, Upper: r.keys.End})
+	if err != nil {
+		return false, err
+	}
+
+	var live uint64
+	for ok := it.First(); ok && ctx.Err() == nil; ok = it.Next() {
+		live += uint64(len(it.Key()) + len(it.Value()))
+		if live >= r.bytes/2 {
+			return true, it.Close()
+		}
+	}
+	return false, errors.Join(ctx.Err(), it.Close())
 }
 
 // addKey counts a deleted key. One key out of every 1<<shift also goes into the sample.
@@ -153,6 +215,8 @@ func (n *Node) reclaimSpace(
 	counts := map[uint64]tombstones{} // by region
 	for every(ctx, reclaimInterval) {
 		d := e.takeDeletions()
+		err := e.measureAfterFlush(ctx, &d) // addSparseRegions needs the flushed tables, too
+		warnings.warn(ctx, "cannot measure deleted data", err)
 		counts = e.addSparseRegions(&d, views(), counts)
 
 		for _, r := range d.ranges {

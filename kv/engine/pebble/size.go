@@ -63,6 +63,34 @@ func (e *Engine) approximateSize(lower, upper []byte) (uint64, error) {
 	return max(uncompressed, onDisk) + shareOfMemory, nil
 }
 
+// AwaitFlush waits for the running flush, if there is one, so that ApproximateSize counts its
+// pairs. In that case it flushes the other memtables, too. ctx ends the wait for the flushes, but
+// not a write stall. Errors: engine.ErrClosed, ctx.Err().
+func (e *Engine) AwaitFlush(ctx context.Context) error {
+	if err := e.gate.Enter(); err != nil {
+		return err
+	}
+	defer e.gate.Leave()
+	if err := e.drainBuffer(); err != nil { // this can fill a memtable, and start its flush
+		return err
+	}
+	if e.db.Metrics().Flush.NumInProgress == 0 {
+		return nil
+	}
+
+	// Pebble lets a caller wait only for a new flush, which ends after the running one.
+	flushed, err := e.db.AsyncFlush()
+	if err != nil {
+		return err
+	}
+	select {
+	case <-flushed:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // Compact rewrites the tables of a range without their deleted pairs, and returns when that is
 // done. Pairs that a snapshot can read stay.
 func (e *Engine) Compact(ctx context.Context, cf engine.CF, start, end []byte) error {

@@ -1,0 +1,204 @@
+// Tests of reclaimSpace on one engine, whose flushes the test can hold.
+
+package node
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/internal/sys/virtualtime"
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/pebble"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/region"
+)
+
+const (
+	reclaimedPairs      = 64
+	reclaimedValueBytes = 64 << 10 // all pairs together take 4 MiB
+)
+
+// heldTables is a file system on which the creation of a table can be made to wait.
+type heldTables struct {
+	vfs.FS
+	held     atomic.Bool
+	released chan struct{}
+}
+
+func (fs *heldTables) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if strings.HasSuffix(name, ".sst") && fs.held.Load() {
+		<-fs.released
+	}
+	return fs.FS.Create(name, category)
+}
+
+// reclaimingStore is the data of a store with one region, on which reclaimSpace runs.
+type reclaimingStore struct {
+	t         *testing.T
+	disk      *heldTables
+	data      *watchedEngine
+	running   sync.WaitGroup
+	compacted atomic.Bool // reclaimSpace has reported a compaction
+}
+
+// newReclaimingStore must be called in virtual time.
+func newReclaimingStore(t *testing.T) *reclaimingStore {
+	disk := &heldTables{FS: vfs.NewMem(), released: make(chan struct{})}
+	db, err := pebble.Open("data", pebble.Options{FS: disk, Unlogged: true, WriteBuffer: true})
+	require.NoError(t, err)
+	s := &reclaimingStore{t: t, disk: disk, data: &watchedEngine{Engine: db}}
+
+	// An engine without any table would measure its memtables exactly.
+	var record engine.Batch
+	record.Put(engine.Meta, []byte("record"), nil)
+	require.NoError(t, db.Write(&record, engine.Synced))
+
+	views := func() []replica.View {
+		return []replica.View{{Region: region.Region{ID: 1, Peers: []region.Peer{{ID: 1}}}}}
+	}
+	resized := func(_ *replica.View, compacted bool) {
+		if compacted {
+			s.compacted.Store(true)
+		}
+	}
+	n := &Node{cfg: Config{Logger: slog.New(slog.NewTextHandler(t.Output(), nil))}}
+	ctx, cancel := context.WithCancel(t.Context())
+	s.running.Go(func() { n.reclaimSpace(ctx, s.data, views, resized) })
+	t.Cleanup(func() {
+		cancel()
+		s.running.Wait()
+		assert.NoError(t, db.Close())
+	})
+	return s
+}
+
+// put writes pairs that don't compress.
+func (s *reclaimingStore) put(pairs int) {
+	random := rand.NewChaCha8([32]byte{})
+	var b engine.Batch
+	for i := range pairs {
+		value := make([]byte, reclaimedValueBytes)
+		_, _ = random.Read(value)
+		b.Put(engine.Raw, fmt.Append(nil, "key", i), value)
+	}
+	require.NoError(s.t, s.data.Write(&b, engine.Buffered))
+}
+
+func (s *reclaimingStore) deleteRange() {
+	var b engine.Batch
+	b.DeleteRange(engine.Raw, []byte("key"), []byte("kez"))
+	require.NoError(s.t, s.data.Write(&b, engine.Buffered))
+}
+
+func (s *reclaimingStore) deleteKeys() {
+	var b engine.Batch
+	for i := range reclaimedPairs {
+		b.Delete(engine.Raw, fmt.Append(nil, "key", i))
+	}
+	require.NoError(s.t, s.data.Write(&b, engine.Buffered))
+}
+
+// beginFlush starts a flush that ends after the given time.
+func (s *reclaimingStore) beginFlush(duration time.Duration) {
+	s.disk.held.Store(true)
+	s.running.Go(func() { assert.NoError(s.t, s.data.Write(&engine.Batch{}, engine.Synced)) })
+	time.AfterFunc(duration, func() { close(s.disk.released) })
+	synctest.Wait()
+}
+
+// tableBytes returns the size of all tables on the disk.
+func (s *reclaimingStore) tableBytes() (sum int64) {
+	synctest.Wait()
+	names, err := s.disk.List("data")
+	require.NoError(s.t, err)
+	for _, name := range names {
+		if strings.HasSuffix(name, ".sst") {
+			info, err := s.disk.Stat(s.disk.PathJoin("data", name))
+			require.NoError(s.t, err)
+			sum += info.Size()
+		}
+	}
+	return sum
+}
+
+func TestDeletionDuringAFlushFreesTheDisk(t *testing.T) {
+	deletions := map[string]func(*reclaimingStore){
+		"range":       (*reclaimingStore).deleteRange,
+		"single keys": (*reclaimingStore).deleteKeys,
+		"range that gets a few new pairs": func(s *reclaimingStore) {
+			s.deleteRange()
+			s.put(4)
+		},
+	}
+	for name, deleteAll := range deletions {
+		// The second flush still runs when the round of compactions begins.
+		for _, flushTime := range []time.Duration{time.Second, reclaimInterval + time.Second} {
+			t.Run(fmt.Sprint(name, ", flush of ", flushTime), func(t *testing.T) {
+				virtualtime.Test(t, func(t *testing.T) {
+					s := newReclaimingStore(t)
+					s.put(reclaimedPairs)
+					s.beginFlush(flushTime)
+					require.Zero(t, s.data.measure(engine.Raw, region.Range{}).bytes, "the estimate during the flush")
+					deleteAll(s)
+
+					time.Sleep(reclaimInterval + 2*time.Second)
+					assert.Less(t, s.tableBytes(), int64(minReclaimBytes), "bytes in tables")
+				})
+			})
+		}
+	}
+}
+
+// The installation of a snapshot deletes an empty range, and fills it.
+func TestInstalledSnapshotIsNotCompacted(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		s := newReclaimingStore(t)
+		s.deleteRange()
+		s.put(reclaimedPairs)
+		s.beginFlush(time.Second)
+
+		time.Sleep(reclaimInterval + time.Second)
+		require.Greater(t, s.tableBytes(), int64(minReclaimBytes), "bytes in tables")
+		assert.False(t, s.compacted.Load(), "the store has compacted a range without deleted pairs")
+	})
+}
+
+// slowEngine takes longer for a write than reclaimSpace waits between two rounds.
+type slowEngine struct{ engine.Engine }
+
+func (e slowEngine) Write(b *engine.Batch, d engine.Durability) error {
+	time.Sleep(2 * reclaimInterval)
+	return e.Engine.Write(b, d)
+}
+
+// A compaction before the write would find no tombstones, and none would follow.
+func TestDeletionCountsOnlyAfterItsWrite(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		data := &watchedEngine{Engine: slowEngine{newReclaimingStore(t).data.Engine}}
+		var b engine.Batch
+		b.Delete(engine.Raw, []byte("a"))
+		b.DeleteRange(engine.Raw, []byte("b"), []byte("c"))
+		var writer sync.WaitGroup
+		writer.Go(func() { assert.NoError(t, data.Write(&b, engine.Buffered)) })
+
+		time.Sleep(reclaimInterval)
+		assert.Zero(t, data.takeDeletions(), "deletions during the write")
+
+		writer.Wait()
+		d := data.takeDeletions()
+		assert.Len(t, d.keys, 1)
+		assert.Len(t, d.ranges, 1)
+	})
+}
