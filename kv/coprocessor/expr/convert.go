@@ -165,9 +165,13 @@ func (e *Expr) toFloat(d datum) (float64, error) {
 	case d.Kind == table.Decimal:
 		return d.Decimal.Float64()
 	case d.Kind == table.String:
-		return e.env.parseFloat(d.Bytes)
+		return e.env.castFloat(d.Bytes)
 	case d.Kind == table.JSON:
-		if scalar, _ := d.JSONScalar(); scalar.Kind != table.Null {
+		scalar, _ := d.JSONScalar()
+		if scalar.Kind == table.String {
+			return e.env.parseFloat(scalar.Bytes) // TiDB doesn't accept an empty string in JSON
+		}
+		if scalar.Kind != table.Null {
 			untyped := &Expr{env: e.env} // the scalar doesn't have the type of e
 			return untyped.toFloat(scalar)
 		}
@@ -214,6 +218,15 @@ func (env *Env) parseFloat(s []byte) (float64, error) {
 	}
 	f = max(-math.MaxFloat64, min(f, math.MaxFloat64)) // after an overflow, f is infinite
 	return f, env.truncated(&Error{codeTruncatedValue, fmt.Sprintf("Truncated incorrect DOUBLE value: '%.128s'", s)})
+}
+
+// castFloat is like parseFloat, but it accepts a blank string as 0. TiDB does so in a cast, and it
+// casts the arguments of SUM and AVG.
+func (env *Env) castFloat(s []byte) (float64, error) {
+	if len(bytes.TrimSpace(s)) == 0 {
+		return 0, nil
+	}
+	return env.parseFloat(s)
 }
 
 // AllHold reports whether all conditions are true for a row: neither NULL nor zero. Errors come
@@ -269,13 +282,9 @@ func (env *Env) truth(d datum) (bool, error) {
 // so the argument is already converted.
 func castToReal(_ *call, a datum) (datum, error) { return a, nil }
 
-// castStringToReal is CAST(a AS DOUBLE) and CAST(a AS FLOAT). Unlike other conversions, it accepts
-// the empty string.
+// castStringToReal is CAST(a AS DOUBLE) and CAST(a AS FLOAT).
 func castStringToReal(c *call, a datum) (datum, error) {
-	if len(bytes.TrimSpace(a.Bytes)) == 0 {
-		return table.NewFloat(0), nil
-	}
-	f, err := c.env.parseFloat(a.Bytes)
+	f, err := c.env.castFloat(a.Bytes)
 	overflowsFloat32 := c.typ.Code == table.TypeFloat && math.Abs(f) > math.MaxFloat32
 	if err == nil && overflowsFloat32 {
 		err = &Error{codeOutOfRange, fmt.Sprintf("constant %v overflows float", f)}

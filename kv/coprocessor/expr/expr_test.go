@@ -376,6 +376,18 @@ func TestBinaryLiteralIsSummedAsANumber(t *testing.T) {
 	}
 }
 
+func TestBlankStringIsSummedAsZero(t *testing.T) {
+	for _, blank := range []string{"", " "} {
+		node, row := apply(&tipb.Expr{Tp: tipb.ExprType_Sum}, []value{str(blank)})
+		strict := &Env{} // as in an INSERT, a truncation is an error
+		a, err := strict.CompileAggregate(node, len(row))
+		require.NoError(t, err)
+		got, err := a.Argument(row)
+		require.NoError(t, err, "%q", blank)
+		assert.Equal(t, table.NewFloat(0), got, "%q", blank)
+	}
+}
+
 // A plan may pass arguments of any type to any function, and the values in a row need not match
 // their declared types. So the test calls each function and aggregate with random extreme values.
 func TestNoArgumentsMakeAFunctionPanic(t *testing.T) {

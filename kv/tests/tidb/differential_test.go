@@ -431,6 +431,37 @@ func TestGeneratedQueriesAnswerAsWithoutPushdown(t *testing.T) {
 	}
 }
 
+// In a sum of many rows, the warning for one value hides a wrong warning for another. So this test
+// sums each value of each column alone.
+func TestSumOfOneValueAnswersAsWithoutPushdown(t *testing.T) {
+	var conns pair[*sql.Conn]
+	for side, addr := range startPair(t) {
+		conns[side] = connect(t, open(t, addr, "test"))
+	}
+	q := query{settings: "SET sql_mode = ''", text: "SELECT /*+ AGG_TO_COP() */ SUM(v), AVG(v) FROM summed"}
+	for _, c := range columns {
+		if c.name == "vec" || c.name == "st" {
+			continue // a vector is no number, and TiDB pushes no SET down
+		}
+		executeOnEach(t, conns[:], q.settings, "DROP TABLE IF EXISTS summed", "CREATE TABLE summed (v "+c.sqlType+")")
+		plan, err := rowsOf(t.Context(), conns[ourSide], "EXPLAIN "+q.text)
+		require.NoError(t, err)
+		isPushed := slices.ContainsFunc(plan, pushedStep.MatchString)
+		assert.True(t, isPushed, "the stores must compute the sum of %s, but the plan is %q", c.sqlType, plan)
+
+		for _, value := range c.values {
+			executeOnEach(t, conns[:], "DELETE FROM summed", "INSERT INTO summed VALUES ("+value+")")
+			var answers pair[answer]
+			onBoth(t, func(side int) (err error) {
+				answers[side], err = q.run(t.Context(), conns[side])
+				return err
+			})
+			assert.Empty(t, differences(answers), "the sum of %s as %s", value, c.sqlType)
+		}
+	}
+	executeOnEach(t, conns[:], "DROP TABLE summed")
+}
+
 // accessPath finds how a line of EXPLAIN reads a table, and which table and index it reads. In this
 // line it captures IndexRangeScan and the fourth column:
 //
