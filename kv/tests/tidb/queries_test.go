@@ -53,8 +53,8 @@ var (
 	}
 
 	// columns are in every table. Floats that are summed are multiples of a power of two, so that
-	// their sums don't depend on the order. The column "wild" has other floats, and is never
-	// summed.
+	// their sums don't depend on the order. The column "wild" has other floats, and no
+	// generated query sums it.
 	columns = []column{
 		{"i8", "TINYINT", number, strings.Fields("-128 -1 0 1 2 3 127")},
 		{"u16", "SMALLINT UNSIGNED", number, strings.Fields("0 1 2 200 255 256 65535")},
