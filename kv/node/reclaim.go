@@ -12,7 +12,6 @@ package node
 import (
 	"bytes"
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -54,22 +53,17 @@ type deletions struct {
 
 // deletedRange is a range of a column family in which much is deleted.
 type deletedRange struct {
-	cf    engine.CF
-	keys  region.Range
-	bytes uint64 // the size of the range in the engine, including the deleted pairs
+	cf       engine.CF
+	keys     region.Range
+	bytes    uint64 // the size of the range in the engine, including the deleted pairs
+	refilled bool   // the same batch put new pairs into keys, in any column family
 }
 
 // Write implements engine.Engine.
 func (e *watchedEngine) Write(b *engine.Batch, d engine.Durability) error {
 	// Measure the ranges first: the installation of a snapshot deletes a range, and then fills it
-	// again. In a range deletion, Key is the start and Value is the end.
-	var ranges []deletedRange
-	for op := range b.Ops() {
-		if op.Kind == engine.OpDeleteRange {
-			keys := region.Range{Start: bytes.Clone(op.Key), End: bytes.Clone(op.Value)}
-			ranges = append(ranges, e.measure(op.CF, keys))
-		}
-	}
+	// again.
+	ranges := e.deletedRanges(b)
 	if err := e.Engine.Write(b, d); err != nil {
 		return err
 	}
@@ -86,6 +80,25 @@ func (e *watchedEngine) Write(b *engine.Batch, d engine.Durability) error {
 		}
 	}
 	return nil
+}
+
+// deletedRanges measures the ranges that b deletes.
+func (e *watchedEngine) deletedRanges(b *engine.Batch) []deletedRange {
+	var ranges []deletedRange
+	for op := range b.Ops() {
+		switch {
+		case op.Kind == engine.OpDeleteRange: // Key is the start, and Value is the end
+			keys := region.Range{Start: bytes.Clone(op.Key), End: bytes.Clone(op.Value)}
+			ranges = append(ranges, e.measure(op.CF, keys))
+		case op.Kind == engine.OpPut && op.CF != engine.Meta:
+			for i := range ranges {
+				if ranges[i].keys.Contains(op.Key) {
+					ranges[i].refilled = true
+				}
+			}
+		}
+	}
+	return ranges
 }
 
 // takeDeletions returns the deletions of this round, and begins the next round.
@@ -115,47 +128,16 @@ func (e *watchedEngine) measureAfterFlush(ctx context.Context, d *deletions) err
 		return err
 	}
 
-	var errs []error
 	for i, r := range d.ranges {
-		if r.bytes >= minReclaimBytes {
-			continue
+		if ctx.Err() != nil {
+			return ctx.Err()
 		}
-		r = e.measure(r.cf, r.keys)
-		if r.bytes < minReclaimBytes {
-			continue
-		}
-		// The range may have grown by new pairs instead, such as those of a snapshot.
-		refilled, err := e.isHalfLive(ctx, r)
-		if err != nil {
-			errs = append(errs, err)
-		} else if !refilled {
-			d.ranges[i] = r
+		// In a refilled range the new pairs would count, such as those of a snapshot.
+		if r.bytes < minReclaimBytes && !r.refilled {
+			d.ranges[i] = e.measure(r.cf, r.keys)
 		}
 	}
-	return errors.Join(errs...)
-}
-
-// isHalfLive reports whether the live pairs of r take at least half of r.bytes. It reads up to
-// that many bytes.
-func (e *watchedEngine) isHalfLive(ctx context.Context, r deletedRange) (bool, error) {
-	snap, err := e.Snapshot()
-	if err != nil {
-		return false, err
-	}
-	defer snap.Close()
-	it, err := snap.Iterator(r.cf, engine.IterOptions{Lower: r.keys.Start, Upper: r.keys.End})
-	if err != nil {
-		return false, err
-	}
-
-	var live uint64
-	for ok := it.First(); ok && ctx.Err() == nil; ok = it.Next() {
-		live += uint64(len(it.Key()) + len(it.Value()))
-		if live >= r.bytes/2 {
-			return true, it.Close()
-		}
-	}
-	return false, errors.Join(ctx.Err(), it.Close())
+	return nil
 }
 
 // addKey counts a deleted key. One key out of every 1<<shift also goes into the sample.

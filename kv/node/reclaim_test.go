@@ -26,8 +26,8 @@ import (
 )
 
 const (
-	reclaimedPairs      = 64
-	reclaimedValueBytes = 64 << 10 // all pairs together take 4 MiB
+	reclaimedPairs      = 1024
+	reclaimedValueBytes = 4 << 10 // all pairs together take 4 MiB
 )
 
 // heldTables is a file system on which the creation of a table can be made to wait.
@@ -56,7 +56,7 @@ type reclaimingStore struct {
 // newReclaimingStore must be called in virtual time.
 func newReclaimingStore(t *testing.T) *reclaimingStore {
 	disk := &heldTables{FS: vfs.NewMem(), released: make(chan struct{})}
-	db, err := pebble.Open("data", pebble.Options{FS: disk, Unlogged: true, WriteBuffer: true})
+	db, err := pebble.Open("data", pebble.Options{FS: disk, Unlogged: true, WriteBuffer: true, SeparateValues: true})
 	require.NoError(t, err)
 	s := &reclaimingStore{t: t, disk: disk, data: &watchedEngine{Engine: db}}
 
@@ -84,15 +84,19 @@ func newReclaimingStore(t *testing.T) *reclaimingStore {
 	return s
 }
 
-// put writes pairs that don't compress.
-func (s *reclaimingStore) put(pairs int) {
+// addPairs adds pairs that don't compress to b.
+func addPairs(b *engine.Batch, pairs int) {
 	random := rand.NewChaCha8([32]byte{})
-	var b engine.Batch
 	for i := range pairs {
 		value := make([]byte, reclaimedValueBytes)
 		_, _ = random.Read(value)
 		b.Put(engine.Raw, fmt.Append(nil, "key", i), value)
 	}
+}
+
+func (s *reclaimingStore) put(pairs int) {
+	var b engine.Batch
+	addPairs(&b, pairs)
 	require.NoError(s.t, s.data.Write(&b, engine.Buffered))
 }
 
@@ -118,13 +122,13 @@ func (s *reclaimingStore) beginFlush(duration time.Duration) {
 	synctest.Wait()
 }
 
-// tableBytes returns the size of all tables on the disk.
+// tableBytes returns the size of all tables and blob files on the disk.
 func (s *reclaimingStore) tableBytes() (sum int64) {
 	synctest.Wait()
 	names, err := s.disk.List("data")
 	require.NoError(s.t, err)
 	for _, name := range names {
-		if strings.HasSuffix(name, ".sst") {
+		if strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, ".blob") {
 			info, err := s.disk.Stat(s.disk.PathJoin("data", name))
 			require.NoError(s.t, err)
 			sum += info.Size()
@@ -140,6 +144,14 @@ func TestDeletionDuringAFlushFreesTheDisk(t *testing.T) {
 		"range that gets a few new pairs": func(s *reclaimingStore) {
 			s.deleteRange()
 			s.put(4)
+		},
+		"range in a batch with other writes": func(s *reclaimingStore) {
+			var b engine.Batch
+			b.Put(engine.Raw, []byte("key before the deletion"), nil)
+			b.DeleteRange(engine.Raw, []byte("key"), []byte("kez"))
+			b.Put(engine.Raw, []byte("outside the range"), nil)
+			b.Put(engine.Meta, []byte("key of a record"), nil)
+			require.NoError(s.t, s.data.Write(&b, engine.Buffered))
 		},
 	}
 	for name, deleteAll := range deletions {
@@ -161,12 +173,17 @@ func TestDeletionDuringAFlushFreesTheDisk(t *testing.T) {
 	}
 }
 
-// The installation of a snapshot deletes an empty range, and fills it.
+// The installation of a snapshot deletes an empty range in each column family, and fills some. Then
+// the others measure much, too: an estimate counts a whole block of a table, with its values.
 func TestInstalledSnapshotIsNotCompacted(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		s := newReclaimingStore(t)
-		s.deleteRange()
-		s.put(reclaimedPairs)
+		var b engine.Batch
+		for _, cf := range engine.ClientCFs {
+			b.DeleteRange(cf, []byte("key"), []byte("kez"))
+		}
+		addPairs(&b, reclaimedPairs)
+		require.NoError(t, s.data.Write(&b, engine.Buffered))
 		s.beginFlush(time.Second)
 
 		time.Sleep(reclaimInterval + time.Second)
