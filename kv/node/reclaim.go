@@ -4,8 +4,9 @@
 // and compacts the ranges that have many. TiKV's check for tombstones does the same.
 //
 // Some space returns only when the engine compacts by itself. The counts are in memory, so a
-// restart loses them. And pairs that were deleted in a memtable can stay if their range is filled
-// again, or if a later flush writes them, for example because an open snapshot can read them.
+// restart loses them. And pairs that were deleted in a memtable can stay if the same batch puts a
+// pair into their range, or if a later flush writes them, for example because an open snapshot can
+// read them. The store can also compact a range in vain, if new pairs make it look large.
 
 package node
 
