@@ -36,7 +36,7 @@ const huntFile = ".labs/hunt.json"
 const huntTries = 5
 
 // huntLines is the number of lines that a hunt prints in addition to the message of the failure.
-const huntLines = 14
+const huntLines = 15
 
 // hunt is a search for a mistake in a scratch copy.
 type hunt struct {
@@ -260,6 +260,7 @@ func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
 	var steps strings.Builder
 	fmt.Fprintf(&steps, "\nThe mistake is in %s of a scratch copy, which has the reference's code, not yours.\n",
 		strings.Join(h.stage.Files(), " or "))
+	fmt.Fprintf(&steps, "Any function there can have it, including the given ones.\n")
 	fmt.Fprintf(&steps, "  go there first     cd %s\n", h.scratch.Root)
 	fmt.Fprintf(&steps, "  replay the run     %s\n", replay)
 	fmt.Fprintf(&steps, "  check your repair  make hunt\n")

@@ -3,6 +3,7 @@ package main
 import (
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -11,10 +12,15 @@ import (
 
 	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/mutant"
 	"tinykv/labs/internal/report"
 	"tinykv/labs/internal/workspace"
 )
+
+// artificial matches common ways to disable code: a bound that no value reaches, arithmetic without
+// an effect, and a check of a lock's start timestamp, which is never 0.
+var artificial = regexp.MustCompile(`1<<[3-6]\d|\* ?0\b|\+= 0\b|(lock|held)\.StartTS (==|>) 0`)
 
 func TestEachStageHasMistakesToHunt(t *testing.T) {
 	here, err := workspace.Find(".")
@@ -29,9 +35,20 @@ func TestEachStageHasMistakesToHunt(t *testing.T) {
 			assert.NotRegexp(t, `_(8|16|64|100|256|1024)_`, e.Name, "%s: a limit needs arbitrary = true", s.ID)
 			for _, edit := range e.Edits {
 				assert.NotRegexp(t, `if false|false &&|true \|\|`, edit.New, "%s gives itself away", e.Name)
+				if !artificial.MatchString(edit.Old) {
+					assert.NotRegexp(t, artificial, edit.New, "%s/%s needs arbitrary = true", s.ID, e.Name)
+				}
 			}
 		}
 	}
+}
+
+func TestHuntSaysThatGivenFunctionsAreSuspects(t *testing.T) {
+	stage, _ := course.ByID("2ba")
+	h := &hunt{Stage: stage.ID, stage: stage, scratch: &workspace.Tree{Root: workspace.ScratchDir}}
+	var out strings.Builder
+	h.printRun(&out, &grade.TestResult{Test: "TestPutCostsOneSync", Outcome: grade.Failed})
+	assert.Contains(t, out.String(), "including the given ones")
 }
 
 // A whole hunt in a new workspace: it is refused until the stage is finished, it begins, the check

@@ -35,7 +35,7 @@ type Entry struct {
 	Bug         string         `toml:"bug"`         // in a mutant: what is wrong
 	Consequence string         `toml:"consequence"` // in a mutant: what it does to the system
 	Survives    string         `toml:"survives"`    // in a mutant that no test can kill: the reason
-	Arbitrary   bool           `toml:"arbitrary"`   // in a mutant: the mistake is an arbitrary limit
+	Arbitrary   bool           `toml:"arbitrary"`   // in a mutant: no person makes the mistake
 	Why         string         `toml:"why"`         // in a variant: why it is correct
 	Variant     string         `toml:"variant"`     // in a mutant: the variant that it changes; "": the reference
 	Edits       []overlay.Edit `toml:"edit"`

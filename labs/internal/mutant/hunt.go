@@ -19,8 +19,11 @@ var telltale = regexp.MustCompile(
 	`\b(true|false) (&&|\|\|)|(&&|\|\||\bif|\bfor|\bcase) (true|false)\b|\b_ = |\b_, _ = |\b0 ?\*|//`)
 
 // Huntable returns the mutants of a stage that can pass for honest mistakes: a test kills them,
-// they are in the reference's files of the stage, and their text doesn't give them away. An
-// arbitrary limit shows that the tests have large cases, but no person makes such a mistake.
+// they are in the reference's files of the stage, and their text doesn't give them away.
+//
+// It leaves out the arbitrary mutants, which check the tests but which no person would write. Such
+// a mutant adds a limit, as in "at most 8 peers", or disables code with a condition that never or
+// always holds, as in "commitTS < 1<<60".
 func Huntable(reference overlay.Files, s course.Stage) ([]Entry, error) {
 	entries, err := parseCorpus(reference, Mutants, s)
 	if err != nil {
