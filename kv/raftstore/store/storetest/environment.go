@@ -21,10 +21,17 @@ func (env environment) Now() time.Duration { return env.s.clock }
 
 func (env environment) Receive(e store.Event) { env.s.Deliver(e) }
 
+// Publish records each view as a step, except for the first view of each region that the store has
+// found at its start. The step of the start describes those regions already.
 func (env environment) Publish(views []replica.View) {
 	s := env.s
 	for _, v := range views {
+		_, published := s.Views[v.Region.ID]
+		_, foundAtStart := s.startStates[v.Region.ID]
 		s.Views[v.Region.ID] = v
+		if foundAtStart && !published {
+			continue
+		}
 		s.Cluster.log(func() string { return fmt.Sprintf("store %d publishes %s", s.ID, formatView(&v)) })
 	}
 }

@@ -27,6 +27,21 @@ func TestStepsTellTheLastSplitFromTheSafePoint(t *testing.T) {
 	assert.Equal(t, "{a=1 safe point}", FormatBatch(batch))
 }
 
+func TestStepsLeaveOutTheViewsOfStartUp(t *testing.T) {
+	c := New(t, Options{Regions: 3})
+	c.Run()
+	c.Store(1).Restart(KeepAll)
+	c.Run()
+	assert.Len(t, c.Store(1).Views, 3)
+	assert.NotContains(t, strings.Join(c.Recorded(), "\n"), "publishes")
+}
+
+func TestStepsShowTheViewsThatFollowStartUp(t *testing.T) {
+	c := New(t, Options{})
+	c.MustSucceed(c.Elect(1).Split(1, "g"))
+	assert.Contains(t, strings.Join(c.Recorded(), "\n"), "store 1 publishes region 1")
+}
+
 func TestBatchNamesTheRegionOfEachRecord(t *testing.T) {
 	var batch engine.Batch
 	replica.PutRecord(&batch, &replica.Record{Region: region.Region{ID: 9}})

@@ -42,6 +42,7 @@ type Store struct {
 	crash        *Crash        // see CrashAt
 	random       constant      // decides the election timeouts
 	config       store.Config
+	startStates  map[uint64]raftlog.State // the log states at the start
 	loggedStates map[uint64]raftlog.State // the log states after the last write; a step shows only changes
 }
 
@@ -98,7 +99,8 @@ func (s *Store) TryStart() error {
 		return err
 	}
 	if !s.Cluster.options.Quiet {
-		s.loggedStates = s.logStates()
+		s.startStates = s.logStates()
+		s.loggedStates = s.startStates
 		s.Cluster.Logf("store %d starts: %s", s.ID, s.describeDisks(""))
 	}
 	return nil
