@@ -82,10 +82,14 @@ func portable(name string) string {
 // archiveExtensions are the extensions of files that may contain the learner's code.
 var archiveExtensions = []string{".zip", ".rar", ".7z", ".tar", ".gz", ".tgz", ".bz2", ".xz", ".bundle", ".patch"}
 
+// nestedRepository explains the usual reason for a submission that has only an empty folder.
+const nestedRepository = "; git leaves out the files of a workspace that is inside another repository, " +
+	"so push the workspace's own repository"
+
 // readTree reads the Go files and build files of a tree. It follows no symbolic link.
 func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 	files = overlay.Files{}
-	var ignored, skipped []string
+	var ignored, empty, skipped []string
 	total, entries := 0, 0
 	err = fs.WalkDir(tree, ".", func(p string, d fs.DirEntry, err error) error {
 		entries++
@@ -102,6 +106,9 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 			if skippedByGo(d.Name()) || strings.Count(p, "/") >= maxDepth {
 				skipped = append(skipped, portable(p)+" (a folder that Go skips)")
 				return fs.SkipDir
+			}
+			if inside, err := fs.ReadDir(tree, p); err == nil && len(inside) == 0 {
+				empty = append(empty, "the folder "+portable(p)+" is empty"+nestedRepository)
 			}
 			return nil
 		case d.Type()&fs.ModeSymlink != 0 && mayBeDir(tree, p):
@@ -133,7 +140,7 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 		files[portable(p)] = append([]byte{}, content...) // never nil, which means a deleted file
 		return nil
 	})
-	unread := slices.Concat(ignored, skipped)
+	unread := slices.Concat(ignored, empty, skipped)
 	if err == nil && len(files) == 0 && len(unread) > 0 {
 		err = errors.New(unread[0])
 	}

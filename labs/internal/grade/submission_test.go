@@ -172,6 +172,17 @@ func TestUnreadableSubmissionIsNotGraded(t *testing.T) {
 	}
 }
 
+// A clone has an empty folder in place of a repository that was committed inside it.
+func TestWorkspaceInsideAnotherRepositoryIsExplained(t *testing.T) {
+	clone := asDirectory(t, map[string]string{".git/HEAD": "ref: refs/heads/main\n", "README.md": "Homework\n"})
+	require.NoError(t, os.Mkdir(filepath.Join(clone, "my-tinykv"), 0o755))
+
+	_, err := grade.Pristine(asDirectory(t, smallCourse), clone, t.TempDir(), smallTable, nil)
+	assert.ErrorContains(t, err, "the folder my-tinykv is empty")
+	assert.ErrorContains(t, err, "push the workspace's own repository")
+	assert.NotErrorIs(t, err, grade.ErrSubmission, "the work may be correct, so it gets no grade")
+}
+
 func TestMissingSubmissionIsNotTheLearnersFault(t *testing.T) {
 	_, err := grade.Pristine(asDirectory(t, smallCourse), filepath.Join(t.TempDir(), "no"),
 		t.TempDir(), smallTable, nil)

@@ -245,6 +245,11 @@ func commit(ctx context.Context, dir, from string, logf func(string, ...any)) er
 		return nil
 	}
 	repo := repository{ctx: ctx, root: dir}
+	if outer, err := repo.git("rev-parse", "--show-toplevel"); err == nil {
+		logf("warning: the workspace is inside the git repository %s.", outer)
+		logf("A push of that repository won't contain your work, because the workspace is a repository of its own.")
+		logf(`Move the workspace out, and push it as "Handing in" in its README.md describes.`)
+	}
 	for _, args := range [][]string{
 		{"init", "-q", "-b", "main"},
 		{"add", "-A"},

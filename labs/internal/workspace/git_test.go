@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -107,4 +108,55 @@ func TestReadmeHandsInWhatWasTested(t *testing.T) {
 func TestReadmeCommitsNewFiles(t *testing.T) {
 	w := workAndRun(t, "git commit")
 	assert.Empty(t, git(t, w.Root, "status", "--porcelain"))
+}
+
+func TestInstructorClonesWhatTheReadmePushes(t *testing.T) {
+	remote := t.TempDir()
+	git(t, remote, "init", "-q", "--bare")
+	w := workAndRun(t, "git commit")
+	guide, err := os.ReadFile("../../../doc/reference/grading.md")
+	require.NoError(t, err)
+	push := regexp.MustCompile(`git push URL.*`).Find(read(t, w, "README.md"))
+	fetch := regexp.MustCompile(`git clone .*URL \.\./alice`).Find(guide)
+
+	shell(t, w, strings.ReplaceAll(fmt.Sprintf("%s && %s", push, fetch), "URL", remote))
+	collected := find(t, filepath.Join(w.Root, "../alice"))
+	for _, name := range []string{"kv/a/a.go", "kv/a/mine.go"} {
+		assert.Equal(t, read(t, w, name), read(t, collected, name), name)
+	}
+}
+
+// madeInRepository creates a workspace inside another repository, and returns what Create has
+// logged.
+func madeInRepository(t *testing.T, clone *Tree) (w *Tree, said string) {
+	t.Helper()
+	outer := t.TempDir()
+	git(t, outer, "init", "-q")
+	dir := filepath.Join(outer, "mine")
+	require.NoError(t, clone.Create(t.Context(), dir, Setup{From: "1a"}, logTo(&said)))
+	return find(t, dir), said
+}
+
+func TestCreateWarnsInsideAnotherRepository(t *testing.T) {
+	_, said := madeInRepository(t, clone(t))
+	assert.Contains(t, said, "A push of that repository won't contain your work")
+}
+
+func TestCreateDoesNotWarnOutsideRepositories(t *testing.T) {
+	var said string
+	require.NoError(t, clone(t).Create(t.Context(), t.TempDir(), Setup{From: "1a"}, logTo(&said)))
+	assert.NotContains(t, said, "warning")
+}
+
+func TestUpdateWithoutOwnRepositoryNamesARemedyThatWorks(t *testing.T) {
+	clone := clone(t)
+	w, _ := madeInRepository(t, clone)
+	require.NoError(t, os.RemoveAll(filepath.Join(w.Root, ".git")))
+	newer := newerClone(t, clone)
+	err := newer.Update(t.Context(), w.Root, t.Logf, refuse)
+	require.ErrorContains(t, err, "the workspace has no .git folder")
+
+	shell(t, w, regexp.MustCompile(`git init.*'`).FindString(err.Error()))
+	update(t, newer, w)
+	assert.Contains(t, string(read(t, w, updatedTest)), "A new test.")
 }

@@ -56,6 +56,12 @@ func (t *Tree) Update(ctx context.Context, dir string, logf func(string, ...any)
 		return fmt.Errorf("update the workspace: %w", err)
 	}
 
+	// Without this check, git would use a repository that contains the workspace.
+	if _, err := os.Stat(filepath.Join(w.Root, ".git")); errors.Is(err, fs.ErrNotExist) {
+		return errors.New(
+			"the workspace has no .git folder, and an update needs a repository of its own: move the workspace " +
+				"out of any other repository, and run git init -b main && git add -A && git commit -m 'my work' there")
+	}
 	repo := repository{ctx: ctx, root: w.Root}
 	changed, err := repo.git("status", "--porcelain", "--untracked-files=no")
 	if err != nil {
