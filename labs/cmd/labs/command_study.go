@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -77,8 +78,8 @@ project 5 while it is slow. doc/optimizations/your-own.md shows how to add an op
 			run.Cancel = func() error { return run.Process.Signal(os.Interrupt) }
 			run.WaitDelay = 10 * time.Second
 			err = run.Run()
-			if run.ProcessState.ExitCode() == 2 { // a fatal error of Go, or the memory limit
-				fmt.Fprintln(cmd.ErrOrStderr(), `The code has crashed. Search bin/study.log for "fatal" or "memory".`)
+			if run.ProcessState.ExitCode() == 2 { // a panic, a fatal error of Go, or the memory limit
+				fmt.Fprintln(cmd.ErrOrStderr(), describeCrash(r.Prints))
 			} else if prints, _ := os.Stat(r.Prints); prints != nil && prints.Size() > 0 {
 				fmt.Fprintln(cmd.ErrOrStderr(), "What the code has printed is in bin/study.log.")
 			}
@@ -112,6 +113,19 @@ project 5 while it is slow. doc/optimizations/your-own.md shows how to add an op
 	return command
 }
 
+// crashCause matches the line in which Go or package memlimit says why it has ended a program.
+var crashCause = regexp.MustCompile(`(?:panic|fatal error|out of memory): .*`)
+
+// describeCrash returns the message for a study that has crashed. log is the file with its output.
+func describeCrash(log string) string {
+	text, _ := os.ReadFile(log) // without the log, the cause stays unknown
+	cause := crashCause.Find(text)
+	if cause == nil {
+		return "The code has crashed. See the end of bin/study.log."
+	}
+	return fmt.Sprintf("The code has crashed. Search bin/study.log for this line:\n  %s", cause)
+}
+
 // buildStudy builds the program that runs the study r, and returns its path. It completes r with
 // the paths of what that program needs: the program tinykv for real stores, or the reference's
 // ladder.
@@ -127,7 +141,7 @@ func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err err
 	}
 	if here.Learner && r.HasLadder() {
 		keepSlowStages(changes)
-		fmt.Fprintln(stderr, "This measures your project 5, slow or fast, and your other completed stages.")
+		fmt.Fprintln(stderr, "This measures your project 5, slow or fast, built with your other completed stages.")
 		if r.Reference, err = referenceLadder(ctx, stderr, here, *r); err != nil {
 			return "", err
 		}
@@ -152,7 +166,8 @@ func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err err
 // virtualStudy is the program that runs studies in virtual time.
 const virtualStudy = "./labs/study/virtual"
 
-// sayWhoseCode tells a learner which of the measured code is the learner's own.
+// sayWhoseCode tells a student which stages of the study's program are the student's own. An
+// experiment need not run all of them: most workloads have no transactions, for example.
 func sayWhoseCode(w io.Writer, here *workspace.Tree) error {
 	own, err := here.Own("")
 	if err != nil || !here.Learner {
@@ -168,7 +183,9 @@ func sayWhoseCode(w io.Writer, here *workspace.Tree) error {
 	for _, stage := range own {
 		ids = append(ids, stage.ID)
 	}
-	fmt.Fprintf(w, "This measures your code of %s. The other stages are the reference's.\n", strings.Join(ids, ", "))
+	fmt.Fprintf(w, "This is built with your code of %s. The other stages are the reference's.\n",
+		strings.Join(ids, ", "))
+	fmt.Fprintln(w, "An experiment runs only the stages that its workload needs.")
 	return nil
 }
 
