@@ -71,13 +71,18 @@ Each test runs in its own process, so one that hangs or panics does not affect t
 	register(command)
 }
 
-// printNextFunction says what to do after the selected tests have passed.
+// printNextFunction says what to do after the selected tests have passed. If no stub remains, a
+// function may still lack the parts that later tasks add.
 func printNextFunction(out io.Writer, r *grade.Report) {
 	for _, s := range r.Stages {
 		if next := report.NextFunction(s); next != "" && len(s.Tests) > 0 {
 			fmt.Fprintf(out, "\n%s\n", next)
 			return
 		}
+	}
+	if i := slices.IndexFunc(r.Stages, func(s grade.StageResult) bool { return len(s.Tests) > 0 }); i >= 0 {
+		fmt.Fprintf(out, "\nnext: continue with the handout's tasks, or run all tests: make project%s\n",
+			r.Stages[i].Stage.ID)
 	}
 }
 

@@ -157,6 +157,14 @@ func stepsAfter(t *testing.T, id string) string {
 	return out.String()
 }
 
+func TestPassingTestNamesANextStepWhenNoStubRemains(t *testing.T) {
+	stage, _ := course.ByID("4d")
+	passed := []grade.TestResult{{Test: stage.Tests[0].Name, Outcome: grade.Passed}}
+	var out bytes.Buffer
+	printNextFunction(&out, &grade.Report{Stages: []grade.StageResult{{Stage: stage, Tests: passed}}})
+	assert.Equal(t, "\nnext: continue with the handout's tasks, or run all tests: make project4d\n", out.String())
+}
+
 func TestCompletedStageNamesTheNext(t *testing.T) {
 	stages := course.Stages()
 	assert.Contains(t, stepsAfter(t, stages[0].ID), "make read STAGE="+stages[1].ID)
