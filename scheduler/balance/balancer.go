@@ -203,10 +203,10 @@ func (b *Balancer) choose(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 		return o
 	}
 	if o := b.repair(c, all, r, settled, now); o != nil {
-		return o
+		return b.replaceMostBroken(c, all, r, o, now)
 	}
 	if o := all.checkCandidates(r, settled); o != nil && !all.isWasteful(r, o) {
-		return o
+		return b.replaceMostBroken(c, all, r, o, now)
 	}
 	return b.checkMerge(c, all, r, now)
 }

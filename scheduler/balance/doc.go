@@ -42,8 +42,9 @@
 //	B5  the same events lead to the same decisions
 //	B6  a patrol starts no leadership transfer while 32 to the same store are under way, or 64 from the same store.
 //	    An overloaded store gets no leaders for the sake of balance
-//	B7  a patrol that finds too many replicas first removes one that doesn't work (repair.go). A move
-//	    that is under way still removes its source, for which it has added a replica
+//	B7  of the replicas that may leave a region, the most broken one goes first, and no patrol takes another voter
+//	    from a region that has a dead one (damage.go). A move that is under way still removes its source, for which
+//	    it has added a replica
 //
 // Operators need not be durable. An operator that ends early, for example because the scheduler
 // restarts, may leave a learner behind. A later patrol promotes that learner. The region then has a

@@ -31,8 +31,9 @@ const tolerance = 0.02
 // last by the stores' loads ([staysFuller]). Each addition, removal and move is the best one by
 // these criteria, in this order. For a move, the last criterion is the difference between the loads
 // of its two stores. Load alone is no reason to move a replica off a store that doesn't respond.
-// New replicas go only to all.accepting, within all.addLimit. An extra replica that is silent, Down
-// or Pending goes before all others, but the caller removes it, so check needn't look for one.
+// New replicas go only to all.accepting, within all.addLimit. check needn't rank replicas by their
+// health: the caller removes an extra replica that is silent, Down or Pending, and gives the target
+// of a move to a more broken replica that needs it.
 //
 // settled is false after an administrator has changed r. Then check only deals with a learner, adds
 // a missing replica, or moves one off a lost store.

@@ -94,13 +94,16 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 	if r.Term == 0 || !all.get(r.Leader.StoreID).responds {
 		return nil // no leader could execute an operator
 	}
+	ranked := b.rank(c, r, now)
+
+	// If a region has too many replicas, a broken one goes first, as in PD. Without a working one,
+	// the region would survive one failure less.
 	hasExtraVoter := len(r.Region.Peers) > all.replicas && len(r.Learners) == 0
-	if hasExtraVoter && settled {
-		if p, found := b.brokenPeer(c, r, now); found {
-			return all.operator(r, "remove an extra replica that doesn't work", all.get(p.StoreID), nil)
-		}
+	if worst := ranked[0]; hasExtraVoter && settled && worst.damage != intact {
+		return all.operator(r, "remove an extra replica that doesn't work", all.get(worst.StoreID), nil)
 	}
-	for _, p := range r.Region.Peers {
+	for _, next := range ranked {
+		p := next.Peer
 		s := all.get(p.StoreID)
 		reason := b.whyLeave(c, all, r, p, now)
 		if reason == "" || s.lost { // stores.check moves the replicas of a lost store
@@ -137,21 +140,6 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 		}
 	}
 	return nil
-}
-
-// brokenPeer returns the peer of r that works least, or false if all peers work. If a region has
-// too many replicas, such a peer goes first, as in PD: without a working one, the region would
-// survive one failure less.
-func (b *Balancer) brokenPeer(c *cluster.Cluster, r *cluster.RegionInfo, now int64) (region.Peer, bool) {
-	isDead := func(p region.Peer) bool { return b.isFailing(c, p.StoreID, now) || isRetired(c, p) }
-	isDown := func(p region.Peer) bool { return slices.Contains(r.Down, p.ID) } // perhaps only for this leader
-	lags := func(p region.Peer) bool { return slices.Contains(r.Pending, p.ID) }
-	for _, isBroken := range []func(region.Peer) bool{isDead, isDown, lags} {
-		if i := slices.IndexFunc(r.Region.Peers, isBroken); i >= 0 {
-			return r.Region.Peers[i], true
-		}
-	}
-	return region.Peer{}, false
 }
 
 // checkAsIfLost returns the operator that r would need if the store s, which is not lost, were

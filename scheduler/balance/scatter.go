@@ -47,7 +47,7 @@ func (b *Balancer) Scatter(
 			left = append(left, id)
 			continue
 		}
-		steps, ok := all.scatter(&r, &g)
+		steps, ok := all.scatter(&r, b.rank(c, &r, now), &g)
 		if !ok {
 			left = append(left, id)
 			continue
@@ -59,8 +59,9 @@ func (b *Balancer) Scatter(
 }
 
 // scatter returns the steps that move a region away from stores that have many regions of its
-// group. It returns false if that is impossible at present.
-func (all *stores) scatter(r *cluster.RegionInfo, g *groupLoad) (steps []Step, ok bool) {
+// group. It returns false if that is impossible at present. The replicas choose their targets in
+// the order of ranked.
+func (all *stores) scatter(r *cluster.RegionInfo, ranked []rankedPeer, g *groupLoad) (steps []Step, ok bool) {
 	peers := all.peersOf(r)
 	leader := all.get(r.Leader.StoreID)
 	if r.Term == 0 || !leader.responds {
@@ -73,7 +74,8 @@ func (all *stores) scatter(r *cluster.RegionInfo, g *groupLoad) (steps []Step, o
 	// The steps add all new replicas, then transfer the leadership, and then remove the old
 	// replicas.
 	var removals []Step
-	for i, from := range peers {
+	for _, p := range ranked {
+		from := all.get(p.StoreID)
 		to := all.scatterTarget(r, from, peers, g)
 		// With a difference of only 1, a move would merely swap the two counts.
 		if to == nil || g.replicas[from.id] < g.replicas[to.id]+2 {
@@ -82,7 +84,7 @@ func (all *stores) scatter(r *cluster.RegionInfo, g *groupLoad) (steps []Step, o
 		if to.adding >= all.addLimit {
 			return nil, false
 		}
-		peers[i] = to
+		peers[slices.Index(peers, from)] = to
 		steps = append(steps, Step{AddLearner, to.id}, Step{Promote, to.id})
 		removals = append(removals, Step{Remove, from.id})
 	}

@@ -354,6 +354,9 @@ func (p *placement) checkOperator(steps []balance.Step) {
 		p.forbid(even, next != nil && float64(s.leaders)*clearly < float64(next.leaders),
 			"store %d leads next: it leads fewer regions", s)
 	}
+	if to != nil && from != nil && p.isDead(from) && slices.ContainsFunc(p.peers, isLost) {
+		return // the given code gives the target of a lost replica to a dead one
+	}
 	repairs := to != nil && (from == nil || from.lost)
 	p.forbid(settled, p.paused && !repairs, "only a missing or lost replica is replaced while a region isn't settled")
 
@@ -397,6 +400,14 @@ func (p *placement) works(s *store) bool {
 	peer, _ := p.r.Region.PeerOn(s.id)
 	return s.responds && !slices.Contains(p.r.Down, peer.ID) && !slices.Contains(p.r.Pending, peer.ID)
 }
+
+// isDead reports whether both the scheduler and the region's leader miss the replica on a store.
+func (p *placement) isDead(s *store) bool {
+	peer, _ := p.r.Region.PeerOn(s.id)
+	return !s.responds && slices.Contains(p.r.Down, peer.ID)
+}
+
+func isLost(s *store) bool { return s.lost }
 
 // checkRemoval checks that the argument from is the best store to lose an extra replica. A replica
 // that doesn't work comes first, then a lost store, then the store with the highest crowding, and
@@ -469,8 +480,14 @@ func (p *placement) checkNoNeed(atRest bool) {
 		return
 	}
 	p.forbid(complete, p.missing, "a missing replica is added")
-	for _, v := range p.usefulMoves() {
+	moves := p.usefulMoves()
+	for _, v := range moves {
 		p.forbid(complete, v.from.lost, "the replica on the lost store %d moves", v.from)
+	}
+	if slices.ContainsFunc(p.peers, p.isDead) {
+		return // the given code puts off the other moves
+	}
+	for _, v := range moves {
 		p.forbid(apart, !p.paused && v.apart > 0,
 			"a move such as from store %d to store %d, which separates the replicas", v.from, v.to)
 		p.forbid(even, !p.paused && atRest, "a move such as from store %d to the emptier store %d", v.from, v.to)

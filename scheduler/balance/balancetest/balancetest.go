@@ -7,7 +7,7 @@
 // Invariants:
 //
 //	orders   an order can be executed, and leaves a region with a majority of voters that are alive.
-//	         No patrol removes an extra replica that is alive, and keeps one that is known to be dead
+//	         No patrol removes or moves a voter that is alive, and keeps one that is known to be dead
 //	rest     a cluster that doesn't change comes to rest
 //
 // The same seed gives the same run.
@@ -47,6 +47,7 @@ type Simulation struct {
 	lastID   uint64
 	capacity map[uint64]uint64 // by store
 	Dead     map[uint64]bool   // the ids of the stores that are dead
+	CutOff   map[uint64]bool   // the ids of the stores that reach all others, but not the scheduler
 	caughtUp map[uint64]int64  // when each learner will have the data, by peer id
 
 	Moves     int                // counts the replicas that were added
@@ -67,6 +68,7 @@ func New(t Test, seed uint64, opts balance.Options, locations ...string) *Simula
 		Now:      time.Hour.Milliseconds(),
 		capacity: map[uint64]uint64{},
 		Dead:     map[uint64]bool{},
+		CutOff:   map[uint64]bool{},
 		caughtUp: map[uint64]int64{},
 		left:     map[placement]bool{},
 	}
@@ -106,11 +108,11 @@ func (s *Simulation) put(store cluster.Store) {
 	s.View.Commit(change)
 }
 
-// ReportStores lets all live stores send a heartbeat.
+// ReportStores delivers a heartbeat of each store that is neither dead nor cut off.
 func (s *Simulation) ReportStores() {
 	s.reported = s.Now
 	for id, capacity := range s.capacity {
-		if !s.Dead[id] {
+		if !s.Dead[id] && !s.CutOff[id] {
 			stats := cluster.StoreStats{StoreID: id, Capacity: capacity, Available: capacity}
 			s.Must("StoreHeartbeat", s.View.StoreHeartbeat(stats, s.Now))
 		}
@@ -177,6 +179,22 @@ func (s *Simulation) Kill(id uint64) {
 	}
 }
 
+// ReportDown lets the leaders report their peers on dead stores as down. Until then, a leader has
+// not noticed a death.
+func (s *Simulation) ReportDown() {
+	for _, r := range s.Regions() {
+		r.Down = nil
+		for _, p := range r.Region.Peers {
+			if s.Dead[p.StoreID] {
+				r.Down = append(r.Down, p.ID)
+			}
+		}
+		if !s.CutOff[r.Leader.StoreID] {
+			s.Report(r)
+		}
+	}
+}
+
 // check reports a broken invariant unless ok is true. want states the rule. got is a format for
 // args, and says what has happened instead.
 func (s *Simulation) check(invariant string, ok bool, want, got string, args ...any) {
@@ -198,29 +216,48 @@ func (s *Simulation) Step() {
 	s.CarryOut()
 }
 
-// checkRemoval checks a new operator that takes a voter from a region, and gives it no other.
+// checkRemoval checks that a new operator doesn't take a live voter from a region and leave it one
+// that the scheduler should know to be dead.
 func (s *Simulation) checkRemoval(o balance.Operator) {
 	r, _ := s.View.RegionByID(o.RegionID)
 	last := o.Steps[len(o.Steps)-1]
-	adds := slices.ContainsFunc(o.Steps, func(step balance.Step) bool { return step.Kind == balance.Promote })
-	if last.Kind != balance.Remove || adds || len(r.Learners) > 0 || s.Dead[last.Store] {
+	if last.Kind != balance.Remove || len(r.Learners) > 0 || s.Dead[last.Store] {
 		return
 	}
-	const twoHeartbeats = 20 * Tick // the scheduler can't know of a death sooner
-	for _, id := range stores(&r) {
-		info, err := s.View.Store(id)
-		s.Must("Store", err)
-		s.check("orders", s.Now-info.LastMillis < twoHeartbeats, "a dead replica is removed before a live one",
-			"%v, but store %d of region %d is dead", last, id, r.Region.ID)
+	moves := slices.ContainsFunc(o.Steps, func(step balance.Step) bool { return step.Kind == balance.Promote })
+	for _, p := range r.Region.Peers {
+		if !s.isSilent(p.StoreID) {
+			continue
+		}
+		// Without the leader's report, silence only decides among replicas that may leave anyway,
+		// and only against a store that is heard.
+		mayLeave := !moves || s.isDrained(p.StoreID)
+		isKnown := slices.Contains(r.Down, p.ID) || (mayLeave && !s.isSilent(last.Store))
+		s.check("orders", !s.Dead[p.StoreID] || !isKnown, "a dead replica is removed before a live one",
+			"%v (%s), but store %d of region %d is dead", last, o.Reason, p.StoreID, r.Region.ID)
 	}
+}
+
+// isSilent reports whether a store has missed two heartbeats. The scheduler can't know of a death
+// sooner.
+func (s *Simulation) isSilent(id uint64) bool {
+	info, err := s.View.Store(id)
+	s.Must("Store", err)
+	return s.Now-info.LastMillis >= 20*Tick
+}
+
+func (s *Simulation) isDrained(id uint64) bool {
+	info, err := s.View.Store(id)
+	s.Must("Store", err)
+	return info.Store.State != cluster.Up
 }
 
 // CarryOut lets the regions with operators send a heartbeat, and execute the orders.
 func (s *Simulation) CarryOut() {
 	for _, o := range s.Balancer.Operators() {
 		r, known := s.View.RegionByID(o.RegionID)
-		if !known {
-			continue // it has merged
+		if !known || s.CutOff[r.Leader.StoreID] {
+			continue // it has merged, or its leader can't report
 		}
 		// The learners that have caught up by now are no longer pending.
 		r.Pending = slices.DeleteFunc(slices.Clone(r.Pending), func(id uint64) bool {

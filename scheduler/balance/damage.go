@@ -1,0 +1,100 @@
+// Damage: the one ranking of replicas that decides which of them a region gives up first (B7).
+
+package balance
+
+import (
+	"cmp"
+	"slices"
+
+	"tinykv/kv/region"
+	"tinykv/scheduler/cluster"
+)
+
+// damage says how broken a replica is. There are two witnesses: the scheduler hears the replica's
+// store, and the region's leader hears the replica. If only one of them misses it, the fault may be
+// in the network between the two.
+type damage int
+
+const (
+	intact  damage = iota
+	lagging        // its leader reports it as Pending
+	down           // its leader reports it as Down
+	failing        // its store is silent, stuck or removed
+	dead           // it is both down and failing, or its store says that it will never work again
+)
+
+// damageOf returns how broken the peer p of r is.
+func (b *Balancer) damageOf(c *cluster.Cluster, r *cluster.RegionInfo, p region.Peer, now int64) damage {
+	isDown := slices.Contains(r.Down, p.ID)
+	isFailing := b.isFailing(c, p.StoreID, now)
+	switch {
+	case (isDown && isFailing) || isRetired(c, p):
+		return dead
+	case isFailing:
+		return failing
+	case isDown:
+		return down
+	case slices.Contains(r.Pending, p.ID):
+		return lagging
+	}
+	return intact
+}
+
+// rankedPeer is a peer with its damage.
+type rankedPeer struct {
+	region.Peer
+	damage damage
+}
+
+// rank returns the peers of r, the most broken one first. Equal peers keep their order.
+func (b *Balancer) rank(c *cluster.Cluster, r *cluster.RegionInfo, now int64) []rankedPeer {
+	ranked := make([]rankedPeer, len(r.Region.Peers))
+	for i, p := range r.Region.Peers {
+		ranked[i] = rankedPeer{p, b.damageOf(c, r, p, now)}
+	}
+	slices.SortStableFunc(ranked, func(x, y rankedPeer) int { return cmp.Compare(y.damage, x.damage) })
+	return ranked
+}
+
+// replaceMostBroken corrects a move that would replace one voter of r while a more broken voter
+// needs the target. That may be the only store left, and the region would then keep the broken
+// voter for good. Other operators are returned unchanged.
+//
+//   - If the move's source must leave, its target goes to the most broken voter that must leave
+//     too, or that is dead.
+//   - Otherwise the move only improves the placement. While another voter is dead, it waits, and
+//     the result is nil.
+func (b *Balancer) replaceMostBroken(
+	c *cluster.Cluster, all *stores, r *cluster.RegionInfo, o *Operator, now int64,
+) *Operator {
+	source, target, isMove := o.move(r)
+	if !isMove {
+		return o
+	}
+	mustLeave := func(p region.Peer) bool { return all.get(p.StoreID).lost || b.whyLeave(c, all, r, p, now) != "" }
+	for _, p := range b.rank(c, r, now) {
+		switch {
+		case p.damage <= b.damageOf(c, r, source, now):
+			return o
+		case mustLeave(source) && (mustLeave(p.Peer) || p.damage == dead):
+			return all.operator(r, "replace the most broken replica first", all.get(p.StoreID), all.get(target))
+		case p.damage == dead:
+			return nil
+		}
+	}
+	return o
+}
+
+// move returns the peer that a new operator removes from r, and the id of the store on which it
+// adds one. It returns false unless the operator does both.
+func (o *Operator) move(r *cluster.RegionInfo) (source region.Peer, target uint64, ok bool) {
+	for _, step := range o.Steps {
+		switch step.Kind {
+		case AddLearner:
+			target = step.Store
+		case Remove:
+			source, ok = r.Region.PeerOn(step.Store)
+		}
+	}
+	return source, target, ok && target != 0
+}
