@@ -4,6 +4,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 
 	"tinykv/kv/engine"
@@ -23,6 +24,7 @@ type RequestContext struct {
 // check returns the first reason for which this peer can't serve a request:
 //
 //   - NotFoundError: the peer has no region yet, or was removed from it;
+//   - BusyError from the leader, otherwise NotLeaderError: a merge has frozen the region;
 //   - PeerNotMatchError: the request names another peer;
 //   - EpochNotMatchError, with the current region: the request names another epoch, older or newer;
 //   - BusyError: a snapshot is being installed;
@@ -34,6 +36,10 @@ func (r *Replica) check(rc *RequestContext) error {
 	switch {
 	case !r.Initialized() || r.removed != nil:
 		return &region.NotFoundError{RegionID: r.id}
+	case r.merging != nil && r.retired == nil:
+		// A peer that is cut off stays frozen after the merge has ended on the other stores. TiKV's
+		// clients retry a busy store, so only the leader may say that it is busy.
+		return cmp.Or(r.checkLeader(), r.CheckMerging())
 	case rc.PeerID != 0 && rc.PeerID != r.peer.ID:
 		return &region.PeerNotMatchError{Requested: rc.PeerID, Actual: r.peer.ID}
 	case rc.Epoch != region.Epoch{} && rc.Epoch != r.region.Epoch:

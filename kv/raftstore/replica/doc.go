@@ -93,7 +93,7 @@
 //
 // # Example
 //
-//	r, err := replica.Open(cfg, record, applied)
+//	r, err := replica.Open(cfg, data, record)
 //	_, err = r.Propose(id, &request, 0, batch)
 //	err = r.Ready(&work)
 //	...                    // carry out work, in order

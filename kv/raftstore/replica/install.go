@@ -90,6 +90,7 @@ func (r *Replica) ReceiveSnapshot(header *snapshot.Header, file string) error {
 	if err := r.node.Step(m); err != nil {
 		return r.convertStepError(err)
 	}
+	r.recordMembership(header.Region.Epoch) // the peer gets the snapshot's region only in its turn
 	r.install.received = append(r.install.received, Install{RegionID: r.id, File: file, Header: *header})
 	return nil
 }

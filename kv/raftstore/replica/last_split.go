@@ -115,45 +115,20 @@ func (r *Replica) checkLastSplit() error {
 	return nil
 }
 
-// DelaySplit returns a NewRegionError if the region must not split yet. It returns nil for a split
-// that is impossible, because Split has the better answer to such a request.
-func (r *Replica) DelaySplit(newRegions []command.NewRegion) error {
-	if checkSplit(&r.region, newRegions) != nil {
-		return nil
-	}
-	return r.checkLastSplit()
-}
-
-// DelayMerge returns a BusyError or a NewRegionError if the region must not be merged into target
-// yet. It returns nil for a merge that is impossible, because Merge has the better answer to such a
-// request. This store must have a peer of target.
-func (r *Replica) DelayMerge(target *region.Region) error {
-	if checkMerge(&r.region, target) != nil {
-		return nil
-	}
-	if err := r.checkMergeRoles(r.cfg.Peer(target.ID)); err != nil {
-		return err
-	}
-	return r.checkLastSplit()
-}
-
-// LoadLastSplit reads the region's last split, after Open. data is the engine snapshot from which
-// the record has come. Errors: ErrCorrupt, errors from the engine.
-func (r *Replica) LoadLastSplit(data engine.Snapshot) error {
-	if r.installing() {
-		return nil // the snapshot's header has the split
-	}
-	value, err := data.Get(engine.Meta, recordKey(splitPrefix, r.id))
+// readLastSplit returns the last split of a region; nil if there is none. Errors: ErrCorrupt,
+// errors from the engine.
+func readLastSplit(data engine.Snapshot, id uint64) (split *snapshot.Split, err error) {
+	value, err := data.Get(engine.Meta, recordKey(splitPrefix, id))
 	if errors.Is(err, engine.ErrNotFound) {
-		return nil
+		return nil, nil
 	}
 	if err == nil {
-		r.lastSplit, err = decodeLastSplit(value)
+		split, err = decodeLastSplit(value)
 	}
 	if err != nil {
-		return fmt.Errorf("last split of region %d: %w", r.id, err)
+		return nil, fmt.Errorf("last split of region %d: %w", id, err)
 	}
-	return nil
+	return split, nil
 }
 
 func decodeLastSplit(value []byte) (*snapshot.Split, error) {
@@ -163,13 +138,6 @@ func decodeLastSplit(value []byte) (*snapshot.Split, error) {
 	}
 	split := snapshot.DecodeSplit(d)
 	return split, checkComplete(d)
-}
-
-// ForgetLastSplit deletes the record of the last split, after this peer has ended.
-func (r *Replica) ForgetLastSplit(w *Work) {
-	if r.lastSplit != nil {
-		w.Data.batchFor(0).Delete(engine.Meta, recordKey(splitPrefix, r.id))
-	}
 }
 
 // putLastSplit adds the last split of a region to a batch.

@@ -60,12 +60,12 @@ func (r *Replica) heard(m *Message) {
 	if m.Raft.Type == raft.MsgApp || m.Raft.Type == raft.MsgHeartbeat {
 		r.silence.ticks, r.silence.timeout = 0, false
 	}
-	r.RecordMembership(m.Epoch)
+	r.recordMembership(m.Epoch)
 }
 
-// RecordMembership notes that this peer was a member at the epoch of a message or a snapshot that
+// recordMembership notes that this peer was a member at the epoch of a message or a snapshot that
 // it has accepted. A peer without data has no other evidence for [Replica.RemovedFrom].
-func (r *Replica) RecordMembership(at region.Epoch) {
+func (r *Replica) recordMembership(at region.Epoch) {
 	if !r.Initialized() {
 		r.silence.confVer = max(r.silence.confVer, at.ConfVer)
 	}

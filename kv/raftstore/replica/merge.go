@@ -91,11 +91,11 @@ type mergeProgress struct {
 // lead. The request id gets its answer when the merge has ended on this store. From the proposal
 // on, readers have no lease ([Replica.splitPending]).
 //
-// After an error nothing was proposed. Errors: the error of [checkMerge]; otherwise a BusyError,
-// unless every peer, voter or learner, has acknowledged this leader's whole log ([raft.Status]);
-// errors from encoding the command and from [Replica.trackProposal].
+// After an error nothing was proposed. Errors: the error of [Replica.admitMerge]; otherwise a
+// BusyError, unless every peer, voter or learner, has acknowledged this leader's whole log
+// ([raft.Status]); errors from encoding the command and from [Replica.trackProposal].
 func (r *Replica) Merge(id uint64, target *region.Region) error {
-	if err := checkMerge(&r.region, target); err != nil {
+	if err := r.admitMerge(target); err != nil {
 		return err
 	}
 	// After the merge, the source has no leader that could send entries. So each store must already
@@ -116,6 +116,32 @@ func (r *Replica) Merge(id uint64, target *region.Region) error {
 	}
 	r.split = raftlog.Position{Index: r.node.LastIndex(), Term: r.node.Term()}
 	return nil
+}
+
+// admitMerge returns the first reason not to propose a merge:
+//
+//   - the error of CheckLeader, then that of [checkMerge];
+//   - ErrBadMerge: this store has no peer of target;
+//   - BusyError: target is frozen itself, or the roles of the two regions' peers don't fit;
+//   - BusyError: a region from the last split has committed no entry yet (last_split.go).
+func (r *Replica) admitMerge(target *region.Region) error {
+	if err := r.CheckLeader(&RequestContext{}); err != nil {
+		return err
+	}
+	if err := checkMerge(&r.region, target); err != nil {
+		return err
+	}
+	targetPeer := r.cfg.Peer(target.ID)
+	if targetPeer == nil {
+		return fmt.Errorf("%w: this store has no peer of region %d", ErrBadMerge, target.ID)
+	}
+	if err := targetPeer.CheckMerging(); err != nil { // if that merge is committed, this one could never end
+		return err
+	}
+	if err := r.checkMergeRoles(targetPeer); err != nil {
+		return err
+	}
+	return r.checkLastSplit()
 }
 
 // checkMerge returns ErrBadMerge unless target is the left neighbour of source, and has its peers
@@ -291,7 +317,6 @@ func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *W
 	r.proposals.answerAll(&region.EpochNotMatchError{Current: []region.Region{*into}}, w)
 	r.reads.failAll(&region.EpochNotMatchError{Current: []region.Region{*into}}, w)
 	r.discardSnapshots(w)
-	r.ForgetLastSplit(w)
 	r.withdrawView(w) // the target may delete the keys in this turn
 
 	// The peer's last view replaces any other view of the peer from this turn.

@@ -67,8 +67,12 @@ func PutApplied(b *engine.Batch, id uint64, p raftlog.Position) {
 	b.Take(engine.Op{Kind: engine.OpPut, CF: engine.Meta, Key: appliedKey(id), Value: seal(value)})
 }
 
-// PutRecord adds the record of a region's peer to a batch.
+// PutRecord adds the record of a region's peer to a batch. A tombstone also replaces the record of
+// the region's last split.
 func PutRecord(b *engine.Batch, rec *Record) {
+	if rec.Tombstone {
+		b.Delete(engine.Meta, recordKey(splitPrefix, rec.Region.ID))
+	}
 	b.Take(engine.Op{Kind: engine.OpPut, CF: engine.Meta, Key: regionKey(rec.Region.ID), Value: rec.encode()})
 }
 

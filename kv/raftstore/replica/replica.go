@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/region"
@@ -82,15 +83,37 @@ func New(cfg *Config, regionID uint64, peer region.Peer) (*Replica, error) {
 	return r, r.start(state)
 }
 
-// Open opens a peer that exists on disk. rec and applied must come from the same engine snapshot.
-// If the log records a snapshot to install, the installation starts again. Errors: ErrCorrupt,
-// errors from the log.
-func Open(cfg *Config, rec Record, applied raftlog.Position) (*Replica, error) {
+// Open opens a peer that exists on disk. rec must come from the engine snapshot data. If the log
+// records a snapshot to install, the installation starts again. Errors: ErrCorrupt, errors from
+// the log and the engine.
+func Open(cfg *Config, data engine.Snapshot, rec Record) (*Replica, error) {
+	applied, found, err := ReadApplied(data, rec.Region.ID)
+	if err != nil {
+		return nil, err
+	}
+	if !found {
+		return nil, fmt.Errorf("%w: region %d has no applied position", ErrCorrupt, rec.Region.ID)
+	}
+	lastSplit, err := readLastSplit(data, rec.Region.ID)
+	if err != nil {
+		return nil, err
+	}
+	return open(cfg, &rec, applied, lastSplit)
+}
+
+// OpenCreated opens the peer of a region that a split has just created. Its record and its log
+// must be written. Errors: ErrCorrupt, errors from the log.
+func OpenCreated(cfg *Config, rec Record) (*Replica, error) {
+	return open(cfg, &rec, InitialPosition, nil)
+}
+
+func open(cfg *Config, rec *Record, applied raftlog.Position, lastSplit *snapshot.Split) (*Replica, error) {
 	state, _, err := cfg.Log.State(rec.Region.ID)
 	if err != nil {
 		return nil, err
 	}
-	r := &Replica{appliedState: recordedState(&rec, applied), cfg: cfg, logged: true}
+	r := &Replica{appliedState: recordedState(rec, applied), cfg: cfg, logged: true}
+	r.lastSplit = lastSplit
 	if rec.SpareUntil != 0 {
 		r.spareUntil = rec.SpareUntil
 		r.retired = ErrSpare

@@ -50,10 +50,10 @@ type NewRegion struct {
 // request id gets its answer when this peer applies the split. Until then readers have no lease
 // ([Replica.splitPending]).
 //
-// After an error nothing was proposed. Errors: ErrBadSplit, from [checkSplit] or for a command that
-// is too large to encode; errors from [Replica.trackProposal].
+// After an error nothing was proposed. Errors: ErrBadSplit for a command that is too large to
+// encode; errors from [Replica.admitSplit] and [Replica.trackProposal].
 func (r *Replica) Split(id uint64, newRegions []command.NewRegion) error {
-	if err := checkSplit(&r.region, newRegions); err != nil {
+	if err := r.admitSplit(newRegions); err != nil {
 		return err
 	}
 	data, err := command.Encode(command.Split{Epoch: r.region.Epoch, Regions: newRegions})
@@ -65,6 +65,19 @@ func (r *Replica) Split(id uint64, newRegions []command.NewRegion) error {
 	}
 	r.split = raftlog.Position{Index: r.node.LastIndex(), Term: r.node.Term()}
 	return nil
+}
+
+// admitSplit returns the first reason not to propose a split: the error of CheckLeader, the error
+// of [checkSplit], or a BusyError until each region from the last split has committed an entry
+// (last_split.go).
+func (r *Replica) admitSplit(newRegions []command.NewRegion) error {
+	if err := r.CheckLeader(&RequestContext{}); err != nil {
+		return err
+	}
+	if err := checkSplit(&r.region, newRegions); err != nil {
+		return err
+	}
+	return r.checkLastSplit()
 }
 
 // splitPending reports whether this peer leads and has proposed a split or merge in its term that

@@ -167,7 +167,6 @@ func (s *Store) endPeer(p *peer, w *replica.Work) bool {
 // destroyPeer destroys a peer that was removed from its region, and remembers its id.
 func (s *Store) destroyPeer(p *peer, w *replica.Work) {
 	p.Destroy(w)
-	p.ForgetLastSplit(w)
 	sl := s.slot(p.RegionID())
 	sl.removed = p.Peer().ID
 	s.setState(sl, destroyed)

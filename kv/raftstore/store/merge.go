@@ -45,13 +45,7 @@ func (s *Store) merge(p *peer, e *MergeRegion) error {
 	if target == nil || !target.Initialized() {
 		return fmt.Errorf("%w: this store has no peer of region %d", ErrBadMerge, e.Target)
 	}
-	if err := target.CheckMerging(); err != nil { // if that merge is committed, this one could never end
-		return err
-	}
 	into := target.Region()
-	if err := p.DelayMerge(&into); err != nil {
-		return err
-	}
 	return p.Merge(e.ID, &into)
 }
 

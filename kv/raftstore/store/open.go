@@ -138,7 +138,7 @@ func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
 		return fmt.Errorf("%w: region %d has data but no log: the log directory was lost or belongs to another store",
 			ErrCorrupt, id)
 	case alive:
-		return s.openPeer(data, rec)
+		return s.opened(replica.Open(&s.shared, data, rec))
 	case toInstall:
 		return s.opened(replica.OpenInstalling(&s.shared, id, state))
 	case state.Last == (raftlog.Position{}):
@@ -166,22 +166,6 @@ func installs(state *raftlog.State, rec *replica.Record) (bool, error) {
 		return false, err
 	}
 	return header.To.ID > rec.Peer.ID, nil
-}
-
-// openPeer opens and runs the peer that has this record.
-func (s *Store) openPeer(data engine.Snapshot, rec replica.Record) error {
-	applied, ok, err := replica.ReadApplied(data, rec.Region.ID)
-	if err != nil {
-		return err
-	}
-	if !ok {
-		return fmt.Errorf("%w: region %d has no applied position", ErrCorrupt, rec.Region.ID)
-	}
-	r, err := replica.Open(&s.shared, rec, applied)
-	if err == nil {
-		err = r.LoadLastSplit(data)
-	}
-	return s.opened(r, err)
 }
 
 // opened takes the results of a function that opens a replica, and runs that replica.

@@ -76,9 +76,7 @@ func (s *Store) route(e Event) {
 
 // find returns the peer that a request is for. Errors: ClusterError if the request names another
 // cluster, region.StoreNotMatchError if it names another store, region.NotFoundError if this store
-// has no peer of the region, region.NotLeaderError if that peer does not run yet (slot.pending),
-// and, while the region is being merged into another one, region.BusyError from its leader and
-// region.NotLeaderError from the other peers.
+// has no peer of the region, region.NotLeaderError if that peer does not run yet (slot.pending).
 func (s *Store) find(rc *RequestContext) (*peer, error) {
 	p := s.peer(rc.RegionID)
 	switch {
@@ -92,15 +90,7 @@ func (s *Store) find(rc *RequestContext) (*peer, error) {
 		return nil, &region.NotFoundError{RegionID: rc.RegionID}
 	}
 	s.wake(p)
-	if p.Merging() == nil {
-		return p, nil
-	}
-	// A peer that is cut off stays frozen after the merge has ended on the other stores. TiKV's
-	// clients retry a busy store, so only the leader may say that it is busy.
-	if err := p.CheckLeader(&RequestContext{RegionID: rc.RegionID}); err != nil {
-		return p, err
-	}
-	return p, p.CheckMerging()
+	return p, nil
 }
 
 // answer answers a request other than a read in the next turn.
@@ -311,7 +301,6 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 		return err
 	}
 	s.index.update(p)
-	p.RecordMembership(header.Region.Epoch) // the peer gets the snapshot's region only in its turn
 	return nil
 }
 

@@ -42,9 +42,6 @@ func (s *Store) split(p *peer, e *SplitRegion) error {
 			return fmt.Errorf("%w: region %d exists already", ErrBadSplit, id)
 		}
 	}
-	if err := p.DelaySplit(e.Regions); err != nil {
-		return err
-	}
 	return p.Split(e.ID, e.Regions)
 }
 
@@ -162,10 +159,10 @@ func (s *Store) runCreated() {
 // region's first election waits for no timeout: see c.Campaign and [Store.keepEarlyVote].
 // Afterwards s.earlyVotes has only the messages of other regions.
 //
-// Errors come from [replica.Open]. A message that the peer refuses is only counted
+// Errors come from [replica.OpenCreated]. A message that the peer refuses is only counted
 // ([Store.countRefusal]). See also [Store.add].
 func (s *Store) runPeer(c *replica.NewRegion) error {
-	r, err := replica.Open(&s.shared, c.Record, replica.InitialPosition)
+	r, err := replica.OpenCreated(&s.shared, c.Record)
 	if err != nil {
 		return err
 	}

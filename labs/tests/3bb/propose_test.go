@@ -105,6 +105,18 @@ func TestSplitDuringLeadershipTransferIsRefused(t *testing.T) {
 	c.Check(ok, "the split fails with BusyError, so that the client tries again", "%s", r)
 }
 
+// No vote request arrives, so the new region has no leader and commits nothing.
+func TestSplitWaitsForTheLastOne(t *testing.T) {
+	c := newCluster(t, settled, storetest.Options{})
+	leader := c.Elect(1)
+	c.Network = storetest.DropTypes(raft.MsgPreVote, raft.MsgVote)
+	c.MustSucceed(leader.Split(1, "g"))
+	r := leader.Split(1, "c")
+	c.Run()
+	_, ok := storetest.ErrorAs[*region.BusyError](r)
+	c.Check(ok, "the second split fails with BusyError", "%s", r)
+}
+
 // Two operators each request a split for the same epoch. Both entries are in the log before the
 // first one is applied. The first split raises the epoch, so the second must have no effect.
 func TestSecondSplitChangesNothing(t *testing.T) {

@@ -51,6 +51,8 @@ var (
 		Says: "a new region gets a leader without an election timeout, even if a vote request arrives before the split"}
 	together = explain.Rule{ID: "INV-3bb.12",
 		Says: "a cluster whose regions split keeps acknowledged writes and behaves like a single store"}
+	settled = explain.Rule{ID: "INV-3bb.13",
+		Says: "a region splits again only when each region from its last split has committed an entry"}
 )
 
 // firstEpoch is the epoch of a bootstrapped region.

@@ -65,6 +65,14 @@ func TestMergeNeedsWholeLogOnAllPeers(t *testing.T) {
 	mustFail[*region.BusyError](leader.Merge(2, 1))
 }
 
+// No vote request arrives, so the region that was split from the source commits nothing.
+func TestMergeWaitsForTheLastSplit(t *testing.T) {
+	c, leader := newCluster(t, settled, storetest.Options{})
+	c.Network = storetest.DropTypes(raft.MsgPreVote, raft.MsgVote)
+	c.MustSucceed(leader.Split(2, "g"))
+	mustFail[*region.BusyError](leader.Merge(2, 1))
+}
+
 func TestMergeDuringLeadershipTransferIsRefused(t *testing.T) {
 	c, leader := newCluster(t, possible, storetest.Options{})
 	c.Network = storetest.DropAll

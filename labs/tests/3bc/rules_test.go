@@ -47,6 +47,8 @@ var (
 		Says: "every merge ends without waiting for a timeout, and its request gets the outcome"}
 	together = explain.Rule{ID: "INV-3bc.10",
 		Says: "a cluster whose regions merge keeps acknowledged writes and behaves like a single store"}
+	settled = explain.Rule{ID: "INV-3bc.11",
+		Says: "a region is merged away only when each region from its last split has committed an entry"}
 )
 
 // separate is what ranges returns while regions 1 and 2 are not merged.
