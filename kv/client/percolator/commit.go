@@ -104,7 +104,9 @@ func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, e
 			// No request can commit the transaction, so the outcome is known after all.
 			t.end.outcome = rolledBack
 			t.end.rest = keys
-			err = withoutDoubt(err)
+		}
+		if t.end.outcome == unknown {
+			err = fmt.Errorf("%w: %w", ErrUndetermined, err)
 		}
 		return 0, fmt.Errorf("commit transaction %d: %w", t.TS, err)
 	}
@@ -165,8 +167,8 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 //
 // Afterwards c.outcome, c.commitTS and c.rest say what the client knows. c.rest can already hold
 // pessimistic locks when run begins. run returns nil if and only if the transaction is committed.
-// Otherwise it returns the cause, and also wraps [ErrUndetermined] if and only if the outcome is
-// unknown.
+// Otherwise it returns the cause. If the outcome is unknown, Commit adds [ErrUndetermined], unless
+// it can prove that some key was never prewritten.
 //
 // The commit timestamp is above every timestamp that was allocated before run began, and not below
 // any minimum that a store has named. An async commit takes the lowest timestamp that all its locks
@@ -179,7 +181,8 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 func (c *commit) run(ctx context.Context) error {
 	if err := c.prewrite(ctx); err != nil {
 		if c.async && c.unanswered && !isRefusal(err) { // the copy would commit the transaction
-			return fmt.Errorf("%w: %w", ErrUndetermined, err)
+			c.outcome = unknown
+			return err
 		}
 		if c.unanswered {
 			c.rest = c.keys()
@@ -334,7 +337,8 @@ func (c *commit) commitPrimary(ctx context.Context) error {
 			c.outcome = rolledBack
 			return err
 		}
-		return fmt.Errorf("%w: %w", ErrUndetermined, err)
+		c.outcome = unknown
+		return err
 	}
 }
 

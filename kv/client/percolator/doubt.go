@@ -1,12 +1,11 @@
 // A fast commit (async, or in one phase) is committed as soon as all its keys are prewritten. So if
-// a prewrite gets no response, commit.run returns ErrUndetermined. This file recognizes a case
+// a prewrite gets no response, commit.run leaves the outcome unknown. This file recognizes a case
 // in which the outcome is known after all: some key was certainly never prewritten.
 
 package percolator
 
 import (
 	"context"
-	"errors"
 
 	"tinykv/kv/txn"
 )
@@ -48,20 +47,4 @@ func (w *watchedCluster) mayHaveCommitted(keys [][]byte) bool {
 		}
 	}
 	return true
-}
-
-// withoutDoubt removes ErrUndetermined from an error of commit.run. Such an error wraps both
-// ErrUndetermined and a cause, and the result wraps only the cause.
-func withoutDoubt(err error) error {
-	both, ok := err.(interface{ Unwrap() []error })
-	if !ok {
-		return err
-	}
-	var causes []error
-	for _, cause := range both.Unwrap() {
-		if cause != ErrUndetermined {
-			causes = append(causes, cause)
-		}
-	}
-	return errors.Join(causes...)
 }

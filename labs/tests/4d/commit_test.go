@@ -252,16 +252,17 @@ func TestLostPrewriteOfAFastCommitIsUndetermined(t *testing.T) {
 	}
 }
 
-// The client has not sent anything that could still commit the transaction.
+// The client has not sent anything that could still commit the transaction. In the second case the
+// prewrite of a got no response, but that of b was never sent. Commit itself notices that.
 func TestFailedPrewriteIsNotUndetermined(t *testing.T) {
-	r := newRecorder(t, honest)
-	r.prewritten = func(txn.PrewriteRequest) (percolator.Prewritten, error) {
-		return percolator.Prewritten{}, errCluster
+	for _, result := range []percolator.Prewritten{{}, {Unanswered: true, UnansweredKeys: [][]byte{[]byte("a")}}} {
+		r := newRecorder(t, honest)
+		r.prewritten = func(txn.PrewriteRequest) (percolator.Prewritten, error) { return result, errCluster }
+		err := r.write(percolator.AsyncCommit, "a", "b")
+		r.require(errors.Is(err, errCluster) && !errors.Is(err, percolator.ErrUndetermined),
+			"the error of the cluster, and not ErrUndetermined, which only Commit adds", "%s",
+			explain.Error(err))
 	}
-	err := r.write(percolator.AsyncCommit, "a", "b")
-	r.require(errors.Is(err, errCluster) && !errors.Is(err, percolator.ErrUndetermined),
-		"the error of the cluster, and not ErrUndetermined", "%s",
-		explain.Error(err))
 }
 
 func TestCommitWithoutATimestampIsRolledBack(t *testing.T) {
