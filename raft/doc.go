@@ -41,7 +41,7 @@
 // # What must be durable before what is sent
 //
 // After a crash a node knows only what was durable. It must still keep every promise that it made
-// to other nodes. So the caller must follow six rules:
+// to other nodes. So the caller must follow seven rules:
 //
 //  1. The Snapshot, HardState and Entries of a Ready are one atomic write, and writes keep the
 //     order of Readies. A write with MustSync counts as done when it is durable. (A store that
@@ -61,6 +61,9 @@
 //  5. A ReadState is answered from a state that includes all entries up to its Index.
 //  6. Advance is called after the write (rule 1) and after applying (rule 4), and before the next
 //     Ready.
+//  7. If the application deletes the state of removed members, a commit index that reaches a
+//     configuration change is synced, although MustSync is false. Otherwise a node could restart
+//     with members that no longer exist. See [RawNode.LastConfIndex].
 //
 // With Config.AsyncStorage the loop doesn't wait for the disk. Advance then only means that the
 // caller has accepted the Ready, and the next one may be taken immediately. The caller reports
@@ -100,6 +103,13 @@
 //
 // A caller that breaks the order of Ready and Advance gets a panic with ErrReadyTwice or
 // ErrAdvanceWithoutReady.
+//
+// # Compatibility
+//
+// Within version 1.x, the exported names of this package keep their signatures and their meaning.
+// The hooks that only our multi-Raft store needs are exempt, and may change in any release:
+// [RawNode.MissTick], [RawNode.ForgetReads], [RawNode.RequestSnapshot] and
+// [RawNode.SkipLeaseRenewal]. So is Config.LinearBacktrack, which exists only for a measurement.
 //
 // # What it leaves out
 //

@@ -108,7 +108,7 @@ func (rn *RawNode) ReportSnapshot(id uint64, status SnapshotStatus) { rn.r.repor
 func (rn *RawNode) PauseApply(pause bool) { rn.r.log.applyPaused = pause }
 
 // BroadcastCommit makes the leader send its commit index to all members with the next Ready. It is
-// for a caller that is about to stop ticking an idle group.
+// for an entry that the followers should apply at once, and for a group that will get no ticks.
 func (rn *RawNode) BroadcastCommit() {
 	if rn.r.role == StateLeader {
 		rn.r.broadcastCommit()
