@@ -1,21 +1,30 @@
-// Package tilde refuses paths that begin with a tilde.
+// Package tilde refuses paths that a shell should have expanded: with a tilde, or with a variable.
 //
 // A shell replaces the tilde in "--data-dir ~/data" by the home directory, but it leaves the one in
 // "--data-dir=~/data". No shell sees a configuration file. A program that took such a path would
 // create a folder named ~ in the current directory, and "rm -r ~" would delete the home directory.
+// The same holds for $HOME.
 package tilde
 
 import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/pflag"
 )
 
-// Check returns an error that says what to write instead, if path begins with a tilde.
+// variable matches a shell variable at the start of a path's element: $HOME or ${HOME}.
+var variable = regexp.MustCompile(`(?:^|/)(\$\{?[A-Za-z_]\w*\}?)`)
+
+// Check returns an error that says what to write instead, if path begins with a tilde, or one of
+// its elements begins with a variable.
 func Check(path string) error {
+	if match := variable.FindStringSubmatch(path); match != nil {
+		return fmt.Errorf("no shell has expanded %s in %s: write its value instead", match[1], path)
+	}
 	if !strings.HasPrefix(path, "~") {
 		return nil
 	}

@@ -21,6 +21,19 @@ func TestTildeElsewhereIsAccepted(t *testing.T) {
 	}
 }
 
+func TestVariableIsRejected(t *testing.T) {
+	assert.ErrorContains(t, Check("$HOME/d"), "expanded $HOME in $HOME/d")
+	assert.ErrorContains(t, Check("${HOME}/d"), "expanded ${HOME} in")
+	assert.ErrorContains(t, Check("/data/$USER"), "expanded $USER in")
+}
+
+// Every flag is checked, and some take regular expressions.
+func TestDollarElsewhereIsAccepted(t *testing.T) {
+	for _, value := range []string{"^$", "$^", "TestA$|TestB$/case", "/mnt/c$/data"} {
+		assert.NoError(t, Check(value))
+	}
+}
+
 func TestEachValueOfAListIsChecked(t *testing.T) {
 	flags := pflag.NewFlagSet("grade", pflag.ContinueOnError)
 	flags.StringSlice("hidden", nil, "")

@@ -26,3 +26,18 @@ func TestPathWithATildeIsRefused(t *testing.T) {
 	}
 	assert.NoDirExists(t, "~")
 }
+
+func TestPathWithAVariableIsRejected(t *testing.T) {
+	t.Parallel()
+	config := filepath.Join(t.TempDir(), "store.toml")
+	require.NoError(t, os.WriteFile(config, []byte(`data-dir = "$HOME/data"`), 0o600))
+	for _, args := range [][]string{
+		{"serve", "--config", config},
+		{"scheduler", "--data-dir=${HOME}/data"},
+		{"certs", "$HOME/certs", "localhost"},
+		{"backup", "/backups/$USER"},
+	} {
+		assertRefused(t, "no shell has expanded", args...)
+	}
+	assert.NoDirExists(t, "$HOME")
+}

@@ -33,7 +33,7 @@ var root = &cobra.Command{
 	PersistentPreRunE: refuseTildes,
 }
 
-// refuseTildes returns an error if an argument or a flag is a path that begins with a tilde.
+// refuseTildes returns an error if an argument or a flag is a path that no shell has expanded.
 func refuseTildes(cmd *cobra.Command, args []string) error {
 	err := tilde.CheckFlags(cmd.Flags())
 	for _, arg := range args {
