@@ -387,21 +387,22 @@ func (t *Transaction) Finish(ctx context.Context) error {
 	if c.outcome == committed {
 		return t.Cluster.Commit(ctx, c.rest, c.TS, c.commitTS)
 	}
-	return c.rollBack(ctx)
+	return t.rollBack(ctx)
 }
 
 // rollBack rolls back the keys that may be locked. The primary goes first, because it decides the
 // outcome. If the rollback of the primary fails, no other key may be rolled back.
-func (c *commit) rollBack(ctx context.Context) error {
+func (t *Transaction) rollBack(ctx context.Context) error {
+	c := t.end
 	others := slices.DeleteFunc(slices.Clone(c.rest), func(key []byte) bool { return bytes.Equal(key, c.primary) })
 	hasPrimary := len(others) < len(c.rest)
 	if hasPrimary {
-		if err := c.Transaction.Cluster.Rollback(ctx, [][]byte{c.primary}, c.TS); err != nil {
+		if err := t.Cluster.Rollback(ctx, [][]byte{c.primary}, c.TS); err != nil {
 			return err
 		}
 	}
 	if len(others) == 0 {
 		return nil
 	}
-	return c.Transaction.Cluster.Rollback(ctx, others, c.TS)
+	return t.Cluster.Rollback(ctx, others, c.TS)
 }

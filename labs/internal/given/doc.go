@@ -38,5 +38,6 @@
 //	fmt.Print(page.Markdown(nil))
 //
 // What it leaves out: the contracts themselves, which stand in the files that the learner edits,
-// and other modules, such as the standard library and badger.
+// and other modules, such as the standard library and badger. A page does have the contract of a
+// function that the student must call before the tasks reach its file.
 package given

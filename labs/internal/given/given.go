@@ -358,7 +358,7 @@ func (s selection) canUse(id *ast.Ident) bool { return s.isOwn || id.IsExported(
 func (s selection) chosen(owner string, all []*ast.FuncDecl) []*ast.FuncDecl {
 	usable := slices.DeleteFunc(slices.Clone(all), func(f *ast.FuncDecl) bool {
 		self := course.Function{File: s.fset.Position(f.Pos()).Filename, Name: namesOf(s.dir, f)[0].String()}
-		isContract := slices.Contains(s.stage.Functions, self)
+		isContract := slices.Contains(s.stage.Functions, self) && !s.isCalledEarly(f, self)
 		formats := owner != "" && (f.Name.Name == "String" || f.Name.Name == "Error")
 		return isContract || formats || !s.canUse(f.Name)
 	})
@@ -369,6 +369,14 @@ func (s selection) chosen(owner string, all []*ast.FuncDecl) []*ast.FuncDecl {
 		isShown := isNeeded(f) || (showsAll && f.Doc != nil)
 		return !isShown
 	})
+}
+
+// isCalledEarly reports whether the student must call the exercise f before opening its file: an
+// earlier function of the stage needs f, and the stage has no function in that file up to there.
+func (s selection) isCalledEarly(f *ast.FuncDecl, self course.Function) bool {
+	caller, isNeeded := s.firstUse(f)
+	opened := slices.IndexFunc(s.stage.Functions, func(other course.Function) bool { return other.File == self.File })
+	return isNeeded && caller < opened
 }
 
 // receiverOf returns the name of a method's type, or "" for a function.

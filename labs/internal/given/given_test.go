@@ -156,6 +156,11 @@ func TestSectionHasWhatTheHelpersOfItsFunctionUse(t *testing.T) {
 	assert.Contains(t, namesOn(t, page.Sections[1]), add, "only the helper createPeer calls it")
 }
 
+func TestSectionHasTheExerciseOfAnotherFileThatItsFunctionCalls(t *testing.T) {
+	_, page := pageOf(t, "4d")
+	assert.Contains(t, namesOn(t, page.Sections[0]), Name{Dir: "kv/client/percolator", Top: "resolve"})
+}
+
 func TestNoNameIsTwiceOnAPage(t *testing.T) {
 	for _, s := range course.Stages() {
 		_, page := pageOf(t, s.ID)
