@@ -137,8 +137,8 @@ var stages = []Stage{
 			{"raft/election.go", "raft.enterLaterTerm"},
 			{"raft/election.go", "raft.handleVote"},
 			{"raft/election.go", "raft.campaign"},
-			{"raft/election.go", "raft.handleVoteResp"},
 			{"raft/election.go", "raft.countVotes"},
+			{"raft/election.go", "raft.handleVoteResp"},
 		},
 		Tests: []Test{
 			{Name: "TestElectionTimeoutIsInRange", Points: 3},
@@ -199,9 +199,9 @@ var stages = []Stage{
 			{"raft/replication.go", "raft.handleHeartbeat"},
 			{"raft/replication.go", "raft.handleAppend"},
 			{"raft/replication.go", "raft.sendAppend"},
-			{"raft/replication.go", "raft.broadcastHeartbeat"},
 			{"raft/replication.go", "raft.handleAppendResp"},
 			{"raft/commit.go", "raft.maybeCommit"},
+			{"raft/replication.go", "raft.broadcastHeartbeat"},
 		},
 		Tests: []Test{
 			{Name: "TestAppendNeedsMatchingPreviousEntry", Points: 3},
@@ -1023,10 +1023,10 @@ var stages = []Stage{
 		Handout: "labs/handouts/4b.md", TestDir: "labs/tests/4b",
 		Functions: []Function{
 			{"kv/txn/get.go", "get"},
-			{"kv/txn/get.go", "Read.blockedBy"},
 			{"kv/txn/prewrite.go", "Prewrite"},
 			{"kv/txn/commit.go", "committed"},
 			{"kv/txn/commit.go", "commitKey"},
+			{"kv/txn/get.go", "Read.blockedBy"},
 		},
 		Tests: []Test{
 			{Name: "TestReadWithoutLocks", Points: 2},

@@ -180,12 +180,35 @@ var (
 	// taskPromise matches a text up to the next sentence such as "Now `TestGet` passes". Like
 	// stepRow, it has a group with functions, and one with tests.
 	taskPromise = regexp.MustCompile("(?s)(.*?)(?:Now|Then) (`Test[^.]*`) pass")
+	// numberedTask matches a task with its indented lines. Its group is the task's number.
+	numberedTask = regexp.MustCompile(`(?m)^(\d+)\. .*(?:\n +.*)*`)
+	// checkpoint matches a promise at the end of a task.
+	checkpoint = regexp.MustCompile("(?:Now|Then) `Test[^.]*` pass(?:es)?\\.$")
 )
 
+// missingCheckpoints returns a problem for each task that doesn't end with a test to run. The last
+// task needs none, because all tests pass after it.
+func missingCheckpoints(handout string) (problems []string) {
+	_, section, _ := strings.Cut(handout, "\n## Tasks")
+	section, _, _ = strings.Cut(section, "\n## ")
+	tasks := numberedTask.FindAllStringSubmatch(section, -1)
+	for i, task := range tasks {
+		if i < len(tasks)-1 && !checkpoint.MatchString(task[0]) {
+			problems = append(problems,
+				fmt.Sprintf("task %s has no checkpoint: end it with \"Now `TestName` passes.\"", task[1]))
+		}
+	}
+	return problems
+}
+
 // checkSteps follows the handout's table of steps, or else its tasks. Each test that they promise
-// must pass while all functions that they name later are stubs.
+// must pass while all functions that they name later are stubs. In projects 1 to 5, each task but
+// the last must promise a test.
 func checkSteps(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	handout := string(p.Reference[s.Handout])
+	if s.InDatabase() {
+		problems = missingCheckpoints(handout)
+	}
 	steps := stepRow.FindAllStringSubmatch(handout, -1)
 	hasTable := len(steps) > 0
 	if !hasTable {

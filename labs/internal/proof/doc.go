@@ -21,7 +21,8 @@
 //	            miss each budget, and pass all other tests
 //	empty       with functions that do nothing and return zero values, no test passes or hangs; not for project 5
 //	first       the handout's first test needs only the functions that the handout names before that test
-//	steps       a test that the handout promises after a step or a task needs only the functions up to there
+//	steps       a test that the handout promises after a step or a task needs only the functions up to there;
+//	            except in project 6, each task but the last ends with such a promise
 //	green       on the reference, the stage's tests pass, and it costs what the tests with a budget say it costs
 //	commands    in a workspace, each command of the handout does what the handout says
 //	play        in a workspace where the stages up to this one are solved, make play prints what the handout shows

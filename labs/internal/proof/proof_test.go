@@ -252,6 +252,12 @@ var breakages = map[string]breakage{
 		edits: []overlay.Edit{{File: addText, Old: "## Tasks\n", New: "## Tasks\n| `Sub` | `TestAdd` |\n"}},
 		want:  []string{"TestAdd: not implemented", "lacks [Add in kv/a/a.go]"},
 	},
+	"tasks that don't end with a checkpoint": {
+		check: "steps", stage: "1a",
+		edits: []overlay.Edit{{File: addText, Old: "## Tasks\n", New: "## Tasks\n1. Think.\n" +
+			"2. Write `Add`.\n   Now `TestAdd` passes.\n3. Now `TestAdd` passes. Go on.\n4. Rest.\n"}},
+		want: []string{"task 1 has no checkpoint", "task 3 has no checkpoint"},
+	},
 	"a reference that fails": {
 		check: "green", stage: "1b",
 		edits: []overlay.Edit{{File: doubleTest, Old: "got != 4", New: "got != 5"}},
