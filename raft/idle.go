@@ -7,7 +7,8 @@ package raft
 // SkipTicks advances the clock of a node by the ticks that it didn't get while its group was idle.
 //   - A leader's lease ends as if the node had ticked. So does the time in which a follower that
 //     has heard from its leader grants no votes.
-//   - A leader checks its quorum after a whole election timeout from now on.
+//   - A leader waits a whole interval from now on for its next heartbeats, and for its next check
+//     of the quorum.
 //   - On a follower the skipped ticks count towards the election timeout, so the follower may
 //     campaign at the next tick.
 //
@@ -20,7 +21,7 @@ func (r *raft) skipTicks(ticks int) {
 		r.electionElapsed += ticks
 		return
 	}
-	r.electionElapsed = 0
+	r.electionElapsed, r.heartbeatElapsed = 0, 0
 	r.checkQuorum() // only to mark all members as inactive; the result doesn't matter
 }
 

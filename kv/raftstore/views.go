@@ -61,7 +61,6 @@ func (s *RaftStore) reportUse(regionID uint64) {
 	if c == nil || s.opts.HibernateTicks == 0 {
 		return
 	}
-	// On an overloaded store, a region hibernates after half an election timeout without use.
 	interval := int64(s.opts.TickInterval) * int64(s.opts.Raft.HeartbeatTicks)
 	now := int64(s.now())
 	last := c.used.Load()

@@ -31,6 +31,21 @@ func (c *Cluster) checkTimePasses() {
 	}
 }
 
+// coverEarlyHibernation notices a leader that hibernates right after a write, although its store is
+// not overloaded. m is a message that the peer sends.
+func (r *replicaState) coverEarlyHibernation(m *replica.Message) {
+	c := r.p.c
+	if len(m.Raft.Entries) > 0 {
+		r.appendedAt = c.now
+	}
+	if m.Incarnation == 0 || r.appendedAt == 0 || c.now-r.appendedAt > 3*tick {
+		return
+	}
+	if stats := r.p.Core.Stats(); stats.BacklogPeers == 0 && stats.AwakePeers < c.limits.MaxAwake/2 {
+		c.cover("region hibernates early")
+	}
+}
+
 // checkSent checks that a message promises nothing that a crash could undo.
 func (p *process) checkSent(m *replica.Message) {
 	if p.Failed() {
@@ -54,6 +69,7 @@ func (p *process) checkSent(m *replica.Message) {
 	if m.Incarnation != 0 && len(r.view.Down) > 0 {
 		p.c.cover("region hibernates without a member")
 	}
+	r.coverEarlyHibernation(m)
 	r.checkNotRemoved(m.From.ID, "sends a message")
 	if m.Kind == replica.KindWakeUp || m.Raft.Type == raft.MsgPreVote || m.Raft.Type == raft.MsgPreVoteResp {
 		return // it promises nothing, so its sender may have no log yet

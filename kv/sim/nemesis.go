@@ -25,7 +25,7 @@ type nemesisState struct {
 // are frequent.
 func (c *Cluster) drawLimits() replica.Limits {
 	l := c.opts.Limits
-	if c.opts.Overloaded.isOn(c.seed&4 != 0) { // the two lower bits belong to the other switches
+	if l.MaxAwake == 0 && c.opts.Overloaded.isOn(c.seed&4 != 0) { // the two lower bits belong to the other switches
 		l.MaxAwake = 1 + int(c.seed/8%4)
 	}
 	if c.opts.NoFaults || l.CompactEntries != 0 {

@@ -36,7 +36,8 @@ type Options struct {
 
 	AsyncApply, AsyncLogWrites Switch // see store.Config
 
-	// Overloaded sets Limits.MaxAwake to a few peers, so that the stores pace their waking.
+	// Overloaded sets Limits.MaxAwake to a few peers, unless it is set, so that the stores pace
+	// their waking.
 	Overloaded Switch
 
 	// OtherLog returns an empty disk with another implementation of the raft log. Half of the seeds

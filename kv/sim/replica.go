@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/raftlog"
@@ -28,6 +29,8 @@ type replicaState struct {
 	everApplied uint64        // the highest applied index that the data store has had, even if a crash has undone it
 
 	// The fields below are reset when the process starts.
+
+	appendedAt time.Duration // when the peer last sent entries, as a leader; 0: never
 
 	exists      bool           // the data store has an applied position
 	member      bool           // the peer was not removed, as far as it knows

@@ -72,6 +72,12 @@ var scenarios = []sim.Scenario{
 			Raft: raft.Config{ReadMode: raft.ReadLease}},
 		MustCover: []string{"region created", "call ended by a split", "waking is paced"},
 	},
+	{
+		Name: "spread load",
+		Options: sim.Options{Regions: 24, MaxRegions: 26, Keys: 48, FollowerReaders: 1,
+			Raft: raft.Config{ReadMode: raft.ReadLease}, Limits: replica.Limits{MaxAwake: 20}},
+		MustCover: []string{"region hibernates early", "lease read", "follower read", "crash", "partition"},
+	},
 	{Name: "merges", Options: sim.Options{
 		Bias:       sim.BiasRegions,
 		Regions:    8,

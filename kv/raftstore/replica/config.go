@@ -104,8 +104,9 @@ type Limits struct {
 	MaxPeers int
 
 	// MaxAwake is the number of peers with ticks from which a store wakes further peers only a few
-	// at a time, lets idle regions hibernate sooner, and no longer makes up for late ticks.
-	// Requests wake their peers regardless. It has no effect without hibernation. Default: 1024.
+	// at a time, and no longer makes up for late ticks. Requests wake their peers regardless. A
+	// store with more peers than this lets idle regions hibernate at the next tick, as soon as an
+	// eighth of this number is awake. It has no effect without hibernation. Default: 1024.
 	MaxAwake int
 
 	// MaxUninitialized bounds the peers that wait for their first snapshot. A single message for an

@@ -11,17 +11,17 @@ import (
 // other peers go first. That is time for at least one campaign and its responses.
 const fruitlessElections = 3
 
-// HastenHibernation is called once in each tick of an overloaded store. A leader that has been idle
-// for half an election timeout then counts as idle for Config.HibernateTicks. That is too short for
-// raft to miss a member, so each member must have sent a message in that time, or be down.
+// HastenHibernation is called once in each tick of a store with many awake peers. A leader then
+// counts as idle for Config.HibernateTicks. Raft has had no time to miss a member, so each member
+// must have sent a message since the tick before the region's last use, or be down.
 func (r *Replica) HastenHibernation() {
-	if !r.node.IsLeader() || 2*r.idle.ticks < r.cfg.Raft.ElectionTicks {
+	if !r.node.IsLeader() {
 		return
 	}
 	// After missed ticks this time is too recent, which only makes the condition stricter.
-	idleSince := r.tickedAt - time.Duration(r.idle.ticks)*r.cfg.TickInterval
+	idleSince := r.tickedAt - time.Duration(max(1, r.idle.ticks))*r.cfg.TickInterval
 	for _, p := range r.region.Peers {
-		heard := slices.ContainsFunc(r.contacts, func(c contact) bool { return c.peerID == p.ID && c.at > idleSince })
+		heard := slices.ContainsFunc(r.contacts, func(c contact) bool { return c.peerID == p.ID && c.at >= idleSince })
 		if p != r.peer && !heard && !r.canHibernateWithout(p.ID) {
 			return
 		}

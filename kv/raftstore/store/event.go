@@ -152,7 +152,8 @@ type MergeRegion struct {
 }
 
 // Used reports that clients read a region without the store's loop, relying on its lease. Without
-// this event the region would hibernate. The driver reports it once in each heartbeat interval.
+// this event the region would hibernate. It wakes no peer. The driver reports it once in each
+// heartbeat interval.
 type Used struct{ RegionID uint64 }
 
 // CurrentRegion is the newest state of a region that the scheduler knows. If it proves that this

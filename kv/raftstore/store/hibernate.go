@@ -56,9 +56,15 @@ func (s *Store) hibernateLeader(p *peer) {
 	s.setActivity(p, hibernating)
 }
 
-// hibernateFollower makes a follower hibernate after msg, the last append of its leader. That
+// followLeader makes a follower hibernate after the last append of its leader, if it can. That
+// message may commit entries, so the store tries again when the follower has applied them. The
 // message also shows that the leader's store is alive, and whether that store has restarted.
-func (s *Store) hibernateFollower(p *peer, msg *replica.Message) {
+func (s *Store) followLeader(p *peer) {
+	msg := p.lastAppend
+	if msg == nil || p.activity != awake || !p.CanFollow(msg) {
+		return
+	}
+	p.lastAppend = nil
 	s.heardFrom(msg)
 	s.remote(msg.From.StoreID).incarnation = msg.Incarnation
 	p.leaderStore = msg.From.StoreID
@@ -69,6 +75,7 @@ func (s *Store) hibernateFollower(p *peer, msg *replica.Message) {
 // ticks again, and learns how much time has passed.
 func (s *Store) wake(p *peer) {
 	p.Touch()
+	p.lastAppend = nil
 	silent := 0 // ticks since the last message from the leader's store; 0 if p is the leader
 	switch {
 	case p.activity == awake:

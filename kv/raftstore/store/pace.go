@@ -31,6 +31,9 @@ const (
 	// so that no peer waits for ever while clients keep many regions awake.
 	fastestPace = 10
 	slowestPace = 40
+
+	// Leaders hibernate early while more than MaxAwake/earlyDivisor peers are awake.
+	earlyDivisor = 8
 )
 
 // wakeSoon is wake for an event that concerns many regions. If too many peers are awake already, p
@@ -76,6 +79,15 @@ func (s *Store) isOverloaded() bool {
 	return s.cfg.HibernateTicks > 0 && (isFull || s.backlog.Len() > 0)
 }
 
+// hibernatesEarly reports whether leaders should hibernate as soon as their requests are done. When
+// requests are spread over many regions, waiting for the next one costs more than waking up for it.
+// A store whose peers can all be awake, or whose load is on a few regions, keeps its leases.
+func (s *Store) hibernatesEarly() bool {
+	limit := s.shared.Limits.MaxAwake
+	hasSpreadLoad := len(s.peers) > limit && len(s.awake) > limit/earlyDivisor
+	return hasSpreadLoad || s.isOverloaded()
+}
+
 // hasGivenUpOn reports whether msg is a late response to the campaign of a peer in the backlog.
 // The store drops it. Otherwise slow voters would wake every peer that has made room for them.
 func (p *peer) hasGivenUpOn(msg *replica.Message) bool {
@@ -83,19 +95,20 @@ func (p *peer) hasGivenUpOn(msg *replica.Message) bool {
 	return isVote && p.activity == waitingWithoutLeader
 }
 
-// pace makes room in an overloaded store, and wakes the next peers of the backlog. It acts once in
+// pace lets leaders hibernate early, and wakes the next peers of the backlog. It acts once in
 // a tick, and several late ticks count as one. So a store that is short of CPU time goes slower.
 func (s *Store) pace() {
-	if s.pacedAt == s.nextTick || !s.isOverloaded() {
+	if s.pacedAt == s.nextTick || !s.hibernatesEarly() {
 		return
 	}
 	s.pacedAt = s.nextTick
+	isOverloaded := s.isOverloaded()
 
 	// Go backwards, because setActivity moves the last peer into the gap.
 	for i := len(s.awake) - 1; i >= 0; i-- {
 		p := s.awake[i]
 		p.HastenHibernation()
-		if p.FindsNoLeader() {
+		if isOverloaded && p.FindsNoLeader() {
 			s.setActivity(p, waitingWithoutLeader)
 		}
 	}

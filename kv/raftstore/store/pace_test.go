@@ -131,11 +131,28 @@ func TestBacklogMovesWhileClientsKeepTheStoreOverloaded(t *testing.T) {
 	c.Store(3).Crash(storetest.LoseUnsynced)
 	for range pacedRegions {
 		for id := range uint64(2 * maxAwake) {
-			leader.Deliver(store.Used{RegionID: id + 1})
+			leader.TransferLeader(leader, id+1) // a request that only wakes the peer
 		}
 		c.Tick(1)
 	}
 	assert.NotEmpty(t, leader.View(pacedRegions).Down)
+}
+
+// The last append commits the put. A follower that stayed awake to apply it would campaign.
+func TestSpreadPutsNeedFewHeartbeatsAndNoElections(t *testing.T) {
+	c := pacedCluster(t)
+	c.Sent = nil
+	for id := 2; id <= pacedRegions; id++ {
+		c.Store(1).Put(fmt.Sprintf("z%05d", id), "v")
+		if id%10 == 0 {
+			c.Run()
+			c.Tick(1)
+		}
+	}
+	assert.Zero(t, awakePeers(c.Stores...))
+	c.Tick(outageTicks)
+	assert.Less(t, len(c.SentBy(c.Store(1), raft.MsgHeartbeat)), pacedRegions/10)
+	assert.Zero(t, len(c.SentBy(c.Store(2), raft.MsgPreVote)))
 }
 
 func TestBriefSilenceOfAStoreCostsFewElections(t *testing.T) {
@@ -145,7 +162,8 @@ func TestBriefSilenceOfAStoreCostsFewElections(t *testing.T) {
 	c.Heal()
 	c.Tick(2*heartbeatTicks + 1) // until one tick after the next heartbeat of the store
 	for _, s := range c.Stores {
-		assert.Zero(t, s.Core.Stats().BacklogPeers, "store %d", s.ID)
+		// Only the new leaders still wait, to bring their followers on store 1 up to date.
+		assert.LessOrEqual(t, s.Core.Stats().BacklogPeers, ledBy(s), "store %d", s.ID)
 	}
 	tickPaced(t, c)
 	assert.Equal(t, pacedRegions, ledBy(c.Stores...))
@@ -233,7 +251,7 @@ func tickWithSlowCPUs(c *storetest.Cluster, ticks int, slow []*storetest.Store) 
 // useAll wakes all peers of a store, as requests do.
 func useAll(s *storetest.Store) {
 	for id := range uint64(pacedRegions) {
-		s.Deliver(store.Used{RegionID: id + 1})
+		s.TransferLeader(s, id+1)
 	}
 }
 

@@ -59,7 +59,7 @@ func (s *Store) route(e Event) {
 		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return s.split(p, &e) })
 	case Used:
 		if p := s.peer(e.RegionID); p != nil {
-			s.wake(p)
+			p.Touch() // a leader that hibernates already uses up the rest of its lease
 		}
 	case MergeRegion:
 		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return s.merge(p, &e) })
@@ -234,9 +234,12 @@ func (s *Store) receiveRaft(msg *replica.Message) {
 		s.countRefusal(err)
 		return
 	}
-	if p.activity == awake && p.CanFollow(msg) {
-		s.hibernateFollower(p, msg)
+	p.lastAppend = nil
+	if msg.Incarnation != 0 { // its leader hibernates
+		lastAppend := *msg // msg belongs to the driver
+		p.lastAppend = &lastAppend
 	}
+	s.followLeader(p)
 }
 
 // countRefusal counts a RefusedError by its reason. Any other error means that the store can't read

@@ -142,6 +142,8 @@ type peer struct {
 	leaderStore uint64        // the id of its leader's store while it hibernates; otherwise 0
 	ticked      bool          // it has had a tick since its last Ready
 
+	lastAppend *replica.Message // its leader's last append, until it hibernates or gets other work; or nil
+
 	entry *indexEntry // its entry in peerIndex.disjoint, or nil
 }
 

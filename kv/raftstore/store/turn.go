@@ -187,8 +187,8 @@ func (s *Store) takeReadies(queue []*peer, w *replica.Work) error {
 }
 
 // takeReady takes the Ready of a peer. The order of the steps matters:
-//   - The decision to hibernate comes before the Ready, because the Ready has the leader's last
-//     append.
+//   - A leader's decision to hibernate comes before the Ready, because the Ready has its last
+//     append. A follower decides after the Ready, which may apply its last entries.
 //   - If the peer is the target of a merge, the source ends right after the Ready (removeMerged).
 //     The source must have no further Ready once its data belongs to the target.
 func (s *Store) takeReady(p *peer, w *replica.Work) error {
@@ -200,6 +200,7 @@ func (s *Store) takeReady(p *peer, w *replica.Work) error {
 	if err := p.Ready(w); err != nil {
 		return err
 	}
+	s.followLeader(p)
 	s.index.update(p)
 	for i := answered; i < len(w.Answers); i++ {
 		w.Answers[i].RegionID = p.RegionID()
