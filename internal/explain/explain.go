@@ -3,6 +3,7 @@
 package explain
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -125,6 +126,15 @@ func Error(err error) string {
 		return "no error"
 	}
 	return "error: " + err.Error()
+}
+
+// Mismatch formats an error that was expected to wrap want. If the error has only the text of want,
+// the two would look equal in a report, so Mismatch says how they differ.
+func Mismatch(err, want error) string {
+	if err != nil && want != nil && !errors.Is(err, want) && strings.Contains(err.Error(), want.Error()) {
+		return Error(err) + "\n(it has the text of the expected error, but doesn't wrap it: use %w, not %v)"
+	}
+	return Error(err)
 }
 
 // Value formats the result of a read.

@@ -1,8 +1,12 @@
 package explain
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestMessageHasFourPartsAndItsNotes(t *testing.T) {
@@ -21,6 +25,14 @@ func TestMessageHasFourPartsAndItsNotes(t *testing.T) {
 	if got != want {
 		t.Fatalf("got\n%s\nwant\n%s", got, want)
 	}
+}
+
+func TestMismatchTellsAnErrorsTextFromTheError(t *testing.T) {
+	want := errors.New("the disk fails")
+	assert.Contains(t, Mismatch(fmt.Errorf("read: %v", want), want), "use %w, not %v")
+	assert.Equal(t, "error: read: the disk fails", Mismatch(fmt.Errorf("read: %w", want), want))
+	assert.Equal(t, "error: timeout", Mismatch(errors.New("timeout"), want))
+	assert.Equal(t, "no error", Mismatch(nil, want))
 }
 
 func TestBytesTellsNilFromEmptyAndShortens(t *testing.T) {

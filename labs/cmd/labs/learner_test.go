@@ -354,6 +354,23 @@ func TestLearnerIsToldTheRuleOfTheCheckThatFailed(t *testing.T) {
 	}
 }
 
+func TestReportStatesTheDecidingFact(t *testing.T) {
+	for _, c := range []struct{ id, mistake, test, says string }{
+		{"3bc", "target_waits_for_prepare_merge", "TestVersionIsHigherThanBoth", "INV-3bc.6 .* no merge has taken place"},
+		{"3ca", "conf_version_decides", "TestResultSaysWhatHasChanged", "INV-3ca.2 .* it is refused: stale"},
+		{"4d", "expired_timestamp_is_final", "TestCommitTakesALaterTimestampAfterAReader", `key "a" at 2`},
+		{"4d", "late_copy_keeps_its_locks", "TestLostPrewriteIsRolledBackOnAllKeys", "a response was lost"},
+		{"5e", "responses_wake_leader", "TestBudgetOfIdleLeader", "The leader never hibernates"},
+	} {
+		t.Run(c.mistake, func(t *testing.T) {
+			l := newLearner(t, c.id)
+			l.write(c.id, l.mistake(c.id, c.mistake)...)
+			output := l.fails("make project" + c.id + " RUN=" + c.test)
+			assert.Regexp(t, c.says, strings.Join(strings.Fields(output), " "))
+		})
+	}
+}
+
 // No deadline of a harness may end a test before the grader does, which knows where the code is.
 func TestLearnerSeesTheLineOfAnEndlessLoop(t *testing.T) {
 	for _, c := range []struct{ id, file, function, test string }{

@@ -208,6 +208,6 @@ func (d *damagedEngine) wantStopped(w *enginetest.Iterator) {
 	wantCorrupt(w.Prev())
 	w.Step("Close()")
 	if err := w.Raw.Close(); !errors.Is(err, engine.ErrCorrupt) {
-		d.h.Fail("Close returns Err(), which is engine.ErrCorrupt", explain.Error(err))
+		d.h.Fail("Close returns Err(), which is engine.ErrCorrupt", explain.Mismatch(err, engine.ErrCorrupt))
 	}
 }

@@ -113,15 +113,18 @@ func TestCompareAndSwapIsAtomic(t *testing.T) {
 		// Start the compare-and-swap, and wait until its write blocks.
 		first := make(chan *kvrpcpb.RawCASResponse, 1)
 		h.step(`RawCompareAndSwap("k": if "old" then "first"); the storage is writing its batch`)
+		var firstErr error // may be read after a receive from first
 		go func() {
-			r, _ := h.kv.RawCompareAndSwap(h.ctx(), swap{key: "k", previous: "old", value: "first"}.request())
+			r, err := h.kv.RawCompareAndSwap(h.ctx(), swap{key: "k", previous: "old", value: "first"}.request())
+			firstErr = err
 			first <- r
 		}()
 		select {
 		case <-reached:
-		case <-first:
+		case r := <-first:
 			close(release)
-			h.fail("the first compare-and-swap writes a batch to the storage", "no batch")
+			h.fail("the first compare-and-swap writes a batch to the storage",
+				"no batch, and "+failureOf(r, firstErr).String())
 		}
 
 		// Start the second request, and give it the time to overtake the first one.
@@ -425,6 +428,7 @@ func TestCompareAndSwapReleasesItsLatch(t *testing.T) {
 	h.put("k", "1")
 	try := func(why string, s swap) {
 		t.Helper()
+		h.step("for the next request, %s", why)
 		if _, failed := h.swap(s); failed.status != nil {
 			h.fail("a response, although "+why+": no request waits for the latch", failed.String())
 		}

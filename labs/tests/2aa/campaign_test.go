@@ -314,7 +314,7 @@ func TestLostElectionIsRetried(t *testing.T) {
 		}
 		n.MustBe(raft.StateFollower, rejection.Term)
 		if ticks := ticksUntilCampaign(n, 19); ticks > 19 || ticks < 10 {
-			c.Broken("the next campaign after 10 to 19 ticks", fmt.Sprintf("after %d ticks (20: none)", ticks))
+			c.Broken("the next campaign after 10 to 19 ticks", campaignAfter(ticks, 19))
 		}
 	}
 }

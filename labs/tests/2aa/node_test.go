@@ -94,6 +94,14 @@ func ticksUntilCampaign(n *node, limit int) int {
 	return limit + 1
 }
 
+// campaignAfter describes a result of ticksUntilCampaign with this limit.
+func campaignAfter(ticks, limit int) string {
+	if ticks > limit {
+		return fmt.Sprintf("no campaign within %d ticks", limit)
+	}
+	return fmt.Sprintf("a campaign after %d ticks", ticks)
+}
+
 // voteRequests returns the vote and pre-vote requests.
 func voteRequests(ms []raft.Message) []raft.Message {
 	return append(find(ms, raft.MsgPreVote), find(ms, raft.MsgVote)...)

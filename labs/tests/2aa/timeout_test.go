@@ -23,10 +23,9 @@ func TestElectionTimeoutIsInRange(t *testing.T) {
 		c := newCluster(t, timeouts)
 		n := c.Start(id, logOf(raft.ConfState{Voters: []uint64{id, 500, 501}})) // two voters that never run
 		ticks := ticksUntilCampaign(n, 40)
-		c.Logf("no message arrives for %d ticks", ticks)
+		c.Logf("no message arrives for %d ticks", min(ticks, 40))
 		if ticks < 10 || ticks > 19 {
-			c.Broken("with ElectionTicks 10, a campaign after 10 to 19 ticks",
-				fmt.Sprintf("after %d ticks (41: never)", ticks))
+			c.Broken("with ElectionTicks 10, a campaign after 10 to 19 ticks", campaignAfter(ticks, 40))
 		}
 		seen[ticks] = true
 	}
@@ -46,7 +45,7 @@ func TestElectionTimeoutIsRandomizedEachTime(t *testing.T) {
 		for range 60 {
 			ticks := ticksUntilCampaign(n, 400)
 			if ticks < 100 || ticks > 199 {
-				c.Broken("with ElectionTicks 100, each timeout is 100 to 199 ticks", fmt.Sprintf("%d ticks", ticks))
+				c.Broken("with ElectionTicks 100, each timeout is 100 to 199 ticks", campaignAfter(ticks, 400))
 			}
 			short, long = min(short, ticks), max(long, ticks)
 		}
@@ -67,8 +66,7 @@ func TestCampaignRestartsElectionTimer(t *testing.T) {
 		n.TickN(9)
 		n.MustCampaign()
 		if ticks := ticksUntilCampaign(n, 20); ticks < 10 || ticks > 19 {
-			c.Broken("with ElectionTicks 10, the next campaign after 10 to 19 ticks",
-				fmt.Sprintf("after %d ticks (21: never)", ticks))
+			c.Broken("with ElectionTicks 10, the next campaign after 10 to 19 ticks", campaignAfter(ticks, 20))
 		}
 	}
 }

@@ -338,7 +338,7 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 		m.To = 1
 		c.Logf("node 1 gets  %s, and Storage fails", format([]raft.Message{m}))
 		if err := n.Step(m); !errors.Is(err, errDisk) {
-			c.Broken("Step returns the error of Storage for "+name, explain.Error(err))
+			c.Broken("Step returns the error of Storage for "+name, explain.Mismatch(err, errDisk))
 		}
 		if got := find(n.Drain(), raft.MsgAppResp); len(got) > 0 {
 			c.Broken("no response: the node doesn't know whether it has the entry", format(got))

@@ -473,7 +473,8 @@ func TestUncommittedEntriesAreBounded(t *testing.T) {
 	n.MustPropose(string(data))
 	n.MustPropose(string(data))
 	if err := n.Propose(data); !errors.Is(err, raft.ErrProposalDropped) {
-		c.Broken("with MaxUncommittedBytes 1000, a third proposal of 400 bytes is dropped", explain.Error(err))
+		c.Broken("with MaxUncommittedBytes 1000, a third proposal of 400 bytes is dropped",
+			explain.Mismatch(err, raft.ErrProposalDropped))
 	}
 	n.Drain()
 	n.Receive(ack(2, 1, 3)) // commits both proposals, which makes room
@@ -505,6 +506,7 @@ func TestConfChangeWaitsForPreviousOne(t *testing.T) {
 	n.Must("ProposeConfChange(learner 4)", n.ProposeConfChange(learner))
 	c.Logf("node 1: ProposeConfChange(learner 4)")
 	if err := n.ProposeConfChange(learner); !errors.Is(err, raft.ErrConfChangePending) {
-		c.Broken("ErrConfChangePending: the first change isn't applied", explain.Error(err))
+		c.Broken("ErrConfChangePending: the first change isn't applied",
+			explain.Mismatch(err, raft.ErrConfChangePending))
 	}
 }

@@ -63,7 +63,7 @@ func TestAppendIsSentAfterStorageError(t *testing.T) {
 	disk.fail = true
 	c.Logf("node 1 gets  %s, and Storage fails", format([]raft.Message{m}))
 	if err := n.Step(m); !errors.Is(err, errDisk) {
-		c.Broken("Step returns the error of Storage for the term of entry 2", explain.Error(err))
+		c.Broken("Step returns the error of Storage for the term of entry 2", explain.Mismatch(err, errDisk))
 	}
 
 	// Now Step succeeds, but Storage fails when Ready reads the entries for the append.
@@ -71,7 +71,7 @@ func TestAppendIsSentAfterStorageError(t *testing.T) {
 	disk.fail = true
 	c.Logf("node 1: Ready, and Storage fails")
 	if _, err := n.Ready(); !errors.Is(err, errDisk) {
-		c.Broken("Ready returns the error of Storage for the append", explain.Error(err))
+		c.Broken("Ready returns the error of Storage for the append", explain.Mismatch(err, errDisk))
 	}
 	ms := n.Drain()
 	if got := sentTo(ms, 2); len(got) == 0 || got[0] > 3 {

@@ -144,7 +144,7 @@ func TestCompactAfterLastEntryPanics(t *testing.T) {
 			defer func() { value = recover() }()
 			var b raftlog.Batch
 			b.Compact(1, logtest.At(beyond, 9))
-			_ = l.Log.Write(&b, engine.Synced)
+			l.Logf("Write returns %s", explain.Error(l.Log.Write(&b, engine.Synced)))
 			return nil
 		}()
 		text := fmt.Sprint(panicked)

@@ -245,5 +245,5 @@ func TestDamagedInstallRecordIsAnError(t *testing.T) {
 	s.Crash(storetest.KeepAll)
 	err := s.TryStart()
 	c.Check(errors.Is(err, snapshot.ErrCorrupt), "store 3 doesn't start, with the error of snapshot.DecodeHeader",
-		"%s", explain.Error(err))
+		"%s", explain.Mismatch(err, snapshot.ErrCorrupt))
 }

@@ -331,7 +331,7 @@ func TestUnreadableSnapshotIsClosed(t *testing.T) {
 		inject(leader.Data)
 		waitUntil(c, "store 1 can't make a snapshot and stops", func() bool { return leader.Stopped })
 		c.Check(errors.Is(leader.Err, diskErr), "store 1 stops with the error of its data store",
-			"%s", explain.Error(leader.Err))
+			"%s", explain.Mismatch(leader.Err, diskErr))
 		c.Check(len(sent.list) == 0, "store 1 starts no stream", "%d streams", len(sent.list))
 		c.Check(leader.Data.OpenSnapshots == 0, "store 1 closes the engine snapshot",
 			"%d are open", leader.Data.OpenSnapshots)

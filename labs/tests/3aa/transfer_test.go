@@ -36,7 +36,8 @@ func dropsProposals(n *node) {
 	last := n.LastIndex()
 	err := n.Propose([]byte("meanwhile"))
 	n.Cluster.Logf("node %d: Propose(\"meanwhile\")", n.ID)
-	n.Cluster.Check(errors.Is(err, raft.ErrProposalDropped), "ErrProposalDropped", "%s", explain.Error(err))
+	n.Cluster.Check(errors.Is(err, raft.ErrProposalDropped), "ErrProposalDropped", "%s",
+		explain.Mismatch(err, raft.ErrProposalDropped))
 	n.Cluster.Check(n.LastIndex() == last, "the log doesn't grow", "it grew from %d to %d", last, n.LastIndex())
 }
 
@@ -161,7 +162,8 @@ func TestNoProposalsDuringTransfer(t *testing.T) {
 	last := leader.LastIndex()
 	err := leader.ProposeConfChange(change(add(4)))
 	c.Logf("node 1: ProposeConfChange(add 4)")
-	c.Check(errors.Is(err, raft.ErrProposalDropped), "ErrProposalDropped", "%s", explain.Error(err))
+	c.Check(errors.Is(err, raft.ErrProposalDropped), "ErrProposalDropped", "%s",
+		explain.Mismatch(err, raft.ErrProposalDropped))
 	c.Node(2).MustPropose("forwarded")
 	c.Run()
 	c.Check(leader.LastIndex() == last, fmt.Sprintf("the leader's log ends at %d", last),
@@ -289,15 +291,16 @@ func TestTransferTargetMustBeVoter(t *testing.T) {
 	for _, id := range []uint64{4, 9, raft.None} {
 		err := leader.TransferLeader(id)
 		c.Logf("node 1: TransferLeader(%d)", id)
-		c.Check(errors.Is(err, raft.ErrBadTransfer), "ErrBadTransfer: the target has no vote", "%s", explain.Error(err))
+		c.Check(errors.Is(err, raft.ErrBadTransfer), "ErrBadTransfer: the target has no vote", "%s",
+			explain.Mismatch(err, raft.ErrBadTransfer))
 		leader.MustPropose("goes on")
 	}
 	c.Run()
 
 	c.Isolate(3)
 	transfer(leader, 3)
-	_ = leader.TransferLeader(4)
-	c.Logf("node 1: TransferLeader(4)")
+	err := leader.TransferLeader(4)
+	c.Logf("node 1: TransferLeader(4) -> %s", explain.Error(err))
 	c.Check(leader.Status().Transferee == 3, "the transfer to node 3 continues",
 		"the target is %d", leader.Status().Transferee)
 }
@@ -307,7 +310,7 @@ func TestTransferNeedsLeader(t *testing.T) {
 	c := bootstrap(t, targets, votersUpTo(3))
 	err := c.Node(2).TransferLeader(3)
 	c.Logf("node 2, without a known leader: TransferLeader(3)")
-	c.Check(errors.Is(err, raft.ErrNoLeader), "ErrNoLeader", "%s", explain.Error(err))
+	c.Check(errors.Is(err, raft.ErrNoLeader), "ErrNoLeader", "%s", explain.Mismatch(err, raft.ErrNoLeader))
 }
 
 // Any node that knows the leader forwards the request.

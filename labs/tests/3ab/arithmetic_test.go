@@ -52,7 +52,8 @@ func leadsTo(
 	n.Cluster.Logf("from %s\nApplyConfChange(%v, transition %d)", show(from), cc.Changes, cc.Transition)
 	got, err := n.ApplyConfChange(cc)
 	if mustReject {
-		n.Cluster.Check(errors.Is(err, raft.ErrBadConfChange), "ErrBadConfChange", "%s", explain.Error(err))
+		n.Cluster.Check(errors.Is(err, raft.ErrBadConfChange), "ErrBadConfChange", "%s",
+			explain.Mismatch(err, raft.ErrBadConfChange))
 	} else {
 		n.Cluster.Check(err == nil, "no error", "%s", explain.Error(err))
 	}

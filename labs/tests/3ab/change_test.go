@@ -43,7 +43,7 @@ func refuses(n *node, want error, cc raft.ConfChange) {
 	last := n.LastIndex()
 	err := n.ProposeConfChange(cc)
 	n.Cluster.Logf("node %d: ProposeConfChange(%v)", n.ID, cc.Changes)
-	n.Cluster.Check(errors.Is(err, want), "error: "+want.Error(), "%s", explain.Error(err))
+	n.Cluster.Check(errors.Is(err, want), "error: "+want.Error(), "%s", explain.Mismatch(err, want))
 	n.Cluster.Check(n.LastIndex() == last, "the log doesn't grow", "it grew from %d to %d", last, n.LastIndex())
 }
 
@@ -229,7 +229,8 @@ func TestRemovalDecidesElection(t *testing.T) {
 	n.Drain()
 	n.Cluster.Check(n.Role() == raft.StateFollower, "node 1 has no vote, so it is no candidate", "it is a %v", n.Role())
 	err = n.Campaign()
-	n.Cluster.Check(errors.Is(err, raft.ErrNotPromotable), "ErrNotPromotable", "%s", explain.Error(err))
+	n.Cluster.Check(errors.Is(err, raft.ErrNotPromotable), "ErrNotPromotable", "%s",
+		explain.Mismatch(err, raft.ErrNotPromotable))
 }
 
 // joint is a configuration in which the voters 4 and 5 replace the voters 2 and 3. Node 1 is both
@@ -372,7 +373,7 @@ func TestLearner(t *testing.T) {
 		"its log ends at %d", c.Node(4).LastIndex())
 	err := c.Node(4).Campaign()
 	c.Check(errors.Is(err, raft.ErrNotPromotable), "ErrNotPromotable: a learner may not campaign",
-		"%s", explain.Error(err))
+		"%s", explain.Mismatch(err, raft.ErrNotPromotable))
 
 	// The learner is promoted.
 	c.Heal()

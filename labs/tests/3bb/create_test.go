@@ -493,6 +493,7 @@ func TestLogErrorDuringSplitStopsStore(t *testing.T) {
 		c.Logf("Log.State fails for region 2 when %s", tt.when)
 		s.Split(1, "g")
 		c.Run()
-		c.Check(errors.Is(s.Err, errDisk), "store 1 stops with the error of the log", "%s", explain.Error(s.Err))
+		c.Check(errors.Is(s.Err, errDisk), "store 1 stops with the error of the log", "%s",
+			explain.Mismatch(s.Err, errDisk))
 	}
 }

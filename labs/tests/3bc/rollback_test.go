@@ -122,6 +122,7 @@ func TestUnreadableTombstoneStopsStore(t *testing.T) {
 	mustBe(withoutTarget(t, 7), epoch(2, 3), wantNotFrozen) // a readable tombstone decides the merge
 	s := withoutTarget(t, 2)
 	s.MayFail = true
+	s.Cluster.Logf("from now on, store 2 can't read its data from disk")
 	s.Data.FailRead = errors.New("the disk fails")
 	s.Cluster.Tick(1)
 	s.Cluster.Check(errors.Is(s.Err, s.Data.FailRead), "store 2 stops with the error of its disk", "error: %v", s.Err)

@@ -177,10 +177,18 @@ func ranges(s *storetest.Store) string {
 	return strings.Join(all, ", ")
 }
 
-// mustHave ends the test unless a store has exactly these regions.
+// mustHave ends the test unless a store has exactly these regions. If an expected merge is missing
+// altogether, the failure cites the rule that says when a store merges.
 func mustHave(s *storetest.Store, want string) {
 	s.Cluster.T.Helper()
-	s.Cluster.Check(ranges(s) == want, fmt.Sprintf("store %d has the regions %s", s.ID, want), "%s", ranges(s))
+	got := ranges(s)
+	hasMoreRegions := strings.Count(got, "[") > strings.Count(want, "[")
+	lacks := func(region string) bool { return !strings.Contains(got, region) }
+	if hasMoreRegions && slices.ContainsFunc(strings.Split(want, "), "), lacks) {
+		defer s.Cluster.Cite(complete)()
+		got += "\n(no merge has taken place; a target applies CommitMerge only once readyToMerge is true)"
+	}
+	s.Cluster.Check(got == want, fmt.Sprintf("store %d has the regions %s", s.ID, want), "%s", got)
 }
 
 // mustHaveMerged is mustHave after a merge that has succeeded. Wrong regions then break the rule of

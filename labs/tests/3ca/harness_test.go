@@ -101,6 +101,22 @@ func (h *harness) heartbeat(text string) (cluster.HeartbeatResult, string) {
 	return h.send(info)
 }
 
+// accepted delivers a heartbeat, and ends the test if the view refuses it. The failure cites the
+// rule by which the heartbeat is newer, whichever rule the test is about.
+func (h *harness) accepted(text string) cluster.HeartbeatResult {
+	h.T.Helper()
+	_, known := h.RegionByID(parse(h.T, text).Region.ID)
+	result, verdict := h.heartbeat(text)
+	if verdict != "ok" {
+		h.Rule = disjoint
+		if known {
+			h.Rule = newest
+		}
+		h.Check(false, "the view accepts the heartbeat", "it is refused: %s", verdict)
+	}
+	return result
+}
+
 // send delivers a heartbeat without logging it. It returns the result, and ok, stale or invalid.
 func (h *harness) send(info cluster.RegionInfo) (cluster.HeartbeatResult, string) {
 	result, err := h.RegionHeartbeat(info)

@@ -41,6 +41,10 @@ func TestNewerRegionReplacesOlderOnes(t *testing.T) {
 			"3 p-. 1/3 31 31 5 -> ok  1:.-g 2:g-p 3:p-.",
 			"9 .-. 1/4 91 91 5 -> ok  9:.-.",
 		},
+		"the ConfVer of another region doesn't count": {
+			"1 .-. 5/1 11 11 5 -> ok  1:.-.",
+			"2 g-. 1/2 21 21 5 -> ok  2:g-.",
+		},
 		"an overlapping region is newer": {
 			"1 .-g 1/2 11 11 5 -> ok  1:.-g",
 			"2 g-. 1/9 21 21 5 -> ok  1:.-g 2:g-.",
@@ -112,7 +116,7 @@ func TestContradictionIsInvalid(t *testing.T) {
 
 func TestRefusedHeartbeatChangesNothing(t *testing.T) {
 	h := newHarness(t, newest)
-	h.heartbeat("1 .-. 2/1 11,12 12 6")
+	h.accepted("1 .-. 2/1 11,12 12 6")
 	before, _ := h.RegionByID(1)
 	for _, refused := range []string{
 		"1 .-. 2/1 11,12 11 5", // an older term
@@ -120,7 +124,8 @@ func TestRefusedHeartbeatChangesNothing(t *testing.T) {
 		"9 a-b 1/1 91 91 9",    // overlaps region 1 without a higher Version
 		"1 .-g 2/1 11,12 11 7", // another range with the same epoch
 	} {
-		h.heartbeat(refused)
+		_, verdict := h.heartbeat(refused)
+		h.Logf("  -> %s", verdict)
 		after, _ := h.RegionByID(1)
 		h.Check(fmt.Sprint(after) == fmt.Sprint(before) && h.layout() == "1:.-.", fmt.Sprintf("%+v", before),
 			"%+v; %s", after, inWords(h.layout()))
@@ -138,7 +143,7 @@ func TestResultSaysWhatHasChanged(t *testing.T) {
 		{"8 g-. 1/2 81 81 5", "{Meta:true Leader:true Removed:[]}"},
 		{"7 .-. 1/3 71 71 5", "{Meta:true Leader:true Removed:[9 8]}"},
 	} {
-		result, _ := h.heartbeat(step.text)
+		result := h.accepted(step.text)
 		got := fmt.Sprintf("%+v", result)
 		h.Check(got == step.want, step.want, "%s", got)
 		for _, id := range result.Removed {
@@ -153,7 +158,7 @@ func TestResultSaysWhatHasChanged(t *testing.T) {
 func TestHeartbeatOfTheSameLeaderIsKept(t *testing.T) {
 	h := newHarness(t, newest)
 	const text = "1 .-. 2/1 11,12,13 11 5"
-	h.heartbeat(text)
+	h.accepted(text)
 	info := parse(t, text)
 	report := func(change string) {
 		t.Helper()

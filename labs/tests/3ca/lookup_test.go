@@ -21,7 +21,7 @@ func threeRegions(t *testing.T, rule explain.Rule) *harness {
 	t.Helper()
 	h := newHarness(t, rule)
 	for _, text := range []string{"1 .-g 1/2 11 11 5", "2 g-p 1/3 21 21 5", "4 t-. 1/4 41 41 5"} {
-		h.heartbeat(text)
+		h.accepted(text)
 	}
 	const want = "1:.-g 2:g-p 4:t-."
 	h.Check(h.layout() == want, inWords(want), "%s", inWords(h.layout()))
@@ -127,11 +127,11 @@ func TestLookupAmongManyRegions(t *testing.T) {
 
 func TestKeyAfterTheLastRegionHasNoPrevious(t *testing.T) {
 	h := newHarness(t, found)
-	h.heartbeat("1 .-g 1/2 11 11 5")
+	h.accepted("1 .-g 1/2 11 11 5")
 	h.Logf(`PreviousRegion("x")`)
 	got, ok := h.PreviousRegion([]byte("x"))
 	h.Check(!ok, "false, because the region of the key is unknown", "region %d", got.Region.ID)
-	h.heartbeat("2 g-. 1/2 21 21 5")
+	h.accepted("2 g-. 1/2 21 21 5")
 	h.Logf(`PreviousRegion("x")`)
 	got, _ = h.PreviousRegion([]byte("x"))
 	h.Check(got.Region.ID == 1, "region 1, now that the region of the key is known", "region %d", got.Region.ID)

@@ -107,7 +107,8 @@ func checkEncoding(c *explain.Case, h *explain.History, key string) {
 	k, r, err = decode(stored)
 	stillValid := err == nil && string(memcomparable.Encode([]byte(k)))+r == stored
 	h.Check(errors.Is(err, memcomparable.ErrInvalid) || stillValid,
-		"ErrInvalid, or a key that has this encoding", "%q and the rest %q, %s", k, r, explain.Error(err))
+		"ErrInvalid, or a key that has this encoding", "%q and the rest %q, %s", k, r,
+		explain.Mismatch(err, memcomparable.ErrInvalid))
 }
 
 // checkOrder checks that the stored keys of two versions sort by key, and then newest first. It
@@ -384,10 +385,11 @@ func (h *harness) checkComparison(read comparison, records []record) {
 	switch {
 	case h.disk.Failed:
 		h.Rule = reported
-		h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk", "%s, %s", got, explain.Error(err))
+		h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk", "%s, %s", got, explain.Mismatch(err, spy.ErrDisk))
 	case mustMeetDamage, mayMeetDamage && errors.Is(err, engine.ErrCorrupt):
 		h.Rule = reported
-		h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "%s, %s", got, explain.Error(err))
+		h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "%s, %s", got,
+			explain.Mismatch(err, engine.ErrCorrupt))
 	default:
 		h.Check(err == nil && got == want, want, "%s, %s", got, explain.Error(err))
 		h.Rule = cheap

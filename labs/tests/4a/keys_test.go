@@ -128,7 +128,7 @@ func TestDecodeRefusesWhatEncodeNeverReturns(t *testing.T) {
 		h.Logf("Decode(%x), which is %s", encoded, name)
 		key, _, err := memcomparable.Decode([]byte(encoded))
 		h.Check(errors.Is(err, memcomparable.ErrInvalid), "ErrInvalid",
-			"the key %s, %s", explain.Bytes(key), explain.Error(err))
+			"the key %s, %s", explain.Bytes(key), explain.Mismatch(err, memcomparable.ErrInvalid))
 	}
 }
 
@@ -205,6 +205,6 @@ func TestStoredKeyWithoutATimestampIsCorrupt(t *testing.T) {
 		h.Logf("WalkVersions")
 		h.read() // opens h.disk
 		err := mvcc.WalkVersions(h.disk, nil, nil, func(mvcc.Key, mvcc.Version) (bool, error) { return true, nil })
-		h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "%s", explain.Error(err))
+		h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "%s", explain.Mismatch(err, engine.ErrCorrupt))
 	}
 }

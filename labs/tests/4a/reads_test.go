@@ -226,7 +226,8 @@ func TestDamagedRecordsAreReported(t *testing.T) {
 			h.store(func(b *engine.Batch) { b.Put(engine.Write, mvcc.NewKey([]byte("a")).At(12), []byte(record)) })
 			h.Logf("%s", what)
 			found, err := call(h.read(), mvcc.NewKey([]byte("a")))
-			h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "found %v, %s", found, explain.Error(err))
+			h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "found %v, %s", found,
+				explain.Mismatch(err, engine.ErrCorrupt))
 		}
 	}
 }
@@ -255,7 +256,8 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			if !h.disk.Failed {
 				break // the call makes fewer than failAt reads
 			}
-			h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk", "found %v, %s", found, explain.Error(err))
+			h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk", "found %v, %s", found,
+				explain.Mismatch(err, spy.ErrDisk))
 		}
 	}
 }

@@ -53,7 +53,7 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 	} {
 		h := explain.History{T: t, Rule: reported}
 		h.Logf("%s", tt.what)
-		h.Check(errors.Is(tt.err, tt.want), tt.want.Error(), "%s", explain.Error(tt.err))
+		h.Check(errors.Is(tt.err, tt.want), tt.want.Error(), "%s", explain.Mismatch(tt.err, tt.want))
 	}
 }
 
@@ -133,7 +133,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 				break // the call makes fewer than failAt reads
 			}
 			h.Check(errors.Is(callErr, spy.ErrDisk), "the error of the disk, and no batch",
-				"%s", explain.Error(callErr))
+				"%s", explain.Mismatch(callErr, spy.ErrDisk))
 		}
 	}
 }

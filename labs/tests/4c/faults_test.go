@@ -91,7 +91,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 				break // the call makes fewer than failAt reads
 			}
 			h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk, and nothing else", "%s",
-				explain.Error(err))
+				explain.Mismatch(err, spy.ErrDisk))
 		}
 	}
 }

@@ -162,7 +162,8 @@ func (a *adversary) checkError(err error) {
 		a.Rule = patient
 		a.Check(errors.As(err, new(*txn.WriteConflictError)), wantGivingUp, "%s", explain.Error(err))
 	default:
-		a.Check(errors.Is(err, a.failure), "an error that wraps: "+a.failure.Error(), "%s", explain.Error(err))
+		a.Check(errors.Is(err, a.failure), "an error that wraps: "+a.failure.Error(), "%s",
+			explain.Mismatch(err, a.failure))
 	}
 	if a.failure != nil && a.waited {
 		locked, ok := errors.AsType[*txn.KeyIsLockedError](err)
@@ -477,8 +478,11 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 	}
 	for _, region := range regions {
 		if err == nil { // only one region fails; the others still get their parts
-			conflict := &txn.WriteConflictError{StartTS: a.startTS, Key: []byte{region}, ConflictCommitTS: 99}
-			err = a.fail(8, conflict, &txn.PessimisticLockNotFoundError{StartTS: a.startTS}, context.DeadlineExceeded)
+			conflict := &txn.WriteConflictError{
+				StartTS: a.startTS, Key: []byte{region}, ConflictStartTS: 98, ConflictCommitTS: 99,
+			}
+			lockLost := &txn.PessimisticLockNotFoundError{StartTS: a.startTS, Key: []byte{region}}
+			err = a.fail(8, conflict, lockLost, context.DeadlineExceeded)
 			if err != nil {
 				continue
 			}
@@ -595,10 +599,11 @@ func (a *adversary) CommitPrimary(_ context.Context, keys [][]byte, startTS, com
 		a.minCommitTS = commitTS + explain.Pick[uint64](a.c, 1, 10)
 		a.Logf("  -> CommitTSExpiredError, at least %d", a.minCommitTS)
 		return nil, fmt.Errorf("store 1: %w",
-			&txn.CommitTSExpiredError{StartTS: startTS, CommitTS: commitTS, MinCommitTS: a.minCommitTS})
+			&txn.CommitTSExpiredError{StartTS: startTS, Key: keys[0], CommitTS: commitTS, MinCommitTS: a.minCommitTS})
 	}
 
-	err := a.fail(3, &txn.TxnLockNotFoundError{StartTS: startTS}, &txn.TooOldError{StartTS: startTS}, context.Canceled)
+	noLock := &txn.TxnLockNotFoundError{StartTS: startTS, Key: keys[0]}
+	err := a.fail(3, noLock, &txn.TooOldError{StartTS: startTS, SafePoint: startTS + 1}, context.Canceled)
 	if err != nil {
 		if !isRefusal(err) {
 			a.Logf("  -> %s", lostCommit)

@@ -103,7 +103,7 @@ func TestCommitTakesALaterTimestampAfterAReader(t *testing.T) {
 	r := newRecorder(t, later)
 	r.commitPrimary = func(commitTS uint64) error {
 		if commitTS == 2 {
-			return &txn.CommitTSExpiredError{}
+			return expiredAt(2, 3)
 		}
 		return nil
 	}
@@ -132,7 +132,7 @@ func TestCommitWaitsForTheMinimumOfItsLocks(t *testing.T) {
 	}
 	r.commitPrimary = func(commitTS uint64) error {
 		if commitTS < 6 {
-			return &txn.CommitTSExpiredError{MinCommitTS: 6}
+			return expiredAt(commitTS, 6)
 		}
 		return nil
 	}
@@ -158,10 +158,11 @@ func TestConflictRollsBackTheKeysThatAreLocked(t *testing.T) {
 	r := newRecorder(t, cleansUp)
 	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
 		firstKey := percolator.Part{Mutations: req.Mutations[:1]}
-		return percolator.Prewritten{Parts: []percolator.Part{firstKey}}, &txn.WriteConflictError{}
+		return percolator.Prewritten{Parts: []percolator.Part{firstKey}}, errConflict
 	}
 	err := r.write(percolator.TwoPhase, "a", "b")
-	r.require(errors.As(err, new(*txn.WriteConflictError)), "WriteConflictError", "%s", explain.Error(err))
+	r.require(errors.As(err, new(*txn.WriteConflictError)), "WriteConflictError", "%s",
+		explain.Mismatch(err, errConflict))
 	if last := len(r.calls) - 1; r.calls[last] == "roll back b" { // needless, but harmless
 		r.calls = r.calls[:last]
 	}
@@ -180,7 +181,7 @@ func TestLostPrewriteIsRolledBackOnAllKeys(t *testing.T) {
 	err := r.write(percolator.TwoPhase, "a", "b")
 	r.require(errors.Is(err, errCluster) && !errors.Is(err, percolator.ErrUndetermined),
 		"the error of the cluster, and not ErrUndetermined", "%s",
-		explain.Error(err))
+		explain.Mismatch(err, errCluster))
 	r.requireCalls(`
 		timestamp 1
 		prewrite a b, primary a
@@ -191,9 +192,10 @@ func TestLostPrewriteIsRolledBackOnAllKeys(t *testing.T) {
 
 func TestRefusedCommitIsRolledBack(t *testing.T) {
 	r := newRecorder(t, cleansUp)
-	r.commitPrimary = func(uint64) error { return &txn.TxnLockNotFoundError{} }
+	r.commitPrimary = func(uint64) error { return errNoLock }
 	err := r.write(percolator.TwoPhase, "a", "b")
-	r.require(errors.As(err, new(*txn.TxnLockNotFoundError)), "TxnLockNotFoundError", "%s", explain.Error(err))
+	r.require(errors.As(err, new(*txn.TxnLockNotFoundError)), "TxnLockNotFoundError", "%s",
+		explain.Mismatch(err, errNoLock))
 	r.requireCalls(`
 		timestamp 1
 		prewrite a b, primary a
@@ -207,7 +209,7 @@ func TestRefusedCommitIsRolledBack(t *testing.T) {
 // The rollback of the primary fails, so the client must not roll back b.
 func TestNothingIsRolledBackUnlessThePrimaryIs(t *testing.T) {
 	r := newRecorder(t, cleansUp)
-	r.commitPrimary = func(uint64) error { return &txn.TxnLockNotFoundError{} }
+	r.commitPrimary = func(uint64) error { return errNoLock }
 	r.failAt = 6 // the sixth line below: "roll back a"
 	_ = r.write(percolator.TwoPhase, "a", "b")
 	r.requireCalls(`
@@ -223,7 +225,8 @@ func TestNothingIsRolledBackUnlessThePrimaryIs(t *testing.T) {
 // alone.
 func (r *recorder) requireUndetermined(err error) {
 	r.t.Helper()
-	r.require(errors.Is(err, percolator.ErrUndetermined), "ErrUndetermined", "%s", explain.Error(err))
+	r.require(errors.Is(err, percolator.ErrUndetermined), "ErrUndetermined", "%s",
+		explain.Mismatch(err, percolator.ErrUndetermined))
 	r.require(r.calls[len(r.calls)-1] == "Commit returns", "the client does nothing after Commit", "%s",
 		r.calls[len(r.calls)-1])
 }
@@ -231,7 +234,7 @@ func (r *recorder) requireUndetermined(err error) {
 func TestLostCommitOfThePrimaryIsUndetermined(t *testing.T) {
 	// A cluster repeats a request that got no answer. The first request may have committed the
 	// primary, and the repetition may then fail with any of these errors.
-	for _, err := range []error{errCluster, context.DeadlineExceeded, &txn.TooOldError{}, percolator.ErrUndetermined} {
+	for _, err := range []error{errCluster, context.DeadlineExceeded, errTooOld, percolator.ErrUndetermined} {
 		r := newRecorder(t, honest)
 		r.commitPrimary = func(uint64) error { return err }
 		r.requireUndetermined(r.write(percolator.TwoPhase, "a", "b"))
@@ -242,7 +245,7 @@ func TestLostCommitOfThePrimaryIsUndetermined(t *testing.T) {
 // read.
 func TestLostPrewriteOfAFastCommitIsUndetermined(t *testing.T) {
 	for _, mode := range []percolator.Mode{percolator.AsyncCommit, percolator.OnePhase} {
-		for _, err := range []error{errCluster, &txn.PessimisticLockNotFoundError{}} {
+		for _, err := range []error{errCluster, errLockLost} {
 			r := newRecorder(t, honest)
 			r.prewritten = func(txn.PrewriteRequest) (percolator.Prewritten, error) {
 				return percolator.Prewritten{Unanswered: true}, err
@@ -261,7 +264,7 @@ func TestFailedPrewriteIsNotUndetermined(t *testing.T) {
 		err := r.write(percolator.AsyncCommit, "a", "b")
 		r.require(errors.Is(err, errCluster) && !errors.Is(err, percolator.ErrUndetermined),
 			"the error of the cluster, and not ErrUndetermined, which only Commit adds", "%s",
-			explain.Error(err))
+			explain.Mismatch(err, errCluster))
 	}
 }
 
@@ -269,7 +272,7 @@ func TestCommitWithoutATimestampIsRolledBack(t *testing.T) {
 	r := newRecorder(t, cleansUp)
 	r.failAt = 3 // the third line below: "timestamp 2"
 	err := r.write(percolator.TwoPhase, "a", "b")
-	r.require(errors.Is(err, errCluster), "the error of the cluster", "%s", explain.Error(err))
+	r.require(errors.Is(err, errCluster), "the error of the cluster", "%s", explain.Mismatch(err, errCluster))
 	r.requireCalls(`
 		timestamp 1
 		prewrite a b, primary a
@@ -285,11 +288,11 @@ func TestCommitWithoutATimestampIsRolledBack(t *testing.T) {
 func TestRefusedPrewriteIsNotUndetermined(t *testing.T) {
 	r := newRecorder(t, honest)
 	r.prewritten = func(txn.PrewriteRequest) (percolator.Prewritten, error) {
-		return percolator.Prewritten{Unanswered: true}, &txn.WriteConflictError{}
+		return percolator.Prewritten{Unanswered: true}, errConflict
 	}
 	err := r.write(percolator.AsyncCommit, "a", "b")
 	r.require(errors.As(err, new(*txn.WriteConflictError)) && !errors.Is(err, percolator.ErrUndetermined),
-		"WriteConflictError, and not ErrUndetermined", "%s", explain.Error(err))
+		"WriteConflictError, and not ErrUndetermined", "%s", explain.Mismatch(err, errConflict))
 	r.requireCalls(`
 		timestamp 1
 		timestamp 2

@@ -140,6 +140,6 @@ func TestGeneratedCommits(t *testing.T) {
 		a.failure = percolator.ErrEnded
 		a.Logf("BatchGet(a)")
 		_, err = core.BatchGet(c.Context(), [][]byte{[]byte("a")})
-		a.Check(errors.Is(err, percolator.ErrEnded), "ErrEnded", "%s", explain.Error(err))
+		a.Check(errors.Is(err, percolator.ErrEnded), "ErrEnded", "%s", explain.Mismatch(err, percolator.ErrEnded))
 	})
 }

@@ -57,7 +57,7 @@ func TestErrorOfOneKeyIsReturned(t *testing.T) {
 	r := newRecorder(t, reported)
 	r.values, r.damaged = map[string]string{"a": "1"}, "b"
 	values, err := percolator.Snapshot{Cluster: r, TS: 20}.BatchGet(t.Context(), bytesOf([]string{"a", "b"}))
-	r.require(errors.Is(err, errCluster), "the error of b", "%v, %s", values, explain.Error(err))
+	r.require(errors.Is(err, errCluster), "the error of b", "%v, %s", values, explain.Mismatch(err, errCluster))
 }
 
 func TestTransactionReadsItsOwnWrites(t *testing.T) {
@@ -78,7 +78,8 @@ func TestTransactionReadsItsOwnWrites(t *testing.T) {
 
 	core.Rollback()
 	_, err = core.BatchGet(t.Context(), bytesOf([]string{"c"}))
-	r.require(errors.Is(err, percolator.ErrEnded), "ErrEnded after the rollback", "%s", explain.Error(err))
+	r.require(errors.Is(err, percolator.ErrEnded), "ErrEnded after the rollback", "%s",
+		explain.Mismatch(err, percolator.ErrEnded))
 }
 
 func TestOnlyLockedKeysAreReadAgain(t *testing.T) {
@@ -167,7 +168,8 @@ func TestReaderWaitsForALiveTransaction(t *testing.T) {
 func TestReaderWaitsForAPrimaryThatIsNotThereYet(t *testing.T) {
 	r := newRecorder(t, patient)
 	r.locks = []*txn.KeyIsLockedError{lockOf(7, "b", mvcc.KindPut)}
-	r.status = func(int) (txn.Status, error) { return txn.Status{}, &txn.TxnNotFoundError{} }
+	notFound := &txn.TxnNotFoundError{StartTS: 7, Primary: []byte("p")}
+	r.status = func(int) (txn.Status, error) { return txn.Status{}, notFound }
 	r.read(nil, "b")
 	r.requireCalls(`
 		get b at 20, past the locks of []

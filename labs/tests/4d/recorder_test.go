@@ -52,6 +52,21 @@ var (
 
 var errCluster = errors.New("the test's cluster doesn't answer")
 
+// Errors of the stores for a transaction that begins at 1, and writes the keys a and b.
+var (
+	errConflict = &txn.WriteConflictError{
+		StartTS: 1, Key: []byte("b"), Primary: []byte("a"), ConflictStartTS: 7, ConflictCommitTS: 8,
+	}
+	errNoLock   = &txn.TxnLockNotFoundError{StartTS: 1, Key: []byte("a")}
+	errLockLost = &txn.PessimisticLockNotFoundError{StartTS: 1, Key: []byte("b")}
+	errTooOld   = &txn.TooOldError{StartTS: 1, SafePoint: 9}
+)
+
+// expiredAt returns the error of that transaction's primary for a commit below its minimum.
+func expiredAt(commitTS, minCommitTS uint64) error {
+	return &txn.CommitTSExpiredError{StartTS: 1, Key: []byte("a"), CommitTS: commitTS, MinCommitTS: minCommitTS}
+}
+
 // recorder is a fake cluster that records each call as a line of text. Every call succeeds, unless
 // a test sets a field to get another result. Keys with the same first letter are in the same
 // region.
@@ -229,6 +244,7 @@ func (r *recorder) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (pa
 		switch {
 		case string(key) == r.damaged:
 			pairs = append(pairs, txn.Pair{Key: key, Err: errCluster})
+			r.answer(fmt.Sprintf("the pair of %s has the error: %v", key, errCluster))
 		case at >= 0:
 			pairs = append(pairs, txn.Pair{Key: key, Err: r.locks[at]})
 		case found:
@@ -246,7 +262,11 @@ func (r *recorder) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.St
 	if err := r.record("check transaction %d at %s", req.StartTS, req.Primary); err != nil {
 		return txn.Status{}, err
 	}
-	return r.status(r.checks)
+	status, err := r.status(r.checks)
+	if err != nil {
+		r.answer(explain.Error(err))
+	}
+	return status, err
 }
 
 func (r *recorder) CheckSecondaryLocks(_ context.Context, keys [][]byte, startTS uint64) (txn.SecondaryStatus, error) {
@@ -298,7 +318,7 @@ func (r *recorder) requireCalls(lines string) {
 	r.t.Helper()
 	want := strings.ReplaceAll(strings.TrimSpace(lines), "\t", "")
 	if got := strings.Join(r.calls, "\n"); got != want {
-		r.rule.Failed(r.t, "the client asks a cluster for this", want, got)
+		r.rule.Failed(r.t, `the client calls the cluster; "->" marks a failure of a call`, want, r.steps())
 	}
 }
 

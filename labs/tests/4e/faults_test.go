@@ -49,7 +49,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 				break // the call makes fewer than failAt reads
 			}
 			h.Check(errors.Is(err, spy.ErrDisk) && batch == nil, "the error of the disk, and no batch",
-				"%s", explain.Error(err))
+				"%s", explain.Mismatch(err, spy.ErrDisk))
 		}
 	}
 }

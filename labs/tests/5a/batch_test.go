@@ -130,7 +130,8 @@ func TestProposalThatCannotBeForwardedIsDropped(t *testing.T) {
 	n := c.StartEmpty(3, raftharness.VotersUpTo(3))
 	c.Logf("node 3: Propose(\"a\")")
 	err := n.Propose([]byte("a"))
-	c.Check(errors.Is(err, raft.ErrProposalDropped), "ErrProposalDropped", "%s", explain.Error(err))
+	c.Check(errors.Is(err, raft.ErrProposalDropped), "ErrProposalDropped", "%s",
+		explain.Mismatch(err, raft.ErrProposalDropped))
 	ms := n.Drain()
 	c.Check(len(ms) == 0, "no message", "%s", format(ms))
 }

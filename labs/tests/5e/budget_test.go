@@ -21,7 +21,13 @@ func TestBudgetOfIdleLeader(t *testing.T) {
 	c.Tick(heartbeatTicks)
 	c.MustSucceed(leader.Read("k"))
 	before := leader.Core.Stats().PeerTicks
-	c.Tick(hibernateTicks + 5)
+	const watchedTicks = hibernateTicks + 5
+	c.Tick(watchedTicks)
+	ticks := int(leader.Core.Stats().PeerTicks - before)
+	if ticks >= watchedTicks && awake(leader) > 0 {
+		t.Errorf("The leader never hibernates: CanHibernate stays false, or IsWokenBy wakes the leader again. "+
+			"The test has stopped counting after %d ticks, so the true cost is higher than the one below.", ticks)
+	}
 	budget.Budget{
 		What:      "ticks of a leader after a request",
 		Max:       hibernateTicks,
@@ -29,7 +35,7 @@ func TestBudgetOfIdleLeader(t *testing.T) {
 		Limit:     hibernateTicks,
 		Advice: "It can hibernate after HibernateTicks, and responses needn't wake it: see CanHibernate, " +
 			"hibernateLeader and IsWokenBy.",
-	}.Count(t, int(leader.Core.Stats().PeerTicks-before))
+	}.Count(t, ticks)
 }
 
 // heartbeatsOf counts the heartbeats that a store has sent to other stores.

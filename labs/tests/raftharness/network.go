@@ -96,7 +96,9 @@ func (c *Cluster) Deliver(ms []raft.Message) {
 		}
 		c.Logf("%s", formatMessage(&m))
 		c.Sent = append(c.Sent, m)
-		_ = to.Step(m) // a node may reject the message; tests check its state
+		if err := to.Step(m); err != nil { // a node may reject the message; tests check its state
+			c.Logf("node %d: Step returns the error: %v", m.To, err)
+		}
 	}
 }
 

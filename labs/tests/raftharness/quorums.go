@@ -52,7 +52,7 @@ func (s Script) checkQuorums(c *explain.Case) {
 	g.story = fmt.Sprintf("node %d campaigns; %d voters, %d outgoing voters; the ids are 1, %d, …",
 		g.id, len(g.conf.Voters), len(g.conf.VotersOutgoing), 1+distance)
 	g.Logf("%s", g.story)
-	_ = g.node.Campaign()
+	g.note("Campaign", g.node.Campaign())
 	g.checkBroadcast(raft.MsgVote, "2aa.7")
 	if g.elect() {
 		g.replicate()
@@ -64,6 +64,13 @@ func (s Script) checkQuorums(c *explain.Case) {
 func (g *group) check(ok bool, rules, want string, got any) {
 	if !ok {
 		explain.Cite(g.Case, g.rules, rules, g.story, want, fmt.Sprint(got))
+	}
+}
+
+// note adds the error of a call to the story, because it explains the failure of a later check.
+func (g *group) note(call string, err error) {
+	if err != nil {
+		g.story += fmt.Sprintf("\n%s returns the error: %v", call, err)
 	}
 }
 
@@ -158,7 +165,7 @@ func (g *group) replicate() {
 	const last = 3
 	g.story += "\nit appends the entries 1 to 3, and ticks"
 	for range last - 1 { // entry 1 is the empty entry of the new term
-		_ = g.node.Propose([]byte("x"))
+		g.note("Propose", g.node.Propose([]byte("x")))
 	}
 	g.checkBroadcast(raft.MsgApp, "2ab.12")
 	g.node.Tick()
