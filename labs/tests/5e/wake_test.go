@@ -106,7 +106,7 @@ func TestSilentStoreWakesItsFollowers(t *testing.T) {
 	}
 	leader.Crash(storetest.LoseUnsynced)
 	c.Tick(electionTicks)
-	checkAwake(c.Store(2), 0, "store 1 has been silent for an election timeout")
+	checkAwake(c.Store(2), 0, "store 1 has been silent for an election timeout, which tickRemotes notices")
 	c.Tick(electionTicks)
 	requests := len(c.SentBy(c.Store(2), raft.MsgPreVote)) + len(c.SentBy(c.Store(3), raft.MsgPreVote))
 	c.Check(requests > 0, "a campaign within two election timeouts of the crash, as without hibernation", "none")
@@ -121,7 +121,7 @@ func TestSilentStoreWakesItsFollowers(t *testing.T) {
 	leader.Crash(storetest.LoseUnsynced)
 	other.Crash(storetest.LoseUnsynced)
 	c.Tick(electionTicks)
-	checkAwake(c.Store(3), 0, "stores 1 and 2 have both been silent for an election timeout")
+	checkAwake(c.Store(3), 0, "stores 1 and 2 have both been silent for an election timeout, which tickRemotes notices")
 }
 
 func TestRestartedStoreWakesItsFollowers(t *testing.T) {
