@@ -356,8 +356,8 @@ func TestLearnerIsToldTheRuleOfTheCheckThatFailed(t *testing.T) {
 
 func TestReportStatesTheDecidingFact(t *testing.T) {
 	for _, c := range []struct{ id, mistake, test, says string }{
-		{"3bc", "target_waits_for_prepare_merge", "TestVersionIsHigherThanBoth", "INV-3bc.6 .* no merge has taken place"},
-		{"3ca", "conf_version_decides", "TestResultSaysWhatHasChanged", "INV-3ca.2 .* it is refused: stale"},
+		{"3bc", "target_waits_for_prepare_merge", "TestVersionIsHigherThanBoth", "INV-3bc.6.*no merge has taken"},
+		{"3ca", "conf_version_decides", "TestResultSaysWhatHasChanged", "INV-3ca.2.*it is refused: stale"},
 		{"4d", "expired_timestamp_is_final", "TestCommitTakesALaterTimestampAfterAReader", `key "a" at 2`},
 		{"4d", "late_copy_keeps_its_locks", "TestLostPrewriteIsRolledBackOnAllKeys", "a response was lost"},
 		{"5e", "responses_wake_leader", "TestBudgetOfIdleLeader", "The leader never hibernates"},

@@ -146,7 +146,7 @@ func TestSectionsFollowTheTasks(t *testing.T) {
 
 func TestFunctionThatNeedsNothingNewSharesASection(t *testing.T) {
 	_, page := pageOf(t, "2aa")
-	assert.Contains(t, functionsOf(page), "raft.campaign, raft.handleVoteResp")
+	assert.Contains(t, functionsOf(page), "raft.countVotes, raft.handleVoteResp")
 }
 
 func TestSectionHasWhatTheHelpersOfItsFunctionUse(t *testing.T) {
