@@ -26,7 +26,7 @@ func TestBudgetOfIdleLeader(t *testing.T) {
 	ticks := int(leader.Core.Stats().PeerTicks - before)
 	if ticks >= watchedTicks && awake(leader) > 0 {
 		t.Errorf("The leader never hibernates: CanHibernate stays false, or IsWokenBy wakes the leader again. "+
-			"The test has stopped counting after %d ticks, so the true cost is higher than the one below.", ticks)
+			"The test has stopped counting after %d ticks, so that figure is only a lower bound.", ticks)
 	}
 	budget.Budget{
 		What:      "ticks of a leader after a request",
