@@ -99,6 +99,9 @@ func printEnding(out io.Writer, here *workspace.Tree, project int) error {
 	if project == 2 {
 		fmt.Fprintln(out, "\nWe then recommend Raft once more, with your own design: make read STAGE=6a")
 	}
+	if project == 4 {
+		fmt.Fprintln(out, "  read TiKV's code   make book    (doc/reference/tikv.md)")
+	}
 	return nil
 }
 

@@ -236,6 +236,20 @@ func TestEndOfProjectTwoRecommendsOwnDesign(t *testing.T) {
 	assert.Contains(t, out.String(), "make read STAGE=6a")
 }
 
+func TestEndOfProjectFourLeadsToTiKV(t *testing.T) {
+	const page = "doc/reference/tikv.md"
+	require.FileExists(t, "../../../"+page)
+	require.True(t, workspace.IsHandedOut(page))
+
+	t.Chdir(t.TempDir())
+	here := &workspace.Tree{Root: ".", Learner: true, Setup: workspace.Setup{From: "4e"}}
+	last, _ := course.ByID("4e")
+	markComplete(t, last)
+	var out bytes.Buffer
+	require.NoError(t, printEnding(&out, here, last.Project))
+	assert.Contains(t, out.String(), page)
+}
+
 func readFile(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(name)
