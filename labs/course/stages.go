@@ -1165,7 +1165,7 @@ var stages = []Stage{
 		},
 	},
 	{
-		ID: "4e", Project: 4, Title: "Locks that wait, and deadlocks",
+		ID: "4e", Project: 4, Title: "Pessimistic locks and deadlocks",
 		Handout: "labs/handouts/4e.md", TestDir: "labs/tests/4e",
 		Functions: []Function{
 			{"kv/txn/pessimistic.go", "lockKey"},

@@ -20,7 +20,7 @@ func TestHintShowsOneTierAtATime(t *testing.T) {
 	here := &workspace.Tree{Root: t.TempDir()}
 	handout := fmt.Sprintf(
 		"# %s\n\n## Hints\n\n### Hint %s.1: Why?\n<details><summary>Nudge</summary>because</details>\n"+
-			"<details><summary>Idea</summary>think</details>\n<details><summary>Way</summary>write</details>\n",
+			"<details><summary>Idea</summary>think</details>\n<details><summary>Approach</summary>write</details>\n",
 		stage.Title,
 		stage.ID)
 	require.NoError(t, (overlay.Files{stage.Handout: []byte(handout)}).WriteTo(here.Root))

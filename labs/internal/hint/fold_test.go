@@ -26,7 +26,7 @@ first
 <details><summary>Idea</summary>
 second
 </details>
-<details><summary>Way</summary>
+<details><summary>Approach</summary>
 third
 </details>
 

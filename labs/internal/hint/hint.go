@@ -10,13 +10,13 @@
 //	</details>
 //
 //	<details><summary>Idea</summary> ... </details>
-//	<details><summary>Way</summary> ... </details>
+//	<details><summary>Approach</summary> ... </details>
 //
 // A translation has the same format in its own words: see [Language].
 //
 // Invariants:
 //
-//  1. A hint has the tiers Nudge, Idea and Way, in this order. None is empty. The Way may be
+//  1. A hint has the tiers Nudge, Idea and Approach, in this order. None is empty. The Approach may be
 //     missing, if a walkthrough has the steps.
 //  2. Ids are STAGE.N, with N from 1 without gaps.
 //  3. Parse returns an error with the line if a handout does not follow the format.

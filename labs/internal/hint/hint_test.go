@@ -31,7 +31,7 @@ Which snapshot?
 
 </details>
 <details><summary>Idea</summary>One per request.</details>
-<details><summary>Way</summary>
+<details><summary>Approach</summary>
 
 ` + "```go\n## Hints\n// </details>\nsnap := e.Snapshot()\n```" + `
 </details>
@@ -73,10 +73,10 @@ func TestParseErrorsSayWhatIsWrong(t *testing.T) {
 		"gap in numbers": {"Hint 1a.2", "Hint 1a.3", "line 27"},
 		"other stage":    {"Hint 1a.1", "Hint 1b.1", "line 10"},
 		"no question":    {"1a.1: Why do I read an old value?", "1a.1:", "line 10"},
-		"wrong tier":     {"<summary>Idea", "<summary>Thought", `"Thought": the tiers are Nudge, Idea, Way`},
+		"wrong tier":     {"<summary>Idea", "<summary>Thought", `"Thought": the tiers are Nudge, Idea, Approach`},
 		"missing tier":   {"<details><summary>Idea</summary>b</details>\n", "", "hint 1a.2 does not have the tiers"},
 		"tier not closed": {"One per request.</details>", "One per request.",
-			"Way begins before the tier above it ends"},
+			"Approach begins before the tier above it ends"},
 		"empty tier":      {"One per request.", "", "the Idea of hint 1a.1 is empty"},
 		"fence left open": {"Snapshot()\n```", "Snapshot()\n", "a block of code is not closed"},
 	} {

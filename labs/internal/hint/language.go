@@ -33,7 +33,7 @@ type Language struct {
 var English = Language{
 	Hints:      "Hints",
 	Hint:       "Hint",
-	Tiers:      [3]string{"Nudge", "Idea", "Way"},
+	Tiers:      [3]string{"Nudge", "Idea", "Approach"},
 	CommonBugs: "Common bugs",
 	SeeItRun:   "See it run",
 	Colon:      ": ",
