@@ -24,7 +24,7 @@ help:
 
 ## Start here
 
-play: modules ## run three stores, with a shell and a web page to break them | STORES=1 ENGINE=badger WITH=async-apply
+play: modules ## run three stores, with a shell and a fault-injection page | STORES=1 ENGINE=badger WITH=async-apply
 	@echo "building the server; the first time this takes a few minutes"
 	@go build -v -o bin/tinykv ./kv/cmd/tinykv
 	@./bin/tinykv play --prefer-addr 127.0.0.1:2379 $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
@@ -42,7 +42,7 @@ start: labs ## take the course: make start DIR=../my-tinykv | FROM=1b GUIDED=1
 book: labs ## read the course and the guide in a browser | EXPORT=site ADDR=127.0.0.1:8081
 	@$(LABS) book $(call given,ADDR,--addr) $(if $(EXPORT),--export '$(EXPORT)')
 
-study: labs ## see what each optimization gains and costs | NAME=ladder FLAGS='--disk 5ms'
+study: labs ## measure each optimization's benefits and costs | NAME=ladder FLAGS='--disk 5ms'
 	@$(LABS) study $(name) $(FLAGS)
 
 # Many tests wait for timers, so more packages run at a time than there are cores. But a package can take 1 GB, and a
@@ -55,12 +55,12 @@ test: modules ## run the short tests of the database, and the graded tests
 
 ## Applications
 
-redis: ## a Redis server on the cluster of make play | SCHEDULER=host:2379 ADDR=127.0.0.1:6380
+redis: ## a Redis server on the make play cluster | SCHEDULER=host:2379 ADDR=127.0.0.1:6380
 	@$(call download,examples)
 	@go build -C examples -o ../bin/redis ./redis
 	@./bin/redis $(call given,SCHEDULER,-scheduler) $(call given,ADDR,-addr)
 
-mongo: ## a MongoDB server on the cluster of make play | SCHEDULER=host:2379 ADDR=127.0.0.1:27018
+mongo: ## a MongoDB server on the make play cluster | SCHEDULER=host:2379 ADDR=127.0.0.1:27018
 	@$(call download,examples)
 	@go build -C examples -o ../bin/mongo ./mongo
 	@./bin/mongo $(call given,SCHEDULER,-scheduler) $(call given,ADDR,-addr)
@@ -86,7 +86,7 @@ soak: labs ## run a stage with new seeds: make soak STAGE=2aa | SEEDS=10000 MINU
 replay: labs ## replay and explain a failed run: make replay FILE=...
 	@$(LABS) replay $(if $(FILE),'$(FILE)')
 
-hunt: labs ## find a planted mistake from a failing run: make hunt STAGE=2ab | SEED=1 ANSWER=1
+hunt: labs ## find a planted bug from a failing run: make hunt STAGE=2ab | SEED=1 ANSWER=1
 	@$(LABS) hunt $(STAGE) $(if $(SEED),--seed $(SEED)) $(if $(ANSWER),--answer)
 
 ## Changing TinyKV

@@ -57,7 +57,7 @@ macos: ## vet the modules for macOS, tests included
 readme: ## run the README's commands and its client code
 	go test -count=1 -timeout 60m -v -run '^TestReadme' ./internal/repocheck
 
-examples: ## the applications, also beside redis-server and mongod | FULL=1 SEED=1
+examples: ## test the applications, also against redis-server and mongod | FULL=1 SEED=1
 	go vet -C examples ./...
 	staticcheck=$$(go tool -n staticcheck) && cd examples && "$$staticcheck" ./...
 	go test -C examples -count=1 -timeout 60m ./redis $(seed) $(if $(FULL),-commands 100000 -operations 6000)
@@ -71,7 +71,7 @@ sim: ## deterministic simulation of crashes, splits and moves | SEEDS=1000 SEED=
 	$(if $(SCENARIO),,go test -count=1 -run '^Test(InjectedBugs|PartialTrace|TraceReproduces)' ./kv/sim)
 	$(if $(SCENARIO),,go test -count=1 -run '^Test(Seeds|PartialNetworks)$$' ./raft/rafttest $(if $(seed),$(seed) -seeds 100))
 
-bugs: labs ## take each real bug's fix out, and find it again | BUG=name
+bugs: labs ## revert each real bug's fix; tests must find the bug | BUG=name
 	@$(LABS) bugs $(if $(BUG),--name $(BUG))
 
 stress: ## a long test, such as NAME=chaos; without NAME, list them
@@ -91,19 +91,19 @@ proof: labs ## test the course's tools, and each stage's starter and handout | S
 mutants: labs ## mutation testing: each mutant must fail the graded tests | STAGE=1a
 	@$(LABS) mutants $(STAGE)
 
-variants: labs ## correct programs of another design must pass them | STAGE=1a
+variants: labs ## correct solutions with a different design must pass | STAGE=1a
 	@$(LABS) variants $(STAGE)
 
 ## Changing the tree
 
-pictures: ## draw the pictures again; the README's needs Chromium
+pictures: ## regenerate the pictures; the screenshot needs Chromium
 	go test ./internal/repocheck -run FolderGraph -update
 	go run ./scheduler/sim --svg doc/pictures/balance.svg
 	go test ./labs/study -update
 	go test ./labs/scene/play -run FiguresMatch -update
 	go test -count=1 -run TestPageShowsAFollower ./kv/cmd/tinykv -picture $(CURDIR)/doc/pictures/cluster
 
-proto: ## generate the Go code of proto/ again
+proto: ## regenerate the Go code in proto/
 	go run ./proto/generate
 
 # choose runs the rule "$(1)/NAME" below, or lists all those rules.
@@ -134,7 +134,7 @@ stress/health: ## cause each problem, follow its remedy, and see the cluster hea
 stress/machines: ## lose machines in network namespaces, fill disks (as root)
 	go test -count=1 -parallel 3 -timeout 30m -v -run '^TestMachines' ./kv/cmd/tinykv
 
-stress/crash: ## kill -9 a server while it is written to | KILLS=300 SEED=1
+stress/crash: ## kill -9 a server under write load | KILLS=300 SEED=1
 	go test -count=1 -timeout 60m -v -run '^TestKilled' ./kv/cmd/tinykv -kills $(or $(KILLS),300) $(seed)
 
 stress/failover: ## kill -9 the leader of three schedulers under load | KILLS=50
@@ -147,20 +147,20 @@ stress/recovery: ## quorum loss and unsafe recovery | RUNS=100 SEED=1
 	go test -count=1 -run '^TestSurvivorOfThree' ./kv/cmd/tinykv
 	go test -count=1 -cpu 1 -timeout 12h -v -run '^TestLossOfAMajority$$|^TestRecoveryIncludes|^TestInterruptedBackup' ./kv/node -regions 50 -runs $(or $(RUNS),20) -seed $(or $(SEED),1)
 
-stress/backup: ## back up a busy cluster and restore it: checksums, memory, rates | MIB=1024
+stress/backup: ## back up and restore a busy cluster: checksums, memory, throughput | MIB=1024
 	go test -count=1 -timeout 90m -v -run '^TestBackupOfABusyCluster' ./kv/cmd/tinykv -backup-mib $(or $(MIB),256)
 
 stress/placement: ## latency while stores join, die and get hot (idle machine) | REGIONS=200
 	go test -count=1 -timeout 60m -v -run '^Test(ReplicasFollowTheStores|WritesSucceedWhenAZoneFails)$$' ./kv/cmd/tinykv -timed -regions $(or $(REGIONS),200)
 	go test -count=1 -timeout 60m -v -run '^TestHotRegions' ./kv/node -hot
 
-stress/reads: ## many concurrent gets of 6 MiB, and their memory | READS=1000
+stress/reads: ## memory use of many concurrent 6 MiB gets | READS=1000
 	go test -count=1 -timeout 60m -v -run '^TestLargeReadsTake' ./kv/cmd/tinykv -reads $(or $(READS),1000)
 
-stress/snapshot: ## the memory that a large snapshot takes | MIB=256
+stress/snapshot: ## memory use during a large snapshot | MIB=256
 	go test -count=1 -timeout 60m -v -run '^TestSnapshotMemory' ./kv/cmd/tinykv -mib $(or $(MIB),256)
 
-stress/learner: ## projects 1 to 4 in one workspace, with variants and mistakes
+stress/student: ## projects 1 to 4 in one workspace, with variants and bugs
 	$(unstaged) go test -count=1 -vet=off -timeout 90m -v -run '^TestLearner' ./labs/cmd/labs -learner
 
 stress/scenes: ## random moves in all scenes; the challenges in a browser | RUNS=1000 SEED=1 AXE=axe.min.js
@@ -171,7 +171,7 @@ stress/shrink: ## seeded failures must shrink, and be drawn | STAGE=2ab
 	go test -count=1 -timeout 60m -v -run '^TestFailuresShrink' ./labs/internal/mutant -shrink '^$(STAGE)'
 	go test -count=1 -run '^TestBrowser' ./labs/study
 
-stress/study: ## the pages of doc/optimizations, and a learner's studies
+stress/study: ## the pages of doc/optimizations, and a student's studies
 	go test -count=1 ./labs/study/...
 	go test -count=1 -timeout 60m -v -run '^Test(Ladder|OwnOptimization)' ./labs/cmd/labs -ladder
 
@@ -198,11 +198,11 @@ stress/release: ## publish and tag a copy; grade the last release's solutions
 
 # The names of make bench.
 
-bench/layers: ## throughput, latency and CPU of each layer, beside etcd's
+bench/layers: ## throughput, latency and CPU of each layer, vs. etcd
 	cd kv/tests/bench && go test -timeout 2h -run '^$$' -bench . ./...
 	cd raft/bench && go test -run '^$$' -bench . ./...
 
-bench/scale-out: ## grow from three to nine stores under load, beside etcd (9 min)
+bench/scale-out: ## grow from three to nine stores under load, vs. etcd (9 min)
 	cd kv/tests/bench && go test -timeout 40m -run '^$$' -bench ScaleOut -benchtime 1x .
 
 # measured stores the figures of all experiments on real processes, without descriptions and predictions.
@@ -216,10 +216,10 @@ bench/study: labs ## the real measurements of doc/optimizations (13 min)
 	$(call measured,real.csv)
 	$(LABS) study ladder --real $(delays) --svg doc/optimizations/charts/ladder-real.svg
 
-bench/redis: ## redis-benchmark on three stores, beside redis-server
+bench/redis: ## redis-benchmark on three stores, vs. redis-server
 	cd examples/redis && go test -timeout 40m -run '^TestBenchmarkTable$$' -table
 
-bench/sql: $(if $(TIDB),,bin/tidb-server) ## TiDB on three stores, beside TiDB on its own storage | TIDB=path
+bench/sql: $(if $(TIDB),,bin/tidb-server) ## TiDB on three stores, vs. TiDB on its own storage | TIDB=path
 	go test -C kv/tests/tidb -timeout 40m -run '^$$' -bench . -benchtime 1x .
 
 bench/ycsb: ## load three stores with go-ycsb while their regions split | MIB=1024 SPLIT=32

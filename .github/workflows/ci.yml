@@ -38,8 +38,8 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
 
-  # What a learner runs, on the machines that learners have.
-  learner:
+  # What a student runs, on the machines that students have.
+  student:
     strategy:
       fail-fast: false
       matrix:
@@ -57,5 +57,5 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: ${{ matrix.go }}
-      # setup-go sets GOTOOLCHAIN, and a learner doesn't.
+      # setup-go sets GOTOOLCHAIN, and a student doesn't.
       - run: env -u GOTOOLCHAIN make test readme project1

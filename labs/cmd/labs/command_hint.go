@@ -22,7 +22,7 @@ func init() {
 		Short: "List the questions about a stage (1a), or show a hint (1a.2)",
 		Long: `List frequent questions about a stage, or show the hint for one of them.
 
-A hint has a nudge and an idea, and some have a third tier: the way. Without --tier the command
+A hint has a nudge and an idea, and some have a third tier: the approach. Without --tier the command
 shows the tiers that you have seen, or the nudge.
 
 The last hint is the walkthrough of a function, which gives away its steps.
@@ -39,7 +39,7 @@ Hints are in the language of your locale if the handout has a translation, and e
 			return showHint(cmd.OutOrStdout(), here, args[0], tier)
 		},
 	}
-	command.Flags().IntVar(&tier, "tier", 0, "show this tier: 1 the nudge, 2 the idea, 3 the way")
+	command.Flags().IntVar(&tier, "tier", 0, "show this tier: 1 the nudge, 2 the idea, 3 the approach")
 	register(command)
 }
 
@@ -56,7 +56,7 @@ func showHint(w io.Writer, here *workspace.Tree, word string, tier int) error {
 		return fmt.Errorf("%q selects several stages: name one, as in make hint STAGE=1a", id)
 	}
 	if tier < 0 || tier > hint.MaxTiers {
-		return fmt.Errorf("TIER=%d: use 1 for the nudge, 2 for the idea, 3 for the way", tier)
+		return fmt.Errorf("TIER=%d: use 1 for the nudge, 2 for the idea, 3 for the approach", tier)
 	}
 	all, err := readHints(here, stage)
 	if err != nil {

@@ -42,7 +42,7 @@ type learner struct {
 func newLearner(t *testing.T, from string) *learner {
 	t.Helper()
 	if !*asLearner {
-		t.Skip("takes minutes: make stress NAME=learner")
+		t.Skip("takes minutes: make stress NAME=student")
 	}
 	clone, err := workspace.Find(".")
 	require.NoError(t, err)

@@ -16,8 +16,8 @@
 //
 // Invariants:
 //
-//  1. A hint has the tiers Nudge, Idea and Approach, in this order. None is empty. The Approach may be
-//     missing, if a walkthrough has the steps.
+//  1. A hint has the tiers Nudge, Idea and Approach, in this order. None is empty. The Approach
+//     may be missing, if a walkthrough has the steps.
 //  2. Ids are STAGE.N, with N from 1 without gaps.
 //  3. Parse returns an error with the line if a handout does not follow the format.
 //

@@ -78,7 +78,7 @@ debug: labs ## stop at breakpoints: make debug PKG=./raft RUN=TestMine | SEED=7 
 outline: labs ## add the reference's helpers as stubs: make outline STAGE=2aa
 	@$(call need,outline STAGE=2aa) $(LABS) outline $(STAGE)
 
-solution: labs ## take the reference's code: make solution STAGE={{.First.ID}}
+solution: labs ## copy in the reference solution: make solution STAGE={{.First.ID}}
 	@$(call need,solution STAGE={{.First.ID}}) $(LABS) solution $(STAGE)
 
 catchup: labs ## the same for unfinished earlier stages: make catchup STAGE={{.Second.ID}} | ALL=1
@@ -96,17 +96,17 @@ soak: labs ## run new seeds: make soak STAGE=2aa, or STAGE=all | SEEDS=10000 MIN
 replay: labs ## replay and explain a failed run: make replay FILE=...
 	@$(LABS) replay $(if $(FILE),'$(FILE)')
 
-hunt: labs ## find a planted mistake from a failing run: make hunt STAGE=2ab | SEED=1 ANSWER=1
+hunt: labs ## find a planted bug from a failing run: make hunt STAGE=2ab | SEED=1 ANSWER=1
 	@$(LABS) hunt $(STAGE) $(if $(SEED),--seed $(SEED)) $(if $(ANSWER),--answer)
 
 # Some systems have a NAME in the environment.
-study: labs ## see what each optimization gains and costs | NAME=pipelining FLAGS='--disk 5ms'
+study: labs ## measure each optimization's benefits and costs | NAME=pipelining FLAGS='--disk 5ms'
 	@$(LABS) study $(if $(filter command line,$(origin NAME)),$(NAME)) $(FLAGS)
 
-raftkv: modules ## build bin/raftkv, a key-value service on your Raft of 6a
+raftkv: modules ## build bin/raftkv, a key-value service on your Raft from 6a
 	@go build -o bin/raftkv ./labs/textbook/raftkv
 
-balance: labs ## simulate your scheduler of 3cb for some hours | FLAGS='--svg mine.svg'
+balance: labs ## simulate a few hours of your 3cb scheduler | FLAGS='--svg mine.svg'
 	@overlay=$$($(LABS) overlay --idle '1 2 3a 3b 4 5 6') && go run -overlay="$$overlay" ./scheduler/sim $(FLAGS)
 
 overlay: labs ## print the file that an editor's debugger needs | STAGE=2ab
