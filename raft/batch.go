@@ -18,7 +18,7 @@ func (r *raft) maybeSendProposal() {
 // forwardProposal sends a proposal to the leader, as an entry of a MsgProp. The node must not be
 // the leader. Consecutive proposals for one leader share a message in the outbox, in their order.
 //
-// The error wraps ErrProposalDropped if the node knows no leader.
+// The error wraps ErrProposalDropped if the node has no known leader.
 func (r *raft) forwardProposal(t EntryType, data []byte) error {
 	if r.lead == None {
 		return fmt.Errorf("%w: node %d is not the leader of term %d", ErrProposalDropped, r.id, r.term)
@@ -35,7 +35,7 @@ func (r *raft) forwardProposal(t EntryType, data []byte) error {
 }
 
 // ackAppend answers the append m with a MsgAppResp: the logs are equal up to matchIndex. The
-// response repeats m.Context, and leaves after the disk write ([raft.sendDeferred]).
+// response repeats m.Context, and is sent after the disk write ([raft.sendDeferred]).
 //
 // Consecutive acknowledgements in the outbox share one message, unless the leader of their term
 // would then learn less than from separate messages, or learn something false. Appends can arrive
@@ -52,9 +52,9 @@ func (r *raft) ackAppend(m *Message, matchIndex uint64) {
 	r.sendDeferred(Message{Type: MsgAppResp, To: m.From, Index: matchIndex, Context: m.Context})
 }
 
-// maybeBroadcastCommit runs on the leader when the commit index may have risen from oldCommit.
+// maybeBroadcastCommit runs on the leader when the commit index may have advanced from oldCommit.
 // Followers usually learn a new index with the next append or heartbeat. They learn it immediately
-// only with Config.EagerCommit, or if this rise commits r.leader.pendingConfIndex.
+// only with Config.EagerCommit, or if this advance commits r.leader.pendingConfIndex.
 //
 // See [raft.broadcastCommit].
 func (r *raft) maybeBroadcastCommit(oldCommit uint64) {

@@ -4,9 +4,9 @@ import "fmt"
 
 // The commit rule (§5.3, §5.4.2).
 
-// maybeCommit raises the leader's commit index as far as the commit rule allows (§5.3, §5.4.2): no
-// future leader may lack a committed entry. If the index rises, [raft.maybeBroadcastCommit] gets
-// the old one.
+// maybeCommit advances the leader's commit index as far as the commit rule allows (§5.3, §5.4.2):
+// no future leader may lack a committed entry. If the index advances, [raft.maybeBroadcastCommit]
+// gets the old one.
 //
 // See [membership.quorumValue] and r.leader.termStart.
 func (r *raft) maybeCommit() {

@@ -57,9 +57,9 @@ func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.
 // be allowed to campaign. force means that the leader has asked this node to take over.
 //
 // The election begins with a pre-vote (dissertation §9.6), unless force or Config.DisablePreVote is
-// set. Afterwards the node knows no leader, has a new election timeout, and has sent a request to
-// every other voter; [MessageType] lists the request's fields. A node that needs no other vote is
-// the leader already.
+// set. Afterwards the node has no known leader, has a new election timeout, and has sent a request
+// to every other voter; [MessageType] lists the request's fields. A node that needs no other vote
+// is already the leader.
 //
 // See [raft.enterTerm], [raft.sendDeferred], [membership.members] and [membership.isVoter].
 func (r *raft) campaign(force bool) {
@@ -117,8 +117,8 @@ func (r *raft) heardFromLeader() bool { return r.role == StateLeader || r.now < 
 func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.heardFromLeader() }
 
 // handleVote grants or rejects a MsgVote of r.term, or a MsgPreVote of r.term or later. The request
-// can be a duplicate. The response leaves after the disk write. A node answers in the same way if
-// it or the sender is no voter, because its configuration can be out of date.
+// can be a duplicate. The response is sent after the disk write. A node responds in the same way
+// if it or the sender is not a voter, because its configuration can be out of date.
 //
 // A vote is granted unless that could give the term two leaders (§5.2), or a leader that lacks a
 // committed entry (§5.4.1). A node that has not voted yet may also reject the request if it knows
@@ -199,7 +199,7 @@ func (r *raft) recordVote(id uint64, granted bool) {
 	}
 }
 
-// countVotes acts as soon as the responses so far decide the campaign under the present
+// countVotes acts as soon as the responses so far decide the campaign under the current
 // configuration. The node must be a candidate or a pre-candidate.
 //
 // A won pre-vote begins the real election, without Force. A won election makes the node the leader

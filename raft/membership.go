@@ -115,8 +115,8 @@ func (c *membership) members() []uint64 {
 
 // apply returns the configuration that results from cc, with the invariants of [membership]. c
 // doesn't change. The elements of cc.Changes take effect in order, and only their net effect
-// counts. It is no error to give a node the role that it has, or to remove a node that is no
-// member. [ConfChange] and [ConfChangeTransition] say when a joint configuration begins and ends.
+// counts. It is not an error to give a node the role that it has, or to remove a node that is not
+// a member. [ConfChange] and [ConfChangeTransition] say when a joint configuration begins and ends.
 //
 // The error is ErrBadConfChange in these cases:
 //   - c has no voters, or the result would be invalid.
@@ -254,9 +254,9 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 }
 
 // switchToConfig puts newConfig into effect, in any role. The responses that have already arrived
-// can be enough for the new quorum. The node acts on them now, because perhaps no further message
-// arrives. It gives up everything that relies on the old quorum, or on a node that has lost its
-// vote. The quorum counts as new even if the voters are the same.
+// can be enough for the new quorum. The node acts on them now, because there may be no
+// further message. It gives up everything that relies on the old quorum, or on a node that has lost
+// its vote. The quorum counts as new even if the voters are the same.
 //
 // A leader has a progress for exactly the members, and looks for a successor if the leader itself
 // is no longer a voter. A candidate that may no longer campaign becomes a follower without a

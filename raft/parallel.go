@@ -4,7 +4,7 @@ package raft
 // about its own disk, so they may leave before its write ends. In return the leader must know
 // exactly which of its entries are durable.
 
-// send queues a message that promises nothing about this node's disk, and so may leave before the
+// send queues a message that promises nothing about this node's disk, and so may be sent before the
 // disk write. It sets m.From. If m.Term is 0 and the type needs a term, it sets r.term.
 //
 // See [outbox] and [MessageType.isTermless].

@@ -286,7 +286,7 @@ func (rn *RawNode) Applied(index uint64) {
 }
 
 // persistedTo records that the writes of all Readies up to number are durable. The report can be
-// old or repeated. Afterwards the term, the entries and the snapshot of these writes count as
+// old or a duplicate. Afterwards the term, the entries and the snapshot of these writes count as
 // durable. What the node has received after these Readies doesn't count. A durable snapshot is no
 // longer pending, and counts as applied. A leader counts its own durable entries for the quorum.
 //

@@ -73,13 +73,13 @@ func (r *raft) sendAppends() error {
 // all. The node must be the leader, and p must not wait for a snapshot.
 //
 // Config.MaxMessageBytes limits the entries. The message carries the commit index, and
-// r.leader.reads.round as Context. It may leave before the leader's own disk write.
+// r.leader.reads.round as Context. It may be sent before the leader's own disk write.
 //
 // Afterwards p describes what is in flight: see [ProgressState] and the invariants of [progress].
 // An empty append takes no room in the window.
 //
 // If the message needs a compacted entry, the follower gets a snapshot instead. Any other Storage
-// error is returned, and no message leaves.
+// error is returned, and no message is sent.
 //
 // See [raftLog.slice], [raft.send], [raft.sendSnapshot], [inflights.add] and [totalBytes].
 func (r *raft) sendAppend(p *progress) error {
@@ -127,10 +127,10 @@ func (p *progress) sent(entries []Entry) {
 // below the commit index, it is enough to acknowledge the commit index.
 //
 // A rejection repeats m.Index and m.Context. Its Hint and LogTerm name the follower's last entry at
-// which the two logs can still be equal, given that terms never fall along a log (end of §5.3). A
-// compacted entry counts as equal, and has LogTerm 0 if its term is unknown.
+// which the two logs can still be equal, given that terms never decrease along a log (end of §5.3).
+// A compacted entry counts as equal, and has LogTerm 0 if its term is unknown.
 //
-// A Storage error is returned, and no response leaves.
+// A Storage error is returned, and no response is sent.
 //
 // See [raftLog.matches], [unstable.truncate], [raftLog.push], [raftLog.commitTo], [raft.ackAppend]
 // and [raft.sendDeferred].
@@ -238,7 +238,7 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 
 // handleAppendResp updates the progress p with a follower's response. The node must be the leader
 // of m.Term. Responses can arrive late, twice or out of order; the invariants of [progress] hold
-// all the same.
+// regardless.
 //
 // An acknowledgement proves that the logs are equal up to m.Index. That can commit entries, make
 // room in the window, and end a probe or a pending snapshot ([ProgressState]).
@@ -320,8 +320,8 @@ func (r *raft) broadcastHeartbeat() {
 	}
 }
 
-// handleHeartbeat takes over the commit index of a heartbeat from the leader of r.term. m.Commit is
-// within the log, but m can be late. The MsgHeartbeatResp repeats m.Context, and leaves after the
+// handleHeartbeat adopts the commit index of a heartbeat from the leader of r.term. m.Commit is
+// within the log, but m can be late. The MsgHeartbeatResp repeats m.Context, and is sent after the
 // disk write ([raft.sendDeferred]). As in handleAppend, r.members doesn't matter.
 func (r *raft) handleHeartbeat(m *Message) {
 	r.log.commitTo(m.Commit)

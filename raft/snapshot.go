@@ -66,9 +66,9 @@ func (m *Message) checkSnapshot() error {
 // its own entries. The snapshot is then pending for the next Ready, and shares no memory with m
 // except Data. The invariants of [raftLog] and [unstable] hold. No later Ready has entries of the
 // old log, and unfinished writes of that log make nothing durable. The node has the snapshot's
-// configuration, even if it is no member.
+// configuration, even if it is not a member.
 //
-// A Storage error is returned, and no response leaves.
+// A Storage error is returned, and no response is sent.
 //
 // See [raftLog.matches], [raftLog.restore], [ConfState.clone], [newMembership],
 // [raft.switchToConfig] and [raft.sendDeferred].
@@ -104,11 +104,11 @@ func (l *raftLog) restore(s *Snapshot) {
 }
 
 // reportSnapshot handles the transport's report about a snapshot for the node id. The report can be
-// late: it counts only if this node leads and still waits for the outcome of a snapshot that it has
-// sent to that member.
+// late: it counts only if this node is the leader and still waits for the outcome of a snapshot
+// that it has sent to that member.
 //
 // The leader then probes, once the member has answered a heartbeat. A snapshot that has arrived is
-// not repeated, although it may not be installed yet. A snapshot that has failed is repeated.
+// not resent, although it may not be installed yet. A snapshot that has failed is resent.
 //
 // See [progress.become].
 func (r *raft) reportSnapshot(id uint64, status SnapshotStatus) {

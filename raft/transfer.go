@@ -6,13 +6,13 @@ import "fmt"
 // log to the target, and tells it to campaign at once. If the target hasn't won after an election
 // timeout, the leader aborts the transfer.
 
-// transferLeader handles a request to move the leadership to target. A node that doesn't lead
-// forwards the request in a MsgTransferLeader. Such a node returns ErrNoLeader if it knows no
-// leader.
+// transferLeader handles a request to move the leadership to target. A node that isn't the leader
+// forwards the request in a MsgTransferLeader. Such a node returns ErrNoLeader if it has no
+// known leader.
 //
-// The leader returns ErrBadTransfer if target is no voter, and changes nothing. Otherwise the
+// The leader returns ErrBadTransfer if target is not a voter, and changes nothing. Otherwise the
 // newest request decides the target. If target is the leader itself, no transfer is in progress
-// afterwards. Each transfer has its own timeout, which a repeated request can't extend. The
+// afterwards. Each transfer has its own timeout, which a duplicate request can't extend. The
 // transfer proceeds without waiting for a tick, even if earlier appends to target were lost. Only a
 // lost probe may delay it until the next heartbeat.
 //
@@ -57,9 +57,9 @@ func (r *raft) transferring() bool {
 
 // maybeSendTimeoutNow sends p a MsgTimeoutNow if p is the transferee, and p's log is good enough
 // for the vote of every voter. The node must be the leader. The function runs whenever p.match has
-// risen.
+// advanced.
 //
-// The message can arrive at any later time, and lease reads must stay safe all the same.
+// The message can arrive at any later time, and lease reads must stay safe regardless.
 //
 // See [raft.send] and [readRounds].
 func (r *raft) maybeSendTimeoutNow(p *progress) {
@@ -106,7 +106,7 @@ func (r *raft) abortTransfer() { r.leader.transferee = None }
 
 // handleTimeoutNow handles a MsgTimeoutNow of r.term. It counts only if it comes from the leader
 // that this node follows, even if r.members lacks that leader. The request holds for the rest of
-// the term, and the node obeys as soon as it can ([raft.maybeCampaignForTransfer]).
+// the term, and the node acts on it as soon as it can ([raft.maybeCampaignForTransfer]).
 func (r *raft) handleTimeoutNow(m *Message) {
 	if r.lead != m.From {
 		return

@@ -96,7 +96,7 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 
 // lockKey does what [LockKeys] does to userKey, without the options Force, OnlyIfExists and
 // NotExists. After a success the transaction has a pessimistic lock on the key, with the fields of
-// req. If the transaction has such a lock already, only a request with a greater ForUpdateTS
+// req. If the transaction already has such a lock, only a request with a greater ForUpdateTS
 // replaces it. The new lock keeps the values that heartbeats and readers have raised in the old
 // one.
 //

@@ -54,7 +54,7 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 
 // rollbackKey adds to batch what [Rollback] does to userKey. Afterwards the key has nothing of the
 // transaction startTS but the record of its rollback ([recordRollback]). Other transactions are not
-// affected, and a repeated rollback adds nothing.
+// affected, and a duplicate rollback adds nothing.
 //
 // Errors: [CommittedError]; errors from reader.
 func rollbackKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS uint64) error {

@@ -93,9 +93,9 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 // If the lock is alive, a reader gets MinCommitTSPushed whenever the lock's MinCommitTS ends up
 // above the read's timestamp, even if it didn't have to change. A writer never gets that action.
 //
-// MinCommitTS rises only if the lock would otherwise block the reader, and a MinCommitTS of 0 never
-// rises. The new value is above req.CallerStartTS, and at most the greater of req.CurrentTS and
-// req.CallerStartTS+1. Status.Lock has the new value.
+// MinCommitTS increases only if the lock would otherwise block the reader, and a MinCommitTS of 0
+// never increases. The new value is above req.CallerStartTS, and at most the greater of
+// req.CurrentTS and req.CallerStartTS+1. Status.Lock has the new value.
 //
 // Errors: [TxnNotFoundError]; errors from reader. See [expired] and [rollbackKey].
 func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {

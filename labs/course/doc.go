@@ -1,4 +1,4 @@
-// Package course is the table of the course: its stages, the functions that learners implement, and
+// Package course is the table of the course: its stages, the functions that students implement, and
 // the points of the tests.
 //
 // The rest of labs reads this table. The product's code contains no markers for the course. A stage
@@ -6,10 +6,10 @@
 //
 // Invariants, see Check:
 //
-//  1. Stage ids are unique and in the order in which a learner takes the stages.
+//  1. Stage ids are unique and in the order in which a student takes the stages.
 //  2. A file belongs to one stage at most.
 //  3. Each test has at least one point, and its name is unique in its stage.
-//  4. In an optimization stage, the learner makes slow functions faster. There each function has a
+//  4. In an optimization stage, the student makes slow functions faster. There each function has a
 //     slow version, and the tests that measure a cost (budgets) are worth half of the points.
 //
 // Example:

@@ -39,9 +39,9 @@
 // # Invariants
 //
 //  1. The same script and the same code give the same bytes.
-//  2. A figure shows behaviour only, so a learner may see it before solving the stage.
+//  2. A figure shows behaviour only, so a student may see it before solving the stage.
 //  3. Two runs of a script are compared only by the state after each step, because correct programs
 //     may send different messages.
-//  4. The package imports nothing of the product, so it works while a learner's code doesn't.
+//  4. The package imports nothing of the product, so it works while a student's code doesn't.
 //  5. An address can only choose among offered moves. Its text reaches neither a player nor a page.
 package scene

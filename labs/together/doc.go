@@ -1,4 +1,4 @@
-// Package together has the ending of a project: a simulated cluster that runs all of a learner's
+// Package together has the ending of a project: a simulated cluster that runs all of a student's
 // stages together, under every kind of fault. The command is "make soak STAGE=all".
 //
 // The graded tests of a stage take all later stages from the reference, and choose the faults that

@@ -28,8 +28,8 @@ func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads
 //
 // An error changes nothing. In their order of precedence, the errors are:
 //   - ErrStale if info is older than the record of its region.
-//   - ErrInvalid if info has that record's Version but another range, or that record's ConfVer but
-//     another set of peers.
+//   - ErrInvalid if info has that record's Version but a different range, or that record's ConfVer
+//     but a different set of peers.
 //   - ErrStale unless info is newer than each other region that it overlaps.
 //
 // Most heartbeats keep their range, and should not take time linear in the number of regions.

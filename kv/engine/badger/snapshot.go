@@ -23,7 +23,7 @@ type snapshot struct {
 }
 
 // Snapshot implements [engine.Engine]. The snapshot keeps the engine open until it is closed
-// itself. If the engine is closed already, the error is engine.ErrClosed.
+// itself. If the engine is already closed, the error is engine.ErrClosed.
 func (e *Engine) Snapshot() (engine.Snapshot, error) {
 	if err := e.gate.Enter(); err != nil {
 		return nil, err

@@ -7,8 +7,8 @@ package raftlog
 import "fmt"
 
 // stageCompact adds the deletion of the region's entries up to and including upTo to l.batch, and
-// updates r.staged. The start of a log never moves back (G3 in doc.go): an index that is compacted
-// already changes nothing, whatever upTo.Term is.
+// updates r.staged. The start of a log never moves back (G3 in doc.go): an index that is already
+// compacted changes nothing, whatever upTo.Term is.
 //
 // stageCompact panics if upTo is after the last entry. The message names the region and both
 // indexes.

@@ -94,7 +94,7 @@ func (r *Replica) CompactableBytes() uint64 {
 }
 
 // applyCompactLog applies cmd, which is in the entry at entryIndex. It deletes nothing, and only
-// raises r.compact.target. r.compact.bytes shrinks as if all entries had the same size.
+// advances r.compact.target. r.compact.bytes shrinks as if all entries had the same size.
 //
 // A command changes nothing if it is out of date, or if its Index and Term don't name an entry that
 // this log has before entryIndex. Only a failed read of the log (RawNode.TermOf) is an error.

@@ -29,7 +29,7 @@ type followerReads struct {
 // ReplicaRead is like [Replica.Read], but a follower or learner accepts the read too. Such a read
 // is served only in the term in which it was accepted.
 //
-// In place of the leader check, it returns a NotLeaderError if this peer knows no leader, or if
+// In place of the leader check, it returns a NotLeaderError if this peer has no known leader, or if
 // reads of an earlier term are still pending.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
@@ -51,9 +51,9 @@ func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	return nil
 }
 
-// servesFollowerReads reports whether this peer, which doesn't lead, may still answer its pending
-// reads. It may if it knows a leader, and that leader is sure to learn of these reads. Otherwise
-// the next turn fails the reads.
+// servesFollowerReads reports whether this peer, which isn't the leader, may still answer its
+// pending reads. It may if it knows a leader, and that leader is sure to learn of these reads.
+// Otherwise the next turn fails the reads.
 //
 // See [followerReads].
 func (r *Replica) servesFollowerReads() bool {

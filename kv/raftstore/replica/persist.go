@@ -10,7 +10,7 @@ import (
 
 // persist adds the log writes and the messages of rd to w, which can already hold the work of other
 // peers. Each change of the hard state is written, even a commit index alone. No vote or
-// acknowledgement leaves before it is durable, and rd causes no sync that it doesn't need.
+// acknowledgement is sent before it is durable, and rd causes no sync that it doesn't need.
 //
 // A large w.Log is written in parts, so raft must be able to restart from any prefix of w.Log. Raft
 // accepts entries of a later term than the hard state has. The region may have no log yet.

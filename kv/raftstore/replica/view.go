@@ -15,7 +15,7 @@ import (
 // r.published, the view that readers have now. publish runs at the end of the peer's work in each
 // turn. It doesn't change r.published; [Replica.Done] does that.
 //
-// When this turn's messages leave, readers must not have a longer lease than r.next grants.
+// When this turn's messages are sent, readers must not have a longer lease than r.next grants.
 //
 // See [Replica.view], [sameView] and [Replica.RevokeLease].
 func (r *Replica) publish(w *Work) {

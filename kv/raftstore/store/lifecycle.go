@@ -18,9 +18,9 @@ import (
 )
 
 // targetPeer returns the peer on this store that handles msg, and creates it if necessary. An
-// existing peer of the region gets the message even if msg.To has another id, unless the message
-// proves that peer's removal: then the store removes the peer ([Store.removeStale]). A removed peer
-// never returns, and a new peer never finds another peer's log ([slot.occupied]).
+// existing peer of the region gets the message even if msg.To has a different id, unless the
+// message proves that peer's removal: then the store removes the peer ([Store.removeStale]). A
+// removed peer never returns, and a new peer never finds another peer's log ([slot.occupied]).
 //
 // Only an [isInitialMessage] can create or replace a peer. Later peers have higher ids, but a
 // higher id alone doesn't prove that the old peer was removed. The id is enough only if the old

@@ -64,7 +64,7 @@ func TestFailureNamesTheStageAtFault(t *testing.T) {
 		"the tested stage":                    {code: stack{ownA, ownB, "return 2"}},
 		"the tested stage and an earlier one": {code: stack{"return 1", ownB, "return 2"}},
 		"the first stage": {
-			stack{"return 1", ownB, ownC}, grade.Blame{Stage: "9a"}, 10, "The mistake is in your stage 9a.",
+			stack{"return 1", ownB, ownC}, grade.Blame{Stage: "9a"}, 10, "The bug is in your stage 9a.",
 		},
 		"the second stage": {
 			stack{ownA, "return 1", ownC}, grade.Blame{Stage: "9b"}, 10, "make solution STAGE=9b",
@@ -80,7 +80,7 @@ func TestFailureNamesTheStageAtFault(t *testing.T) {
 		},
 		"an earlier stage, while the tested one needs a helper of another": {
 			stack{"return n }\nfunc two() int { return 2", "return 1", "return two() * B(n)"},
-			grade.Blame{Stage: "9b"}, 10, "The mistake is in your stage 9b.",
+			grade.Blame{Stage: "9b"}, 10, "The bug is in your stage 9b.",
 		},
 		"two earlier stages that fail only together": {
 			stack{"return min(n, 2)", "return A(n+1) - 1", ownC},
@@ -88,7 +88,7 @@ func TestFailureNamesTheStageAtFault(t *testing.T) {
 		},
 		"two stages that fail only together": {
 			stack{"return min(n, 2)", ownB, "return B(2 * n)"},
-			grade.Blame{Stage: "9a", Shared: true}, 10, "The mistake is in your 9c or in your 9a",
+			grade.Blame{Stage: "9a", Shared: true}, 10, "The bug is in your 9c or in your 9a",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

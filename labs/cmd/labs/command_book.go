@@ -34,7 +34,7 @@ With --export, write it as static files instead: they need no server and no netw
 			if err != nil {
 				return err
 			}
-			fmt.Fprintln(cmd.ErrOrStderr(), "Building the book, which takes some seconds.")
+			fmt.Fprintln(cmd.ErrOrStderr(), "Building the book, which takes a few seconds.")
 			files, err := here.Pages()
 			if err != nil {
 				return err

@@ -24,7 +24,7 @@ func bugsCommand() *cobra.Command {
 	var verbose bool
 	command := &cobra.Command{
 		Use: "bugs", Args: cobra.NoArgs,
-		Short: "Take the fix of each real bug out: fault injection must find it",
+		Short: "Revert each real bug's fix: fault injection must find the bug",
 		Long: `Restore each bug of labs/bugs in turn, and search for it with fault injection. Each line shows the
 seed that finds it, and the CPU time until then. doc/testing/bugs-we-had.md tells the stories.
 

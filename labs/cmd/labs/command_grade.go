@@ -29,14 +29,14 @@ func init() {
 	var limit time.Duration
 	command := &cobra.Command{
 		Use:   "grade SUBMISSION",
-		Short: "Grade a learner's tree with the course's own tests",
-		Long: `Grade a learner's tree with the course's own tests. SUBMISSION is a directory or a zip file, with a
-whole workspace or only the changed files. Only the packages in which learners work are taken from
+		Short: "Grade a student's tree with the course's own tests",
+		Long: `Grade a student's tree with the course's own tests. SUBMISSION is a directory or a zip file, with a
+whole workspace or only the changed files. Only the packages in which students work are taken from
 it, so edited tests and build files have no effect.
 
 ` + exitStatus + `
 
-A hidden pack is a directory with tests that learners do not see, and a pack.toml with their points:
+A hidden pack is a directory with tests that students do not see, and a pack.toml with their points:
 
   name = "midterm"
   [[test]]

@@ -27,7 +27,7 @@ shows the tiers that you have seen, or the nudge.
 
 The last hint is the walkthrough of a function, which gives away its steps.
 
-Hints are in the language of your locale if the handout has a translation, and else in English.`,
+Hints are in the language of your locale if the handout has a translation, otherwise in English.`,
 		Example: "  bin/labs hint 1a\n  bin/labs hint 1a.2\n  bin/labs hint 1a.2 --tier 2\n" +
 			"  bin/labs hint 2ab.sendAppend",
 		Args: cobra.ExactArgs(1),

@@ -55,14 +55,14 @@ func huntCommand() *cobra.Command {
 	var seed uint64
 	command := &cobra.Command{
 		Use:   "hunt [STAGE]",
-		Short: "Find and repair a mistake in the reference, from a failing run",
-		Long: `Plant a mistake in the reference's code of a stage that you have finished, and show one run that
+		Short: "Find and fix a bug in the reference, from a failing run",
+		Long: `Plant a bug in the reference's code of a stage that you have finished, and show one run that
 fails. The code is in a scratch copy, ` + workspace.ScratchDir + `, where all commands work; yours is not touched.
 A new hunt replaces that copy, and asks first if you have changed it. A project (2) selects one of
 its finished stages.
 
-Without a STAGE the command checks your repair, or begins a hunt in any finished stage if there is
-none. The exit status is 1 while a test fails after your repair.`,
+Without a STAGE the command checks your fix, or begins a hunt in any finished stage if there is
+none. The exit status is 1 while a test fails after your fix.`,
 		Example: "  bin/labs hunt 2ab\n  bin/labs hunt\n  bin/labs hunt --answer",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -96,9 +96,9 @@ none. The exit status is 1 while a test fails after your repair.`,
 			return beginHunt(cmd.Context(), cmd.OutOrStdout(), here, stages, seed)
 		},
 	}
-	command.Flags().BoolVar(&answer, "answer", false, "give up, and show the mistake")
+	command.Flags().BoolVar(&answer, "answer", false, "give up, and show the bug")
 	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	command.Flags().Uint64Var(&seed, "seed", 0, "the same seed and stage give the same mistake")
+	command.Flags().Uint64Var(&seed, "seed", 0, "the same seed and stage give the same bug")
 	return command
 }
 
@@ -150,7 +150,7 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 	}
 	random.Shuffle(len(mistakes), func(i, j int) { mistakes[i], mistakes[j] = mistakes[j], mistakes[i] })
 	mistakes = mistakes[:min(len(mistakes), huntTries)]
-	fmt.Fprintf(out, "Planting a mistake in stage %s (seed %d), and looking for a run that fails ...\n",
+	fmt.Fprintf(out, "Planting a bug in stage %s (seed %d), and looking for a run that fails ...\n",
 		h.stage.ID, seed)
 	if h.scratch, err = here.Scratch(h.stage); err != nil {
 		return err
@@ -163,7 +163,7 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 			err = files.WriteTo(h.scratch.Root)
 		}
 		if err != nil {
-			return fmt.Errorf("plant a mistake: %w", err)
+			return fmt.Errorf("plant a bug: %w", err)
 		}
 		isLastTry := i == len(mistakes)-1
 		failed, err := h.firstFailure(ctx, huntOrder(h.stage, isLastTry))
@@ -179,7 +179,7 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 		h.printRun(out, failed)
 		return nil
 	}
-	return fmt.Errorf("no test of stage %s fails for its mistakes: try another stage", h.stage.ID)
+	return fmt.Errorf("no test of stage %s fails for its planted bugs: try another stage", h.stage.ID)
 }
 
 // save records the planted mistake and the test that fails for it, and commits the scratch copy.
@@ -258,11 +258,11 @@ func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
 	}
 	message := report.Shorten(strings.TrimSpace(failed.Message), report.ScreenLines-huntLines)
 	var steps strings.Builder
-	fmt.Fprintf(&steps, "\nThe mistake is in %s of a scratch copy, which has the reference's code, not yours.\n",
+	fmt.Fprintf(&steps, "\nThe bug is in %s of a scratch copy, which has the reference's code, not yours.\n",
 		strings.Join(h.stage.Files(), " or "))
 	fmt.Fprintf(&steps, "  go there first     cd %s\n", h.scratch.Root)
 	fmt.Fprintf(&steps, "  replay the run     %s\n", replay)
-	fmt.Fprintf(&steps, "  check your repair  make hunt\n")
+	fmt.Fprintf(&steps, "  check your fix     make hunt\n")
 	fmt.Fprintf(&steps, "  a hint             make project%s    (names other tests that fail)\n", h.Stage)
 	fmt.Fprintf(&steps, "  give up            make hunt ANSWER=1\n")
 	message = report.OnScreen(out, message, report.Rows(out, steps.String())+report.PromptLines)
@@ -272,7 +272,7 @@ func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
 // check runs the failing test again, and then all others: a repair must not only hide the mistake
 // from one run.
 func (h *hunt) check(ctx context.Context, out io.Writer) error {
-	fmt.Fprintf(out, "Checking your repair of stage %s ...\n", h.Stage)
+	fmt.Fprintf(out, "Checking your fix for stage %s ...\n", h.Stage)
 	const allTests = true
 	order := huntOrder(h.stage, allTests)
 	if i := slices.IndexFunc(order, func(t course.Test) bool { return t.Name == h.Test }); i > 0 {
@@ -284,7 +284,7 @@ func (h *hunt) check(ctx context.Context, out io.Writer) error {
 	}
 	if failed == nil {
 		fmt.Fprintf(out,
-			"Repaired: all tests of stage %s pass. For another hunt, run make hunt STAGE=%s in your workspace.\n\n",
+			"Fixed: all tests of stage %s pass. For another hunt, run make hunt STAGE=%s in your workspace.\n\n",
 			h.Stage, h.Stage)
 		return h.printAnswer(out)
 	}
@@ -306,11 +306,11 @@ func (h *hunt) printAnswer(out io.Writer) error {
 	}
 	i := slices.IndexFunc(mistakes, func(e mutant.Entry) bool { return hashOf(e) == h.Mistake })
 	if i < 0 {
-		return fmt.Errorf("%s names no mistake of the stage: begin a new hunt", huntFile)
+		return fmt.Errorf("%s names no bug of this stage: begin a new hunt", huntFile)
 	}
-	fmt.Fprintf(out, "The mistake: %s.\nIts consequence: %s.\n", mistakes[i].Bug, mistakes[i].Consequence)
+	fmt.Fprintf(out, "The bug: %s.\nIts consequence: %s.\n", mistakes[i].Bug, mistakes[i].Consequence)
 	for _, edit := range mistakes[i].Edits {
-		fmt.Fprintf(out, "\nThe repair in %s:\n", edit.File)
+		fmt.Fprintf(out, "\nThe fix in %s:\n", edit.File)
 		// The repair undoes the mutant's edit: it removes edit.New, and restores edit.Old.
 		printLines(out, "-", edit.New)
 		printLines(out, "+", edit.Old)

@@ -26,14 +26,14 @@ import (
 
 func init() {
 	register(corpusCommand("mutants", mutant.Mutants, "Run mutants against the tests: each must be killed",
-		`Run the wrong programs of labs/mutants against the graded tests of their stage: each must make a test fail.
+		`Run the mutants in labs/mutants against the graded tests of their stage: each must make a test fail.
 
 A mutant that survives shows that a test is missing. The exit status is 0 if all were killed, except those for which the
 corpus says why no test can kill them.`))
 	register(corpusCommand("variants", mutant.Variants,
-		"Run correct programs of another design: each must pass",
+		"Run correct solutions with a different design: each must pass",
 		`Run the correct programs of labs/variants against the graded tests of their stage:
-all tests must pass. One more is generated: in wrapped_errors, every function that learners write
+all tests must pass. One more is generated: in wrapped_errors, every function that students write
 wraps the errors that it returns.
 
 A variant that is rejected shows a test that demands more than the contract.`))

@@ -22,9 +22,9 @@ func outlineCommand() *cobra.Command {
 		Short: "Add the reference's helpers to your files, as stubs",
 		Long: `Add the helpers with which the reference divides the work of a stage: its functions as stubs with
 their comments, and the types and constants that they use. Your code stays as it is, and so does a
-name that you have used already. No test needs a helper: delete those that you don't want.
+name that you have already used. No test needs a helper: delete those that you don't want.
 
-In the reference the command changes nothing. It prints what the learner of each STAGE writes and
+In the reference the command changes nothing. It prints what a student of each STAGE writes and
 gets, or without one the sizes of all stages.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, stages, err := treeAndStages(args)

@@ -33,7 +33,7 @@ With .code, read the given declarations that the stage needs.
 The chapters put, split and transaction prepare you for the stages 2ba, 3bb and 4b.
 
 The handout is in the language of your locale (LC_ALL, LC_MESSAGES, LANG) if it has a translation,
-and else in English. On a terminal the text opens in $PAGER, or in less.`,
+otherwise in English. On a terminal the text opens in $PAGER, or in less.`,
 		Example: "  bin/labs read 1a\n  bin/labs read 1a --answers\n  bin/labs read 2ba.code\n  bin/labs read put",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

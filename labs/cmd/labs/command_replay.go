@@ -31,7 +31,7 @@ func replayCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "replay [FILE]",
 		Short: "Replay a failed run: a trace, or a failure of make soak",
-		Long: `Run a failed run again with the current code, and tell its story.
+		Long: `Replay a failed run with the current code, and explain what happened.
 
 A trace is a list of decisions: which node ticks, which message arrives, which node crashes. The
 replay skips decisions that no longer apply, so a trace remains useful after changes of the code,

@@ -27,8 +27,8 @@ func solutionCommand() *cobra.Command {
 	var yes, show bool
 	command := &cobra.Command{
 		Use:   "solution STAGE | solution --show STAGE [FUNCTION]",
-		Short: "Replace your functions by the reference's, or show them",
-		Long: `Replace the files of a stage by the reference's. The command asks first, and copies your versions to
+		Short: "Replace your functions with the reference's, or show them",
+		Long: `Replace the files of a stage with the reference's. The command asks first, and copies your versions to
 .labs/backup. A declaration that your other files use stays.
 
 With --show it prints the functions of the stage, or the named one, and changes nothing.`,
@@ -57,8 +57,8 @@ func catchupCommand() *cobra.Command {
 	var yes, all bool
 	command := &cobra.Command{
 		Use:   "catchup STAGE",
-		Short: "Replace earlier stages that are not complete by the reference's",
-		Long: `Replace the files of the stages before STAGE by the reference's, as labs solution does. A stage
+		Short: "Replace earlier stages that are not complete with the reference's",
+		Long: `Replace the files of the stages before STAGE with the reference's, as labs solution does. A stage
 stays yours if all its tests passed in their last run, or if it has no stubs and has not run here.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

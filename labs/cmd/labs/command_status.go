@@ -31,8 +31,8 @@ name projects or stages, each of their stages gets a row, and the functions to w
 "from the reference" that the workspace begins with a later stage. Results are not committed, so in
 a clone of your workspace a stage without stubs is "written, not run here".
 
-"2ac passed since" means that a mistake in 2ac made tests fail, and that 2ac has passed its own tests
-afterwards. Run the stage again to see whether that mistake is gone.`,
+"2ac passed since" means that a bug in 2ac made tests fail, and that 2ac has passed its own tests
+afterwards. Run the stage again to see whether that bug is gone.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, stages, err := treeAndStages(args)
 			if err != nil {

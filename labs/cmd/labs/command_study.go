@@ -45,7 +45,7 @@ Five more names are larger studies:
   geo               replicas in several data centres and cities
   election-timeout  figure 16 of the Raft paper
 
-The cluster is simulated, so the figures are equal on every machine. Each experiment has a network,
+The cluster is simulated, so the figures are the same everywhere. Each experiment has a network,
 a disk and a number of clients that suit it; the flags replace them. With --real, an experiment or
 the ladder runs on real processes, beside the simulator's prediction. --network and --disk then
 inject delays.

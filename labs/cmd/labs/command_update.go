@@ -35,7 +35,7 @@ asks. The update is one ordinary commit, and works after any amend, squash or re
 				return err
 			}
 			logf := func(format string, args ...any) { fmt.Fprintf(cmd.OutOrStdout(), format+"\n", args...) }
-			proceed := func() bool { return yes || confirmed(cmd, "Update all the same?") }
+			proceed := func() bool { return yes || confirmed(cmd, "Update anyway?") }
 			return here.Update(cmd.Context(), dir, logf, proceed)
 		},
 	}

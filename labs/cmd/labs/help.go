@@ -23,7 +23,7 @@ const (
 // subcommands into their groups.
 func formatHelp(command *cobra.Command, columns func() int) {
 	help.Wrap(command, columns)
-	command.AddGroup(&cobra.Group{ID: learnerGroup, Title: "For learners:"},
+	command.AddGroup(&cobra.Group{ID: learnerGroup, Title: "For students:"},
 		&cobra.Group{ID: instructorGroup, Title: "For instructors and authors:"})
 	for _, c := range command.Commands() {
 		c.GroupID = learnerGroup

@@ -68,7 +68,7 @@ func TestHuntFromFailingRunToRepair(t *testing.T) {
 	assert.Equal(t, "1\n", git(t, "rev-list", "--count", "HEAD"))
 	out, err = typed(t, huntCommand(), "")
 	require.ErrorIs(t, err, errSilent, out)
-	assert.NotContains(t, run+out, "The mistake:")
+	assert.NotContains(t, run+out, "The bug:")
 	answer, err := typed(t, huntCommand(), "", "--answer")
 	require.NoError(t, err)
 	t.Log(answer)
@@ -78,7 +78,7 @@ func TestHuntFromFailingRunToRepair(t *testing.T) {
 	require.NoError(t, err, out)
 	out, err = typed(t, huntCommand(), "")
 	require.NoError(t, err, out)
-	assert.Contains(t, out, "Repaired")
+	assert.Contains(t, out, "Fixed:")
 	assert.Contains(t, out, answer)
 
 	// A new hunt asks before it removes the repair.

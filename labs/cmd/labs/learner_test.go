@@ -164,7 +164,7 @@ func TestLearnerWalksProjectsOneToFour(t *testing.T) {
 	t.Log(survived)
 	assert.Contains(t, survived, "Your code: 2aa, 2ab")
 	assert.Regexp(t, `[1-9]\d* network partitions`, survived)
-	assert.Contains(t, l.succeeds("make hunt STAGE=4 SEED=1"), "The mistake is in")
+	assert.Contains(t, l.succeeds("make hunt STAGE=4 SEED=1"), "The bug is in")
 
 	l.succeeds("git -c user.name=me -c user.email=me@example.com commit -qam work && git clone -q . ../clone")
 	assert.Contains(t, l.succeeds("make -C ../clone status"), "next: make project5a")
@@ -192,7 +192,7 @@ func TestLearnerIsToldWhichStageIsAtFault(t *testing.T) {
 			tested := c.solved[len(c.solved)-1]
 
 			output := l.fails("make project" + tested)
-			assert.Contains(t, output, "The mistake is in your stage "+c.guilty+".")
+			assert.Contains(t, output, "The bug is in your stage "+c.guilty+".")
 			assert.NotContains(t, strings.ReplaceAll(output, "make solution STAGE="+c.guilty, ""), "make solution")
 			assert.Contains(t, output, "100 of 100 points")
 			assert.LessOrEqual(t, strings.Count(output, "\n"), report.ScreenLines)

@@ -89,7 +89,7 @@ func howToUpdate(page, followed, current string) string {
 	source := original(page)
 	return fmt.Sprintf(`%s is out of date, and the book says so. You may leave it to a translator:
   1. See what has changed: git diff %s %s
-  2. Make the same change in %[1]s, and replace its first line by
+  2. Make the same change in %[1]s, and replace its first line with
      <!-- translated from %[4]s, version %[5]s -->`, page, followed, source, path.Base(source), current)
 }
 

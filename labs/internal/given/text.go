@@ -240,7 +240,7 @@ func (p Page) Markdown(tree overlay.Files) string {
 	fmt.Fprintf(&b, "# %s. The given code\n\n", p.Stage.ID)
 	b.WriteString("Read a section when you begin its function. It has the declarations that\n" +
 		"this function is the first to need, without their bodies. The fields of a\n" +
-		"type stand in the first section that has the type.\n")
+		"type appear in the first section that has the type.\n")
 	for _, section := range p.Sections {
 		var files []string
 		for _, f := range section.Functions {

@@ -91,7 +91,7 @@ func (s *stageRun) adopt(own *stageRun, trouble string) {
 		return !other.IsOptimization() && len(starter.Unimplemented(s.learner, other)) < len(other.Functions)
 	})
 	s.note = fmt.Sprintf("stage %s was tested with your own code for the later stages, because it %s with the "+
-		"reference's. So a mistake in a later stage can cost its points.", s.ID, trouble)
+		"reference's. So a bug in a later stage can cost its points.", s.ID, trouble)
 }
 
 // hasCrashed reports whether a test has crashed, or its simulator has caught a panic.

@@ -42,9 +42,9 @@
 //	report, err := grade.Run(ctx, grade.Options{Root: ".", Stages: stages})
 //	fmt.Println(report.Points(), "of", report.MaxPoints())
 //
-// Run grades a tree as it is. For an instructor, Pristine copies only a learner's implementation
+// Run grades a tree as it is. For an instructor, Pristine copies only a student's implementation
 // into a clone of the course, so that edited tests and build files have no effect, and LoadPack
-// adds hidden tests. Unused tells a learner which changes Pristine would leave out.
+// adds hidden tests. Unused tells a student which changes Pristine would leave out.
 //
 // The code under test runs in the process that tests it. Malicious code can find the guard's words
 // in memory, change the tests' variables, and use the network. Options.Untrusted keeps that code

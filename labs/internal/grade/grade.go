@@ -86,7 +86,7 @@ func Refused(stages []course.Stage, hidden func(stage string) bool, why error) *
 }
 
 // WithheldBudgets explains TestResult.Withheld.
-const WithheldBudgets = "budgets count only while all tests of correctness pass"
+const WithheldBudgets = "budgets count only while all correctness tests pass"
 
 // WithholdBudgets takes the points from the tests of budgets, unless all other tests have earned
 // theirs. Otherwise code that is fast because it is unsafe would beat correct code.

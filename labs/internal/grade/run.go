@@ -446,7 +446,7 @@ func (r *runner) report() *Report {
 	if r.opts.Untrusted && !CanConfine() {
 		report.Notices = append(report.Notices,
 			"this system can't confine tests, which needs Linux 5.19 with Landlock: "+
-				"the learner's code could read and write your files, hidden tests included")
+				"the student's code could read and write your files, hidden tests included")
 	}
 	for _, s := range r.stages {
 		if len(s.tests) == 0 && r.opts.Only != nil {

@@ -5,7 +5,7 @@
 //	labs/mutants/1a.toml    edits of the reference --> overlay --> tests of 1a --> killed or survived
 //	labs/variants/1a.toml   edits of the reference --> overlay --> tests of 1a --> accepted or rejected
 //
-// A mutant is a mistake that learners make. A test that fails for a mutant kills it. A mutant that
+// A mutant is a mistake that students make. A test that fails for a mutant kills it. A mutant that
 // survives shows that a test is missing. A variant that is rejected shows a test that demands more
 // than the contract. The TOML files are called the corpus, and each mutant or variant is an entry:
 //
@@ -21,7 +21,7 @@
 //	  old = '''text that occurs exactly once in the file'''
 //	  new = '''its replacement'''            # with whole = true in place of old: the whole file
 //
-// A test can kill a mistake in the reference's design and miss it in another. So where learners
+// A test can kill a mistake in the reference's design and miss it in another. So where students
 // choose the whole design, the same mistakes are planted in variants too.
 //
 // Run builds one program that contains the changed functions of all entries, and selects one by an
@@ -30,7 +30,7 @@
 //
 // WrappedErrors generates a variant.
 //
-// Huntable selects the mutants that the command "labs hunt" can give to a learner to debug.
+// Huntable selects the mutants that the command "labs hunt" can give to a student to debug.
 //
 // The files of labs/bugs have the same form, with [[bug]]. Each entry undoes the fix of a real bug,
 // and names a test that must find the bug again by generating random faults. See Bug.

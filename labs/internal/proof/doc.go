@@ -2,7 +2,7 @@
 // and the handouts are true.
 //
 // The reference is the tree with all solutions. The starter has stubs in their place, and a
-// workspace is a learner's copy of the starter. The table lists the stages (package course).
+// workspace is a student's copy of the starter. The table lists the stages (package course).
 // A stub's doc comment is its contract. A helper is a declaration that only the solution needs, so
 // the starter lacks it. An outline adds the helpers as stubs. In an optimization (project 5), the
 // stubs work but are slow, and tests compare their cost with a budget. A mutant is the solution

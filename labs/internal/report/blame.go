@@ -15,10 +15,10 @@ func isBlamed(t grade.TestResult) bool { return t.Blame.Stage != "" }
 // BlameText returns a sentence about the stage that makes a test fail.
 func BlameText(t grade.TestResult) string {
 	if t.Blame.Shared {
-		return fmt.Sprintf("The mistake is in your %s or in your %s: each passes with the reference's other one.",
+		return fmt.Sprintf("The bug is in your %s or in your %s: each passes with the reference's other one.",
 			t.Stage, t.Blame.Stage)
 	}
-	text := "The mistake is in your stage " + t.Blame.Stage
+	text := "The bug is in your stage " + t.Blame.Stage
 	if t.Blame.OrEarlier {
 		text += ", or in an earlier one that fails only with it"
 	}

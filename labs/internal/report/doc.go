@@ -11,7 +11,7 @@
 // Invariants:
 //
 //  1. All formats state the same points.
-//  2. An instructor's hidden tests appear neither in what Gradescope shows to learners nor in Last.
+//  2. An instructor's hidden tests appear neither in what Gradescope shows to students nor in Last.
 //  3. Without a terminal, or with NO_COLOR set, the output has no control characters.
 //  4. A failure shows its reason first, then the command that runs the test again. The complete
 //     output is in a file.

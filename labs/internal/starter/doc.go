@@ -1,13 +1,13 @@
-// Package starter makes the code that a learner begins with, from the reference. The reference is
-// the tree with all solutions. An entry point is a function that the learner must write, and a
+// Package starter makes the code that a student begins with, from the reference. The reference is
+// the tree with all solutions. An entry point is a function that the student must write, and a
 // helper is a declaration that only the reference's solution needs.
 //
-// The starter has stubs in place of the entry points, and no helpers. A learner who wants a hint
+// The starter has stubs in place of the entry points, and no helpers. A student who wants a hint
 // can add the outline, which has the helpers, with stubs in place of their bodies:
 //
 //	reference                         starter                           outline
 //	// Get returns ...                // Get returns ...                // Get returns ...
-//	func Get(...) { 12 lines }   -->  func Get(...) { panic(...) }  -->  (as the learner has written it)
+//	func Get(...) { 12 lines }   -->  func Get(...) { panic(...) }  -->  (as the student has written it)
 //	// seek finds ...                                                   // seek finds ...
 //	func seek(...) { 9 lines }   -->  (absent: only Get calls it)   -->  func seek(...) { panic(...) }
 //	type cursor struct { ... }   -->  (absent: only seek uses it)   -->  type cursor struct { ... }
@@ -29,5 +29,5 @@
 //     out of the starter.
 //  4. The stubs of a stage do not depend on other stages. Since a file belongs to one stage, the
 //     files of any stages can come from the starter or from the reference, and compile together.
-//     A learner's files may depend on each other, and [Replace] allows for that.
+//     A student's files may depend on each other, and [Replace] allows for that.
 package starter

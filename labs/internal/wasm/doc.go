@@ -1,7 +1,7 @@
 // Package wasm builds the module with which a reader takes over a scene: the program of
 // labs/scene/play, compiled to WebAssembly.
 //
-//	labs/scene/play + mutants, or + a learner's code ── go build ── gzip ──┐
+//	labs/scene/play + mutants, or + a student's code ── go build ── gzip ──┐
 //	Go's wasm_exec.js + worker.js ─────────────────────────────────────────┼──► one file of JavaScript
 //	the scripts of the scenes ─────────────────────────────────────────────┘
 //

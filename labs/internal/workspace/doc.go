@@ -1,17 +1,17 @@
-// Package workspace lays out and reads the directory in which a learner works: the code of TinyKV
+// Package workspace lays out and reads the directory in which a student works: the code of TinyKV
 // with stubs in place of the functions to implement, the handouts and the graded tests.
 //
 // Create makes a workspace from the reference: a clone of TinyKV, which has all solutions. Update
-// merges the starter of a later clone into the learner's work. A workspace has:
+// merges the starter of a later clone into the student's work. A workspace has:
 //
 //	the starter               the code with stubs (package starter), the handouts, the graded tests
-//	Makefile, README.md       in versions for a learner
+//	Makefile, README.md       in versions for a student
 //	AGENTS.md                 asks a coding assistant to be a tutor
 //	.vscode, .run             settings for the test button of VS Code and GoLand
 //	.labs/workspace.json      the first stage that has stubs, and whether they are guided
 //	.labs/reference.tar.gz    the archive, which holds the reference
 //	.labs/starter.tar.gz      the starter as it was handed out: the base of the next update
-//	.git                      one commit, so that git diff shows the learner's work
+//	.git                      one commit, so that git diff shows the student's work
 //
 // Invariants:
 //
@@ -25,14 +25,14 @@
 //     courtesy and not secrecy: the reference is public.
 //  4. After Create, everything works without a network.
 //  5. The same tree gives the same archive, byte for byte.
-//  6. No command replaces code that the learner has written, unless it has asked. This holds
-//     whatever the learner has done to the git history.
+//  6. No command replaces code that the student has written, unless it has asked. This holds
+//     whatever the student has done to the git history.
 //
 // Example:
 //
 //	tree, err := workspace.Find(".")      // a workspace or the reference
 //	reference, err := tree.Reference()    // from the archive, or the files that git tracks
-//	changes, err := tree.Overlay("2ab")   // what is compiled in place of the learner's files when 2ab is tested
+//	changes, err := tree.Overlay("2ab")   // what is compiled in place of the student's files when 2ab is tested
 //
 // A workspace has no tests but the graded ones, and no commands for authors (handed_out.go).
 //

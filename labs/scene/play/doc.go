@@ -1,5 +1,5 @@
 // Command play runs scenes on the code with which it is built, and writes a page with their
-// figures. The command "labs scenes" builds play with a learner's code. The tests of this package
+// figures. The command "labs scenes" builds play with a student's code. The tests of this package
 // draw the figures of the handouts.
 //
 //	play PAGE SCRIPT...    compares each run with the figure beside its script, if there is one

@@ -41,8 +41,8 @@ var (
 	bounded = explain.Rule{ID: "INV-1b.6",
 		Says: "invalid input returns an error and changes nothing"}
 	reported = explain.Rule{ID: "INV-1b.7",
-		Says: "errors of the storage are reported. A server never replaces them by an acknowledgement, " +
-			"by not_found or by a shorter result"}
+		Says: "errors of the storage are reported. A server never replaces them with an acknowledgement, with " +
+			"not_found or with a shorter result"}
 	atomicSwap = explain.Rule{ID: "INV-1b.8",
 		Says: "compare-and-swap is atomic: no other write of its key comes between the read and the write"}
 	closes = explain.Rule{ID: "INV-1b.9",

@@ -28,11 +28,11 @@ const yes, no = true, false
 // The rules of the handout 2aa.
 var (
 	terms = explain.Rule{ID: "INV-2aa.1",
-		Says: "A node's term never falls. It enters a later term as a follower, even if it doesn't know the " +
+		Says: "A node's term never decreases. It enters a later term as a follower, even if it doesn't know the " +
 			"sender, or any member. A message of an earlier term has no effect"}
 	oneVote = explain.Rule{ID: "INV-2aa.2",
 		Says: "A node gives at most one vote per term, and repeats it if that candidate asks again and is still " +
-			"up to date. The vote is durable before the answer leaves"}
+			"up to date. The vote is durable before the response is sent"}
 	upToDate = explain.Rule{ID: "INV-2aa.3",
 		Says: "A vote goes only to a candidate whose log is at least as up to date as the voter's. The first such" +
 			" candidate of a term without a leader gets it"}

@@ -38,8 +38,8 @@ var (
 		Says: "An acknowledgement carries the index at which the append ends. If the append begins below " +
 			"the follower's commit index, the acknowledgement may carry that commit index instead"}
 	followerCommit = explain.Rule{ID: "INV-2ab.4",
-		Says: "A follower raises its commit index to the leader's, but no further than the logs are known to be " +
-			"equal. The index never falls"}
+		Says: "A follower advances its commit index to the leader's, but no further than the logs are known to be " +
+			"equal. The index never decreases"}
 	quorum = explain.Rule{ID: "INV-2ab.5",
 		Says: "A leader commits an entry when a quorum of voters has made it durable, and the entry is of its own " +
 			"term. The leader counts like any other voter"}
@@ -49,7 +49,7 @@ var (
 		Says: "A rejection names the last entry at which the logs can still be equal. So the leader finds the " +
 			"place where they agree in at most one round trip per differing term"}
 	staleMessages = explain.Rule{ID: "INV-2ab.8",
-		Says: "Old, repeated and reordered answers never lower match, and never raise anything too far"}
+		Says: "Stale, duplicate and reordered responses never lower match, and never raise anything too far"}
 	bounds = explain.Rule{ID: "INV-2ab.9",
 		Says: "A follower receives each missing entry once, in messages of at most MaxMessageBytes, within its " +
 			"window. In probe there is one message at a time, and while a snapshot is in flight there is none"}

@@ -54,7 +54,8 @@ var (
 	called = explain.Rule{ID: "INV-2ac.11",
 		Says: "A caller that mixes up Ready and Advance gets a panic that names the mistake"}
 	together = explain.Rule{ID: "INV-2ac.12",
-		Says: "A cluster of these nodes obeys Raft, whichever nodes crash between any two steps"}
+		Says: "A cluster of these nodes preserves Raft's guarantees, whichever nodes crash between any " +
+			"two steps"}
 	continues = explain.Rule{ID: "INV-2ac.13",
 		Says: "Work that waits for a configuration change to be applied continues at Advance"}
 )

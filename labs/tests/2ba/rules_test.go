@@ -12,7 +12,7 @@ var (
 	replaced = explain.Rule{ID: "INV-2ba.1",
 		Says: "a log contains what was appended last. Replaced entries are gone, from memory and from disk"}
 	promises = explain.Rule{ID: "INV-2ba.2",
-		Says: "a vote, an acknowledgement or a new term leaves only when it is durable"}
+		Says: "a vote, an acknowledgement or a new term is sent only when it is durable"}
 	restarts = explain.Rule{ID: "INV-2ba.3",
 		Says: "a restarted store has the term, the vote and the entries that it promised, " +
 			"and continues from its commit index"}
@@ -20,7 +20,7 @@ var (
 		Says: "a turn writes the log at most once, for all regions, " +
 			"and syncs it if and only if the write contains a promise"}
 	ordered = explain.Rule{ID: "INV-2ba.5",
-		Says: "a lease ends before messages leave. Answers and views follow the data that they describe"}
+		Says: "a lease ends before messages are sent. Answers and views follow the data that they describe"}
 	concluded = explain.Rule{ID: "INV-2ba.6",
 		Says: "after a turn, Raft learns once that its work is done. " +
 			"Any work that this enables happens in the next turn"}

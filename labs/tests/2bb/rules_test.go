@@ -42,7 +42,7 @@ var (
 		Says: "a caller waits until the outcome of its entry is known, even after leadership is lost, " +
 			"and gets one answer"}
 	cancelled = explain.Rule{ID: "INV-2bb.8",
-		Says: "a cancelled write gets its outcome while the peer leads in the term of the proposal, " +
+		Says: "a cancelled write gets its outcome while the peer is the leader in the term of the proposal, " +
 			"and otherwise Undetermined"}
 	once = explain.Rule{ID: "INV-2bb.9",
 		Says: "the changes of an entry and the applied index are one batch. " +
@@ -53,7 +53,7 @@ var (
 	corrupt = explain.Rule{ID: "INV-2bb.11",
 		Says: "an entry that can't be applied stops the store. No entry is skipped"}
 	covered = explain.Rule{ID: "INV-2bb.12",
-		Says: "after a snapshot, proposals that it perhaps includes are undetermined. Later ones of an earlier " +
+		Says: "after a snapshot, proposals that it may include are undetermined. Later ones of an earlier " +
 			"term are stale"}
 	together = explain.Rule{ID: "INV-2bb.13",
 		Says: "a cluster of these stores keeps acknowledged writes and behaves like a single store"}

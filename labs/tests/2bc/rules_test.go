@@ -39,7 +39,7 @@ var (
 	ownTerm = explain.Rule{ID: "INV-2bc.8",
 		Says: "only a leader that has applied an entry of its term publishes a lease"}
 	revokedFirst = explain.Rule{ID: "INV-2bc.9",
-		Says: "a lease ends before a message leaves that can make another leader, and before the store stops"}
+		Says: "a lease ends before a message is sent that can make another leader, and before the store stops"}
 	viewRule = explain.Rule{ID: "INV-2bc.10",
 		Says: "a view is true when it is published, and is published only if it changed"}
 	readerRule = explain.Rule{ID: "INV-2bc.11",

@@ -49,5 +49,6 @@ var (
 	own = explain.Rule{ID: "INV-2ca.10",
 		Says: "A snapshot that a node creates or receives shares no metadata with its caller or its sender"}
 	together = explain.Rule{ID: "INV-2ca.11",
-		Says: "A cluster that compacts its logs obeys Raft, whatever messages are lost and whichever nodes crash"}
+		Says: "A cluster that compacts its logs preserves Raft's guarantees, whatever messages are lost " +
+			"and whichever nodes crash"}
 )

@@ -29,7 +29,7 @@ var (
 		Says: "a compacted log begins in the middle. Deleted entries are reported as compacted, " +
 			"the term before the first entry is known, and the other entries are unchanged"}
 	monotonic = explain.Rule{ID: "INV-2cb.2",
-		Says: "the first index of a log never falls"}
+		Says: "the first index of a log never decreases"}
 	deletion = explain.Rule{ID: "INV-2cb.3",
 		Says: "compaction deletes the entries before the new first index, in memory and on disk, and nothing else"}
 	length = explain.Rule{ID: "INV-2cb.4",

@@ -44,7 +44,7 @@ var (
 	forwards = explain.Rule{ID: "INV-3aa.7",
 		Says: "A follower forwards the request to the leader that it knows"}
 	obeysLeader = explain.Rule{ID: "INV-3aa.8",
-		Says: "Only a follower with a vote obeys TimeoutNow, and only from the leader that it follows"}
+		Says: "Only a follower with a vote acts on TimeoutNow, and only from the leader that it follows"}
 	overrides = explain.Rule{ID: "INV-3aa.9",
 		Says: "The target campaigns in the next term immediately, without a pre-vote, and stickiness doesn't protect " +
 			"the old leader"}
@@ -54,5 +54,5 @@ var (
 		Says: "A leader that lost its vote leads until a voter has its whole log, and transfers leadership to that " +
 			"voter"}
 	safety = explain.Rule{ID: "INV-3aa.12",
-		Says: "The cluster obeys Raft, whatever is requested and whatever fails"}
+		Says: "The cluster preserves Raft's guarantees, whatever is requested and whatever fails"}
 )

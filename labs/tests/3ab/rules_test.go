@@ -53,5 +53,5 @@ var (
 	frozen = explain.Rule{ID: "INV-3ab.11",
 		Says: "A configuration that was handed out never changes"}
 	safety = explain.Rule{ID: "INV-3ab.12",
-		Says: "The cluster obeys Raft, whatever is requested and whatever fails"}
+		Says: "The cluster preserves Raft's guarantees, whatever is requested and whatever fails"}
 )

@@ -27,12 +27,13 @@ var (
 	}
 	sameEverywhere = explain.Rule{ID: "INV-3ba.2",
 		Says: "an applied change gives the region the same members in the same order on every replica, " +
-			"and raises ConfVer by one, unless it only ends a joint configuration"}
+			"and increments ConfVer by one, unless it only ends a joint configuration"}
 	recorded = explain.Rule{ID: "INV-3ba.3",
 		Says: "region and configuration are recorded in the batch with the applied position, " +
 			"so a crash never separates them"}
 	oneWins = explain.Rule{ID: "INV-3ba.4",
-		Says: "a change that was proposed at another ConfVer, or that Raft refuses, changes nothing, on any replica"}
+		Says: "a change that was proposed at a different ConfVer, or that Raft refuses, changes nothing, on any " +
+			"replica"}
 	created = explain.Rule{
 		ID: "INV-3ba.5",
 		Says: "only a leader or a candidate of the region creates a peer, within the store's limits, " +

@@ -27,7 +27,7 @@ var (
 	again = explain.Rule{ID: "INV-4b.7",
 		Says: script.Idempotent.Says}
 	notBelow = explain.Rule{ID: "INV-4b.8",
-		Says: "a transaction never commits at or below a timestamp at which a reader has passed its locks"}
+		Says: "a transaction never commits at or below a timestamp at which a reader has bypassed its locks"}
 	insert = explain.Rule{ID: "INV-4b.9",
 		Says: "an insert fails if the key has a value"}
 	reported = explain.Rule{ID: "INV-4b.10",

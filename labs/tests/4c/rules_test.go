@@ -26,7 +26,7 @@ var (
 	alive = explain.Rule{ID: "INV-4c.7",
 		Says: "others end a transaction only if its lock has expired, or if it has left no trace"}
 	pushed = explain.Rule{ID: "INV-4c.8",
-		Says: "a reader passes a lock once the transaction can only commit above the reader's timestamp"}
+		Says: "a reader bypasses a lock once the transaction can only commit above the reader's timestamp"}
 	async = explain.Rule{ID: "INV-4c.9",
 		Says: "an async commit is decided by all of its keys, not by the primary alone"}
 	reported = explain.Rule{ID: "INV-4c.10",

@@ -14,7 +14,7 @@ var (
 	newest = explain.Rule{ID: "INV-4e.2",
 		Says: "a transaction gets a lock only together with the newest value of the key"}
 	ended = explain.Rule{ID: "INV-4e.3",
-		Says: "a request that is late or repeated brings back no lock, and takes nothing from a newer lock"}
+		Says: "a request that is late or duplicated brings back no lock, and takes nothing from a newer lock"}
 	released = explain.Rule{ID: "INV-4e.4",
 		Says: "a release removes the pessimistic locks that it names, and nothing else"}
 	byRank = explain.Rule{ID: "INV-4e.5",
@@ -22,7 +22,7 @@ var (
 	passedOn = explain.Rule{ID: "INV-4e.6",
 		Says: "a released lock is never forgotten: if the woken request leaves without it, the next one is woken"}
 	cycles = explain.Rule{ID: "INV-4e.7",
-		Says: "a request is refused if and only if its wait would close a cycle, and the error has that cycle"}
+		Says: "a request is rejected if and only if its wait would close a cycle, and the error has that cycle"}
 	follows = explain.Rule{ID: "INV-4e.8",
 		Says: "a request waits for the transaction that has the key now, until it leaves the queue"}
 	reported = explain.Rule{ID: "INV-4e.9",

@@ -22,7 +22,7 @@ var (
 	}
 	commits = explain.Rule{ID: "INV-5a.4",
 		Says: "Followers learn immediately that a configuration change is committed. " +
-			"The leader broadcasts its commit index only after it has risen"}
+			"The leader broadcasts its commit index only after it has advanced"}
 	switches = explain.Rule{ID: "INV-5a.5",
 		Says: "EagerAppend sends each proposal immediately, and EagerCommit each new commit index"}
 	window = explain.Rule{
@@ -34,5 +34,5 @@ var (
 		Says: "A heartbeat response frees one append of a full window, " +
 			"so replication continues after all of them were lost"}
 	safety = explain.Rule{ID: "INV-5a.8",
-		Says: "The cluster obeys Raft, whatever is lost, late or duplicated"}
+		Says: "The cluster preserves Raft's guarantees, whatever is lost, late or duplicated"}
 )

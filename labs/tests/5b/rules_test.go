@@ -9,16 +9,17 @@ import "tinykv/internal/explain"
 // The rules of the handout 5b.
 var (
 	once = explain.Rule{ID: "INV-5b.1",
-		Says: "Each message leaves once, as immediate or as deferred, with its sender and the term that its type needs"}
+		Says: "Each message is sent once, as immediate or as deferred, with its sender and the term that its " +
+			"type needs"}
 	promises = explain.Rule{ID: "INV-5b.2",
 		Says: "Votes and acknowledgements wait for the write. So do all messages of a term that isn't durable"}
 	counts = explain.Rule{ID: "INV-5b.3",
 		Says: "A leader counts its own copy of an entry only when it is durable, " +
-			"and only while it leads and has a vote"}
+			"and only while it is the leader and has a vote"}
 	commits = explain.Rule{ID: "INV-5b.4",
 		Says: "The end of the leader's write counts like an acknowledgement: it can commit entries"}
 	replaced = explain.Rule{ID: "INV-5b.5",
 		Says: "A write makes durable only its own entries, and only if they are still in the log"}
 	safety = explain.Rule{ID: "INV-5b.6",
-		Says: "The cluster obeys Raft, even if nodes crash between sending and writing"}
+		Says: "The cluster preserves Raft's guarantees, even if nodes crash between sending and writing"}
 )

@@ -20,7 +20,7 @@ var (
 		Says: "A follower checks the request and the limit as a leader does. " +
 			"A leader treats a follower read as any other read"}
 	ends = explain.Rule{ID: "INV-5c.6",
-		Says: "A pending follower read fails when the term ends, when the peer knows no leader, " +
+		Says: "A pending follower read fails when the term ends, when the peer has no known leader, " +
 			"and when the peer may lose its keys"}
 	lease = explain.Rule{
 		ID: "INV-5c.7",

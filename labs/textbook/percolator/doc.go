@@ -1,5 +1,5 @@
 // Package percolator is Percolator as its paper has it (Peng and Dabek, 2010, §2.2), with rollback
-// records for requests that arrive late. In stage 6b of the course, the learner writes it from
+// records for requests that arrive late. In stage 6b of the course, the student writes it from
 // nothing but the interface in api.go.
 //
 //	Begin ──► Transaction ──Cluster.Send(key, request)──► Execute, on the store of that key ──► a batch for its engine

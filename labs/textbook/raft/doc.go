@@ -1,5 +1,5 @@
 // Package raft is Raft as its paper has it (Ongaro and Ousterhout, 2014): elections, replication,
-// persistence and snapshots. In stage 6a of the course, the learner writes it from nothing but the
+// persistence and snapshots. In stage 6a of the course, the student writes it from nothing but the
 // interface in api.go.
 //
 //	Tick, Step, Propose, Compact ──► Node ──► Host: Save, Send, Apply, Restore
