@@ -89,7 +89,7 @@ func loseStore(c *virtualCluster) {
 }
 
 // delayFollower makes a store that leads no region late for up to three seconds: it is cut off, or
-// one write to its data store hangs.
+// one write to its data engine hangs.
 func (c *virtualCluster) delayFollower(random *rand.Rand) {
 	m := oneOf(random, c.machines...)
 	s := m.store()

@@ -106,7 +106,7 @@ func (r *replicaState) checkLog(how engine.Durability) {
 }
 
 // checkEntriesKept checks a log that no snapshot has replaced. It must contain every entry that the
-// data store may lose. A leader's entries may replace others, but nothing else shortens the log.
+// data engine may lose. A leader's entries may replace others, but nothing else shortens the log.
 func (r *replicaState) checkEntriesKept(found logState) {
 	was := r.durable.last
 	isEmpty := found.last == found.truncated && found.last.Index > 0

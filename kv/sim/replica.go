@@ -25,15 +25,15 @@ type replicaState struct {
 	written []logState // the log is in one of these states after a crash; nil: unknown, because a write has failed
 
 	removed     []removedPeer // the peers whose logs were removed, ascending
-	everApplied uint64        // the highest applied index that the data store has had, even if a crash has undone it
+	everApplied uint64        // the highest applied index that the data engine has had, even if a crash has undone it
 
 	// The fields below are reset when the process starts.
 
-	exists      bool           // the data store has an applied position
+	exists      bool           // the data engine has an applied position
 	member      bool           // the peer was not removed, as far as it knows
 	tombstone   uint64         // the id of the last destroyed peer, or 0
-	record      replica.Record // the region's record in the data store
-	applied     uint64         // the applied index in the data store
+	record      replica.Record // the region's record in the data engine
+	applied     uint64         // the applied index in the data engine
 	checksum    uint64         // the checksum of the pairs in dataRange
 	installing  bool           // the data is incomplete
 	dataRange   region.Range   // the range of the record, or of the snapshot that is being installed

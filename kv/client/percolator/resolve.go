@@ -19,7 +19,7 @@ import (
 //
 // Each group of [byTransaction] is checked once, in order ([endDead]), and all these checks use the
 // same new timestamp as the current time. Afterwards no ended transaction has one of these locks,
-// and read.Resolved includes each transaction that is alive and whose locks the read may ignore.
+// and read.Resolved includes each transaction that is alive and whose locks the read may bypass.
 //
 // If a lock still blocks the request, resolve ends with one Cluster.Wait. If the wait fails, the
 // error wraps both the wait's error and an element of locks that still blocks the request. Errors

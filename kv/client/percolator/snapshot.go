@@ -20,9 +20,9 @@ type Snapshot struct {
 // BatchGet returns the values that keys have at s.TS. A key without a value is not in the map.
 // BatchGet does not modify keys.
 //
-// It resolves the locks that it meets, and reads only the blocked keys again. If ctx ends while it
-// waits for a lock, the error wraps a [txn.KeyIsLockedError]. Any other error of the cluster, or of
-// a single key, is returned.
+// It resolves the locks that it encounters, and reads only the blocked keys again. If ctx ends
+// while it waits for a lock, the error wraps a [txn.KeyIsLockedError]. Any other error of the
+// cluster, or of a single key, is returned.
 func (s Snapshot) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	values := map[string][]byte{}
 	read := txn.Read{TS: s.TS}

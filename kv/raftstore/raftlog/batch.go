@@ -64,7 +64,7 @@ func (b *Batch) Install(region uint64, at Position, in Install) {
 	b.updates = append(b.updates, update{region: region, kind: beginInstall, at: at, install: in})
 }
 
-// Installed records that the data store has the snapshot durably.
+// Installed records that the data engine has the snapshot durably.
 func (b *Batch) Installed(region uint64) {
 	b.updates = append(b.updates, update{region: region, kind: endInstall})
 }

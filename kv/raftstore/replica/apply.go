@@ -1,4 +1,4 @@
-// Applying committed entries. The results are batches for the data store, and answers for the
+// Applying committed entries. The results are batches for the data engine, and answers for the
 // clients that proposed the entries. Each batch also stores the applied position. doc.go has the
 // rules R1 and R4.
 

@@ -1,5 +1,5 @@
 // Asynchronous apply (Config.AsyncApply): another thread decodes the writes of clients and writes
-// them to the data store.
+// them to the data engine.
 //
 //	raft ──► queue ──┬─► writes: StartApply ──► ApplyTask, in the background ──► finishApply ──┐
 //	                 └─► other entries: applyQueued ──► Replica.apply, in the loop ────────────┤
@@ -8,7 +8,7 @@
 //
 // Because of two rules, the rest of the replica works the same with and without this optimization:
 //
-//   - The applied position includes the entries of a task only after the data store has them.
+//   - The applied position includes the entries of a task only after the data engine has them.
 //     Reads, leases, views and log compaction all depend on that position, so they wait for the
 //     task.
 //   - The loop applies every entry that may change the region, and only while the peer has no task.
@@ -65,12 +65,12 @@ type ApplyTask struct {
 	entries []raft.Entry
 
 	results []error // the answer for the proposer of each entry; set by ApplyJob.Batches
-	ended   bool    // the data store has the writes; only the loop uses this field
+	ended   bool    // the data engine has the writes; only the loop uses this field
 
 	fullBatchBytes int // see Limits
 }
 
-// End reports that the data store has the writes of the task. The peer's next turn acts on that.
+// End reports that the data engine has the writes of the task. The peer's next turn acts on that.
 func (t *ApplyTask) End() { t.ended = true }
 
 // Applying reports whether the background thread may still write data of this peer: it has a task
@@ -150,13 +150,13 @@ func (r *Replica) applyQueued(w *Work) error {
 	return nil
 }
 
-// ApplyJob has the tasks of several regions. The tasks share their batches for the data store.
+// ApplyJob has the tasks of several regions. The tasks share their batches for the data engine.
 type ApplyJob struct {
 	Tasks []*ApplyTask
 	data  dataBatches // keeps its memory for the next job
 }
 
-// Batches decodes and checks the entries, and returns the batches for the data store. They are
+// Batches decodes and checks the entries, and returns the batches for the data engine. They are
 // valid until the next call. It uses nothing of a Replica, so it may run in another goroutine.
 // Error: ErrCorrupt.
 func (j *ApplyJob) Batches() ([]*engine.Batch, error) {

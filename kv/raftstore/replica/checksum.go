@@ -2,7 +2,7 @@
 // can't notice if they don't, after a bug or a corrupt disk.
 //
 //	leader         proposes command.ComputeChecksum
-//	each replica   applies it: the batch for the data store ends here
+//	each replica   applies it: the batch for the data engine ends here
 //	each store     takes an engine snapshot right after that batch, and computes the checksum in the background
 //	package admin  collects the checksums and compares them
 //

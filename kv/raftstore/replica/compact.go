@@ -6,8 +6,8 @@
 //	               2. asks for a sync of the data: durable = applied   (NeedsDataSync, DataSynced)
 //	               3. truncates the log as far as both allow
 //
-// The log is the redo log of the data store, which does not sync its writes. An entry must stay
-// until its effect is durable in the data store (R6): otherwise a crash could lose the effect and
+// The log is the redo log of the data engine, which does not sync its writes. An entry must stay
+// until its effect is durable in the data engine (R6): otherwise a crash could lose the effect and
 // the entry.
 
 package replica
@@ -27,7 +27,7 @@ import (
 type compaction struct {
 	truncated raftlog.Position // the entry before the first one in the log
 	target    uint64           // the log may be truncated up to here; at least truncated.Index
-	durable   uint64           // entries up to here are applied and durable in the data store
+	durable   uint64           // entries up to here are applied and durable in the data engine
 	bytes     uint64           // estimated size of the entries after target
 	requested uint64           // the store wants target to reach this index, to limit all its logs together
 	abandoned uint64           // the log waits for no member that lacks this entry: see ForceCompaction
@@ -208,7 +208,7 @@ func (r *Replica) lagsTooFar(entries uint64) bool {
 	return entries > r.cfg.Limits.MaxLagEntries || lagBytes > float64(r.cfg.Limits.MaxLagBytes)
 }
 
-// NeedsDataSync reports whether a sync of the data store would let the log be truncated further:
+// NeedsDataSync reports whether a sync of the data engine would let the log be truncated further:
 // the index r.compact.target is above both the durable index and the truncated index. It also
 // returns the applied index, which becomes durable if such a sync starts after this turn's writes.
 func (r *Replica) NeedsDataSync() (applied uint64, wants bool) {
@@ -216,7 +216,7 @@ func (r *Replica) NeedsDataSync() (applied uint64, wants bool) {
 	return r.applied.Index, c.target > max(c.durable, c.truncated.Index)
 }
 
-// DataSynced reports that everything applied up to an index is durable in the data store.
+// DataSynced reports that everything applied up to an index is durable in the data engine.
 // r.compact.durable never decreases.
 func (r *Replica) DataSynced(applied uint64) {
 	r.compact.durable = max(r.compact.durable, applied)

@@ -95,7 +95,7 @@ type Limits struct {
 	// apply. The entries of one Ready may exceed it. Default: 4 MiB.
 	MaxApplyQueueBytes uint64
 
-	// FullBatchBytes is the size from which a batch for the data store takes no further write. 1
+	// FullBatchBytes is the size from which a batch for the data engine takes no further write. 1
 	// turns batched apply off. Default: only the engine's limit counts.
 	FullBatchBytes int
 

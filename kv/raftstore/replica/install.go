@@ -254,7 +254,7 @@ func (r *Replica) clearInstalled(w *Work) {
 }
 
 // resumeInstall handles the log's install record after a restart; record is nil if there is none.
-// r.applied comes from the data store, and the raft node doesn't exist yet.
+// r.applied comes from the data engine, and the raft node doesn't exist yet.
 //
 // The store can have crashed before, during or after the installation. The next turn starts an
 // unfinished installation again, or cleans up after a finished one. No applied entry is undone.

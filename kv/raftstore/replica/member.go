@@ -224,7 +224,7 @@ const removedReason = "the peer was removed from its region"
 // request waits for it ([removedReason]), it has no received snapshots, and its last [View] has
 // only Region, Peer and Removed.
 //
-// All that remains of the peer in the data store is a tombstone: a [Record] with the peer and its
+// All that remains of the peer in the data engine is a tombstone: a [Record] with the peer and its
 // whole region, from which the source of a merge can learn what became of its target. A crash
 // leaves either only the tombstone, or the intact peer. Other regions lose nothing. The store
 // removes the log later.

@@ -231,7 +231,7 @@ func (s *appliedState) CheckMerging() error {
 // only the last [maxMerged] ids. Copies of the old regions don't change.
 //
 // The source's peer ends ([Replica.endMerged]). Its pairs now belong to the target. All else that
-// remains of it in the data store is a tombstone with its frozen region, and no applied position
+// remains of it in the data engine is a tombstone with its frozen region, and no applied position
 // ([appliedKey]). A restart finds the whole merge or nothing of it.
 //
 // err wraps ErrCorrupt if freeze or [checkMerge] fails.

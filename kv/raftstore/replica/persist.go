@@ -44,10 +44,10 @@ func (r *Replica) ensureLogExists(w *Work) {
 		r.logged = true
 		w.Log.Create(r.id, raftlog.Position{}, raft.HardState{})
 	}
-	// A peer without data has no record in the data store, so it writes its id into the log, as the
-	// log's owner. Otherwise a message for an older peer of the region could create that older peer
-	// after a restart. The older peer would use the log, and its removal would delete this peer's
-	// vote. CockroachDB writes RaftReplicaID for the same reason.
+	// A peer without data has no record in the data engine, so it writes its id into the log, as
+	// the log's owner. Otherwise a message for an older peer of the region could create that older
+	// peer after a restart. The older peer would use the log, and its removal would delete this
+	// peer's vote. CockroachDB writes RaftReplicaID for the same reason.
 	if !r.Initialized() && r.owner != r.peer.ID {
 		r.owner = r.peer.ID
 		w.Log.SetOwner(r.id, r.owner)

@@ -92,9 +92,9 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 	}
 }
 
-// answerReads answers the confirmed reads that the data store can serve once w.Data is written. The
-// answers carry the term r.leadTerm. Afterwards these reads no longer count in reads.count. A batch
-// may wait for the batches before it.
+// answerReads answers the confirmed reads that the data engine can serve once w.Data is written.
+// The answers carry the term r.leadTerm. Afterwards these reads no longer count in reads.count. A
+// batch may wait for the batches before it.
 //
 // See [Work.answerRead].
 func (r *Replica) answerReads(w *Work) {

@@ -9,7 +9,7 @@ func (r *Replica) HasReady() bool { return r.node.HasReady() }
 
 // Ready adds the work of one turn to w. After an error the store must stop and w is invalid.
 // Otherwise the caller carries out the work and calls Done before it calls Ready again. An error is
-// ErrCorrupt, or comes from the log or the data store.
+// ErrCorrupt, or comes from the log or the data engine.
 //
 // A turn has four phases, and each needs the result of the one before:
 //

@@ -26,7 +26,7 @@ var (
 )
 
 // Replica is one peer of one region: a member of a Raft group, and the state that it has applied.
-// It reads the log and the data store, and returns its writes and messages in a Work. Its methods
+// It reads the log and the data engine, and returns its writes and messages in a Work. Its methods
 // must be called from one goroutine.
 type Replica struct {
 	appliedState
@@ -162,7 +162,7 @@ func (r *Replica) start(state raftlog.State) error {
 }
 
 // checkOpened returns ErrCorrupt unless log and data fit together: the log has every entry that the
-// data store must still apply, and every applied entry was in the log.
+// data engine must still apply, and every applied entry was in the log.
 func (r *Replica) checkOpened(state *raftlog.State) error {
 	applied := r.appliedOrInstalling()
 	var older string // the directory that is behind the other one

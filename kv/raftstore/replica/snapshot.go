@@ -86,8 +86,8 @@ func (t *OutgoingSnapshots) Release() {
 // streamed.
 //
 // The error is raft.ErrSnapshotTemporarilyUnavailable if cfg.Outgoing is full, if this peer was
-// removed, or if it has no complete data. Errors of the data store and of [readState] are returned.
-// After an error nothing stays open.
+// removed, or if it has no complete data. Errors of the data engine and of [readState] are
+// returned. After an error nothing stays open.
 //
 // See [OutgoingSnapshots.add].
 func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
@@ -99,7 +99,7 @@ func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
 	if err != nil {
 		return raft.Snapshot{}, err
 	}
-	// The fields of r can be a turn ahead of the data store.
+	// The fields of r can be a turn ahead of the data engine.
 	applied, rec, err := readState(source, r.id)
 	if err != nil {
 		source.Close()
@@ -125,7 +125,7 @@ func readState(s engine.Snapshot, id uint64) (raftlog.Position, Record, error) {
 	case err != nil:
 		return applied, rec, err
 	case !hasApplied || !hasRecord:
-		return applied, rec, fmt.Errorf("%w: region %d has no record in the data store", ErrCorrupt, id)
+		return applied, rec, fmt.Errorf("%w: region %d has no record in the data engine", ErrCorrupt, id)
 	case rec.Merging != nil:
 		return applied, rec, raft.ErrSnapshotTemporarilyUnavailable
 	}

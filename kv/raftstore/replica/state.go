@@ -13,14 +13,14 @@ import (
 )
 
 // appliedState is the state machine of a peer, without the clients' data. It has the content of the
-// peer's Record in the data store, and the applied position. It knows nothing of Raft's roles, of
+// peer's Record in the data engine, and the applied position. It knows nothing of Raft's roles, of
 // messages, or of waiting requests.
 //
 // It is a value. Its slices and what its pointers refer to are never modified, so another goroutine
 // may use a copy (ApplyTask).
 //
-// Between Ready and Done it is ahead of the data store. While a snapshot is being installed, region
-// and conf are the snapshot's, and applied is still the old position.
+// Between Ready and Done it is ahead of the data engine. While a snapshot is being installed,
+// region and conf are the snapshot's, and applied is still the old position.
 type appliedState struct {
 	id   uint64 // the id of the region
 	peer region.Peer
@@ -38,7 +38,7 @@ func emptyState(regionID uint64, peer region.Peer) appliedState {
 	return appliedState{id: regionID, peer: peer, region: region.Region{ID: regionID}}
 }
 
-// recordedState returns the state that the data store has recorded.
+// recordedState returns the state that the data engine has recorded.
 func recordedState(rec *Record, applied raftlog.Position) appliedState {
 	return appliedState{
 		id:      rec.Region.ID,

@@ -1,5 +1,5 @@
 // Views. A View (work.go) is the state that a peer publishes for code outside the store's loop. It
-// includes a lease: the time until which readers may use the data store without asking the peer.
+// includes a lease: the time until which readers may use the data engine without asking the peer.
 
 package replica
 
@@ -85,7 +85,7 @@ func (r *Replica) view() View {
 	}
 }
 
-// leaseUntil returns the time until which readers may use the data store without asking this peer,
+// leaseUntil returns the time until which readers may use the data engine without asking this peer,
 // or 0 if they may not. Until then no other peer can lead, except by a leadership transfer, and the
 // data has every write that any leader has acknowledged. A removed peer has no lease.
 //

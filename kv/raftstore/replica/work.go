@@ -40,8 +40,8 @@ type Work struct {
 	// Durability.
 	Deferred []Message
 
-	// Data are the batches for the data store, written in this order and not synced. Each holds the
-	// applied position of every region that it changes.
+	// Data are the batches for the data engine, written in this order and not synced. Each holds
+	// the applied position of every region that it changes.
 	Data dataBatches
 
 	// Checksums are the consistency checks that were applied. Package store starts each one between
@@ -110,7 +110,7 @@ type View struct {
 	// lead; 0 if there is no lease.
 	LeaseUntil time.Duration
 
-	Applied   raftlog.Position // the applied position of the data store
+	Applied   raftlog.Position // the applied position of the data engine
 	Truncated raftlog.Position // the entry before the first one in the log
 	Last      uint64           // the index of the last entry in the log
 	Committed uint64           // the commit index
@@ -147,7 +147,7 @@ type Stream struct {
 }
 
 // Install requests to install a received snapshot: a snapshot.Installer turns the file and Records
-// into batches for the data store. The last batch must be durable before Installed is called.
+// into batches for the data engine. The last batch must be durable before Installed is called.
 type Install struct {
 	RegionID uint64
 	File     string

@@ -3,7 +3,7 @@
 //	first batch                             further batches     last batch
 //	the deletion of the range, pairs  ──►   pairs          ──►  pairs, records with the applied position
 //
-// After a crash before the last batch, the data store still has the old applied position, so the
+// After a crash before the last batch, the data engine still has the old applied position, so the
 // installation starts again.
 
 package snapshot
@@ -21,7 +21,7 @@ import (
 // installation, and how long other writes wait.
 const DefaultBatchBytes = 1 << 20
 
-// Installer converts a snapshot file into batches for the data store. It may be used by one
+// Installer converts a snapshot file into batches for the data engine. It may be used by one
 // goroutine.
 type Installer struct {
 	file     *bufio.Reader
@@ -46,7 +46,7 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 	return &Installer{file: bufio.NewReader(file), header: h, records: records, limit: batchBytes}
 }
 
-// Next returns the next batch for the data store, or io.EOF after the last one. A batch is valid
+// Next returns the next batch for the data engine, or io.EOF after the last one. A batch is valid
 // until the next call. Together, the batches replace the region's range by the snapshot's pairs.
 // The records come last, after the whole file is verified.
 //

@@ -9,8 +9,8 @@
 //	3. event LogSynced                raft learns that the write is durable, and the next turn sends them
 //
 // One sync runs at a time, and covers only what was written before it started. Raft applies no
-// entry before it is durable here, so the data store is never ahead of the durable log. The log may
-// still sync in the loop for its own reasons, such as a full segment.
+// entry before it is durable here, so the data engine is never ahead of the durable log. The log
+// may still sync in the loop for its own reasons, such as a full segment.
 
 package store
 

@@ -52,7 +52,7 @@ type WriteLog struct {
 	Durability engine.Durability
 }
 
-// WriteData writes a batch to the data store, Buffered. The store reuses the batch after Done.
+// WriteData writes a batch to the data engine, Buffered. The store reuses the batch after Done.
 type WriteData struct{ Batch *engine.Batch }
 
 // Checksum computes the checksum of a region (replica.ChecksumOf). The driver takes the engine
@@ -63,12 +63,12 @@ type Checksum replica.Checksum
 // carries out this effect; one snapshot serves all reads.
 type Answer struct{ Answers []replica.Answer }
 
-// SyncData syncs everything that earlier effects wrote to the data store, and ends with the event
+// SyncData syncs everything that earlier effects wrote to the data engine, and ends with the event
 // DataSynced, which must carry the same Token. At most one runs at a time.
 type SyncData struct{ Token uint64 }
 
 // Apply applies committed writes in the background: the driver calls ApplyJob.Batches and writes
-// the batches to the data store, in order and Buffered. It ends with the event Applied, or with a
+// the batches to the data engine, in order and Buffered. It ends with the event Applied, or with a
 // call of Fail between two turns. At most one runs at a time.
 type Apply struct{ Job *replica.ApplyJob }
 

@@ -89,7 +89,7 @@ type InstallEnded struct {
 // DataSynced reports the end of a SyncData.
 type DataSynced struct{ Token uint64 }
 
-// Applied reports the end of an Apply: the data store has all its batches.
+// Applied reports the end of an Apply: the data engine has all its batches.
 type Applied struct{}
 
 // LogSynced reports the end of a SyncLog.

@@ -2,7 +2,7 @@
 // after its removal from the region. state.go has the states.
 //
 // The store deletes the log of a destroyed peer last. Until the tombstone is durable in the data
-// store, a crash may restore the peer, and it needs its log then. Splits create peers, too
+// engine, a crash may restore the peer, and it needs its log then. Splits create peers, too
 // (split.go), and merges end them (merge.go).
 
 package store

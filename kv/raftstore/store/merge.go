@@ -14,7 +14,7 @@
 // The leaders of source and target may be on different stores: the source's peer on the store of
 // the target's leader makes sure that the merge is committed.
 //
-// Until the merge is durable in the data store, a crash may bring the source back, with its log.
+// Until the merge is durable in the data engine, a crash may bring the source back, with its log.
 // The target then applies CommitMerge again, so its log must still have that entry: the target
 // accepts no snapshot until the merge is durable (checkDurable), and compacts its log only below
 // what is durable.

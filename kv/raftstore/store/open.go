@@ -1,4 +1,4 @@
-// Opening a store. Open reads what the log and the data store know about each region, and checks
+// Opening a store. Open reads what the log and the data engine know about each region, and checks
 // that the two fit together.
 
 package store
@@ -15,7 +15,7 @@ import (
 )
 
 // Open opens a store from its disks, without writing. Everything that was acknowledged is there:
-// entries that the data store lacks are applied again, and accepted snapshots are installed.
+// entries that the data engine lacks are applied again, and accepted snapshots are installed.
 // Errors: ErrCorrupt, replica.ErrCorrupt, raftlog.ErrCorrupt, errors from the engine. The text
 // names the region.
 func Open(cfg Config) (*Store, error) {
@@ -70,7 +70,7 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// openRegions opens all regions that the log or the data store has.
+// openRegions opens all regions that the log or the data engine has.
 func (s *Store) openRegions() error {
 	data, err := s.cfg.Data.Snapshot()
 	if err != nil {
@@ -95,7 +95,7 @@ func (s *Store) openRegions() error {
 	return s.checkWaiting()
 }
 
-// openRegion opens one region. Its state follows from the record in the data store and from the
+// openRegion opens one region. Its state follows from the record in the data engine and from the
 // log. A "live" record is one that is not a tombstone.
 //
 //	record             log                             state

@@ -114,7 +114,7 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 // starts at [replica.InitialPosition], which is committed.
 //
 // The store may be applying the split again after a crash. Or messages may have created a peer
-// without data, which is perhaps still running. The region keeps every term, vote and entry that it
+// without data, which may still be running. The region keeps every term, vote and entry that it
 // had here. If it had no term, its term is 0. createLog returns the term, and any error of
 // Config.Log.
 //
@@ -189,7 +189,7 @@ func (s *Store) checkWaiting() error {
 const maxEarlyVotes = 16
 
 // keepEarlyVote gets each message that the store has refused because a split is pending. It keeps
-// the message in s.earlyVotes only if the sender would otherwise repeat it no sooner than after an
+// the message in s.earlyVotes only if the sender would otherwise resend it no sooner than after an
 // election timeout. That list has the newest [maxEarlyVotes] messages of all regions.
 func (s *Store) keepEarlyVote(msg *replica.Message) {
 	// The store that led the old region usually applies the split first, and campaigns immediately.

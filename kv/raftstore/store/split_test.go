@@ -231,7 +231,7 @@ func TestEarlyVoteRequestsAreAnsweredAfterSplit(t *testing.T) {
 	assert.True(t, leader.Leads(2))
 }
 
-// The data store loses the split. The new region's log survives, with entries that others rely on.
+// The data engine loses the split. The new region's log survives, with entries that others rely on.
 func TestNewRegionKeepsItsLogWhenDataIsLost(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader := c.Elect(1)

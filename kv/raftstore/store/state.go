@@ -8,9 +8,9 @@
 //	   │        └── Open ──────────► waiting                                                ▼
 //	   └──────────────────────── Done ─────────────────── logRemoved ◄──── gcLogs ───── tombstone
 //
-// A peer's durable state is in two places: the raft log and the data store. The log is synced
-// before the peer sends a promise (a vote or an acknowledgement). The data store has the peer's
-// record, and a crash may undo any suffix of the data store's writes. So after a crash the record
+// A peer's durable state is in two places: the raft log and the data engine. The log is synced
+// before the peer sends a promise (a vote or an acknowledgement). The data engine has the peer's
+// record, and a crash may undo any suffix of the data engine's writes. So after a crash the record
 // may be several states behind the log. The store then applies the lost entries again, which is
 // called replay. If the crash has undone a split, the new region is in the state waiting until
 // replay creates it again. Three rules make replay arrive at the same state as before the crash:
@@ -36,11 +36,11 @@ import (
 // peerState says what this store has of a region.
 type peerState uint8
 
-// The states, with what each has on disk. "As before" means that the data store has no record of
+// The states, with what each has on disk. "As before" means that the data engine has no record of
 // the region, or only the tombstone of an earlier peer. A "live" record is one that is not a
 // tombstone.
 //
-//	state          runs  record in the data store             log
+//	state          runs  record in the data engine            log
 //	absent         no    as before                            none, or only a term and a vote
 //	uninitialized  yes   as before                            as for absent; a written log names this peer as its owner
 //	creating       no    written by this turn                 created by this turn, and synced before the record

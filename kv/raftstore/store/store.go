@@ -245,9 +245,9 @@ func (s *Store) Handle(now time.Duration, e Event) {
 	s.route(e)
 }
 
-// Fail reports that an effect of the current turn failed: a write to the log or the data store. The
-// driver must not carry out the remaining effects, and calls Fail instead of Done. The next Turn
-// answers all pending requests and ends with Stopped.
+// Fail reports that an effect of the current turn failed: a write to the log or the data engine.
+// The driver must not carry out the remaining effects, and calls Fail instead of Done. The next
+// Turn answers all pending requests and ends with Stopped.
 func (s *Store) Fail(err error) {
 	s.fail(err)
 	if s.turn.running {

@@ -1,4 +1,4 @@
-// Syncs of the data store. Peers request a sync so that they can truncate their logs; one sync
+// Syncs of the data engine. Peers request a sync so that they can truncate their logs; one sync
 // serves all of them.
 
 package store

@@ -284,7 +284,7 @@ func TestErrorTypeSaysWhetherItIsAPointer(t *testing.T) {
 
 func TestCitedRulesAreQuotedWhole(t *testing.T) {
 	page := textOf(t, "2cb")
-	assert.Regexp(t, `// R6 - Compaction\.[^`+"`"+`]*in the data store\.`, page)
+	assert.Regexp(t, `// R6 - Compaction\.[^`+"`"+`]*in the data engine\.`, page)
 	assert.NotContains(t, page, "R12 - ")
 }
 

@@ -188,7 +188,7 @@ func TestAnswersAndViewsFollowDataWrites(t *testing.T) {
 			for _, a := range e.Answers {
 				// The values are single digits that rise, so a lower one is an older one.
 				if a.Err == nil && s.Get("a") < values[a.ID] {
-					c.Fail("the data store has a="+values[a.ID]+" before that write is acknowledged",
+					c.Fail("the data engine has a="+values[a.ID]+" before that write is acknowledged",
 						"a=%s", s.Get("a"))
 				}
 			}
@@ -196,7 +196,7 @@ func TestAnswersAndViewsFollowDataWrites(t *testing.T) {
 			for _, v := range e.Views {
 				applied := s.Applied(v.Region.ID)
 				c.Check(applied.Index >= v.Applied.Index,
-					fmt.Sprintf("the data store has applied entry %d before a view says so", v.Applied.Index),
+					fmt.Sprintf("the data engine has applied entry %d before a view says so", v.Applied.Index),
 					"it has applied up to %d", applied.Index)
 			}
 		}

@@ -9,7 +9,7 @@
 //	storetest.PutEntry(index, term, key, value)
 //
 // checkData compares a store's data with the result of its applied entries. checkBatches checks
-// that each batch for the data store contains an applied position.
+// that each batch for the data engine contains an applied position.
 
 package stage2bb_test
 
@@ -133,7 +133,7 @@ func TestCrashesNeitherLoseNorRepeatEntries(t *testing.T) {
 	}
 }
 
-// A crash loses all unsynced writes to the data store, but nothing of the raft log. The store
+// A crash loses all unsynced writes to the data engine, but nothing of the raft log. The store
 // applies the lost entries again.
 func TestLostDataIsAppliedAgain(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: once})
@@ -386,7 +386,7 @@ func TestTurnWithoutEntriesWritesNoData(t *testing.T) {
 	c.Elect(1)
 	c.Tick(3)
 	c.After = func(s *storetest.Store, e store.Effect) {
-		c.Check(!simstore.Is[store.WriteData](e), "no write to the data store, because there is no entry to apply",
+		c.Check(!simstore.Is[store.WriteData](e), "no write to the data engine, because there is no entry to apply",
 			"store %d writes a batch", s.ID)
 	}
 	c.Tick(3)

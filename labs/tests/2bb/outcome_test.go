@@ -25,7 +25,7 @@ import (
 )
 
 // Request 1 writes k1=1, request 2 writes k2=2, and so on. So from the id in an answer, the hook
-// knows which pair the data store must already have.
+// knows which pair the data engine must already have.
 func TestWriteIsAcknowledgedWhenApplied(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: acknowledged})
 	leader := c.Elect(1)
@@ -34,7 +34,7 @@ func TestWriteIsAcknowledgedWhenApplied(t *testing.T) {
 			for _, answer := range a.Answers {
 				id := fmt.Sprint(answer.ID)
 				if answer.Err == nil && s.Get("k"+id) != id {
-					c.Fail(fmt.Sprintf("the data store has k%s=%s before that write is acknowledged", id, id),
+					c.Fail(fmt.Sprintf("the data engine has k%s=%s before that write is acknowledged", id, id),
 						"applied up to %d: k%s=%s", s.Applied().Index, id, s.Get("k"+id))
 				}
 			}

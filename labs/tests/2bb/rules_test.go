@@ -103,7 +103,8 @@ func checkNoProposal(c *storetest.Cluster, s *storetest.Store, before uint64) {
 		"the log ends at %d", lastIndex(s))
 }
 
-// model is the expected content of a data store. It applies entries to a region that never changes.
+// model is the expected content of a data engine. It applies entries to a region that never
+// changes.
 type model struct {
 	region region.Region
 	pairs  [3]map[string]string // by column family: Default, Lock and Write
@@ -179,7 +180,7 @@ func checkData(c *storetest.Cluster, s *storetest.Store) {
 	}
 }
 
-// checkBatches returns a Cluster.Before that checks each batch for the data store: it must contain
+// checkBatches returns a Cluster.Before that checks each batch for the data engine: it must contain
 // an applied position, so that a crash can't separate data and position.
 func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect) {
 	return func(s *storetest.Store, e store.Effect) {
@@ -195,7 +196,7 @@ func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 				positions++
 			}
 		}
-		c.Check(positions > 0, "each batch for the data store contains an applied position",
+		c.Check(positions > 0, "each batch for the data engine contains an applied position",
 			"store %d writes a batch of %d operations without one: %s",
 			s.ID, w.Batch.Len(), storetest.FormatBatch(w.Batch))
 		c.Check(w.Batch.Size() <= engine.MaxBatchSize,

@@ -309,7 +309,7 @@ func TestStoppedStoreHasNoLease(t *testing.T) {
 	}
 }
 
-// A published view matches the data store.
+// A published view matches the data engine.
 func TestViewsMatchDisk(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: viewRule, Config: combine(withLeases, applyOnePerTurn)})
 	c.After = func(s *storetest.Store, e store.Effect) {
@@ -318,7 +318,7 @@ func TestViewsMatchDisk(t *testing.T) {
 			return
 		}
 		for _, v := range p.Views {
-			c.Check(v.Applied.Index <= s.Applied().Index, "the published applied index is in the data store",
+			c.Check(v.Applied.Index <= s.Applied().Index, "the published applied index is in the data engine",
 				"store %d publishes applied index %d; its data has %d", s.ID, v.Applied.Index, s.Applied().Index)
 			c.Check(v.Peer == storetest.Peer(1, s.ID), fmt.Sprintf("the view of store %d names its own peer", s.ID),
 				"%v", v.Peer)

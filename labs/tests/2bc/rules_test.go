@@ -150,7 +150,7 @@ func formatLease(until time.Duration) string {
 
 // whileApplying puts the keys key00, key01 and so on, n in all, through a leader that applies one
 // entry per turn of its loop. All values are "v". Each time the leader has written a batch to its
-// data store, afterWrite is called with the number of batches so far. All entries are committed by
+// data engine, afterWrite is called with the number of batches so far. All entries are committed by
 // then, so a read that afterWrite starts must wait for the remaining ones. whileApplying returns
 // the last key.
 func whileApplying(

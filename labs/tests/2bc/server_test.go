@@ -391,7 +391,7 @@ func (l *blockableLog) Write(b *raftlog.Batch, d engine.Durability) error {
 	return l.Log.Write(b, d)
 }
 
-// hookedData is a data store whose writes the test can block. It counts its open snapshots. Its
+// hookedData is a data engine whose writes the test can block. It counts its open snapshots. Its
 // hooks and snapshotErr each affect only the next call of Snapshot.
 type hookedData struct {
 	engine.Engine

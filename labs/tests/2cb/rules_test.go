@@ -44,7 +44,7 @@ var (
 	laggingFollower = explain.Rule{ID: "INV-2cb.8",
 		Says: "the log doesn't wait for a follower that lags too far. That follower receives a snapshot"}
 	durable = explain.Rule{ID: "INV-2cb.9",
-		Says: "a log is compacted only up to what the data store has made durable"}
+		Says: "a log is compacted only up to what the data engine has made durable"}
 	sharedSync = explain.Rule{ID: "INV-2cb.10",
 		Says: "the data is synced only when a compaction or, in project 3, a change of regions needs it. There is " +
 			"one sync at a time, for all regions"}

@@ -1,7 +1,7 @@
 // Crashes at any point while a store accepts and installs a snapshot, and the restarts after them.
 //
 // A store accepts a snapshot by writing an install record to its raft log. The record names the
-// snapshot's file. A background job then copies the file into the data store, in several batches,
+// snapshot's file. A background job then copies the file into the data engine, in several batches,
 // and at the end the store clears the record. After a crash, the record tells the store that its
 // data may be incomplete.
 //

@@ -46,7 +46,7 @@ func eagerAppend(cfg *store.Config) { cfg.Raft.EagerAppend = true }
 // proposeDuringTurn delivers the held messages and a proposal right before the leader writes the
 // data of its next turn. The held messages (see holdResponses) show that store 3 lacks entries. So
 // raft asks for a snapshot for store 3 while the peer's applied index in memory is ahead of the
-// data store.
+// data engine.
 func proposeDuringTurn(c *storetest.Cluster, leader *storetest.Store) {
 	c.T.Helper()
 	previousHook := c.Before
@@ -77,7 +77,7 @@ func holdResponses(c *storetest.Cluster, leader, away *storetest.Store) {
 }
 
 // Raft asks for a snapshot in the middle of a turn, when the peer's applied index is ahead of the
-// data store. checkEffects compares the header with the engine snapshot that is sent.
+// data engine. checkEffects compares the header with the engine snapshot that is sent.
 func TestSnapshotPositionMatchesItsData(t *testing.T) {
 	c, leader, away := laggingCluster(t, headerMatchesData, storetest.Options{Config: eagerAppend})
 	sent := recordStreams(c, leader)
@@ -99,7 +99,7 @@ func TestSnapshotPositionMatchesItsData(t *testing.T) {
 }
 
 // Raft asks for a snapshot in the middle of a turn, when the peer has a membership change in memory
-// that is not in the data store yet.
+// that is not in the data engine yet.
 func TestSnapshotMembersMatchItsData(t *testing.T) {
 	c, leader, away := laggingCluster(t, headerMatchesData, storetest.Options{Extra: 1, Config: eagerAppend})
 	sent := recordStreams(c, leader)
@@ -316,7 +316,7 @@ func TestEntriesFollowTheSnapshot(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// The data store fails while the peer makes a snapshot. The store stops with that error and closes
+// The data engine fails while the peer makes a snapshot. The store stops with that error and closes
 // the engine snapshot.
 func TestUnreadableSnapshotIsClosed(t *testing.T) {
 	diskErr := errors.New("disk failure")
@@ -327,10 +327,10 @@ func TestUnreadableSnapshotIsClosed(t *testing.T) {
 		c, leader, _ := laggingCluster(t, snapshotsAreClosed, storetest.Options{})
 		sent := recordStreams(c, leader)
 		leader.MayFail = true
-		c.Logf("from now on, %s fail in the data store of store 1", name)
+		c.Logf("from now on, %s fail in the data engine of store 1", name)
 		inject(leader.Data)
 		waitUntil(c, "store 1 can't make a snapshot and stops", func() bool { return leader.Stopped })
-		c.Check(errors.Is(leader.Err, diskErr), "store 1 stops with the error of its data store",
+		c.Check(errors.Is(leader.Err, diskErr), "store 1 stops with the error of its data engine",
 			"%s", explain.Error(leader.Err))
 		c.Check(len(sent.list) == 0, "store 1 starts no stream", "%d streams", len(sent.list))
 		c.Check(leader.Data.OpenSnapshots == 0, "store 1 closes the engine snapshot",

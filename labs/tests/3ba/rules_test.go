@@ -85,7 +85,7 @@ func putMany(s *storetest.Store, n int) {
 	}
 }
 
-// record returns what the data store of s has recorded about a region's peer. The default is
+// record returns what the data engine of s has recorded about a region's peer. The default is
 // region 1.
 func record(s *storetest.Store, regionID ...uint64) replica.Record {
 	s.Cluster.T.Helper()

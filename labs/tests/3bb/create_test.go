@@ -64,7 +64,7 @@ func TestLogIsDurableBeforeRecord(t *testing.T) {
 	mustWork(c)
 }
 
-// A crash loses the split in the data store, so the store applies the split again from the log of
+// A crash loses the split in the data engine, so the store applies the split again from the log of
 // region 1. That must not reset the log of region 2, because other peers rely on its content.
 func TestNewRegionKeepsItsLogWhenDataIsLost(t *testing.T) {
 	c := newCluster(t, ownLog, storetest.Options{})

@@ -31,19 +31,19 @@ var (
 	newer = explain.Rule{ID: "INV-3bb.3",
 		Says: "all regions of a split have the same epoch: Version grows by the number of new regions, ConfVer stays"}
 	oneWins = explain.Rule{ID: "INV-3bb.4",
-		Says: "a split that was proposed at another epoch, or that is impossible, changes nothing, on any replica"}
+		Says: "a split that was proposed at a different epoch, or that is impossible, changes nothing, on any replica"}
 	oneEntry = explain.Rule{ID: "INV-3bb.5",
 		Says: "a split costs one log entry and copies no data"}
 	atomic = explain.Rule{ID: "INV-3bb.6",
 		Says: "a crash leaves all of a split or nothing, and then the log repeats it"}
 	rerouted = explain.Rule{ID: "INV-3bb.7",
-		Says: "requests that were under way when the region was split fail with EpochNotMatchError, " +
+		Says: "requests that were in flight when the region was split fail with EpochNotMatchError, " +
 			"which names all regions"}
 	leaseEnds = explain.Rule{ID: "INV-3bb.8",
-		Says: "readers have no lease from the moment in which a split is sent until it is applied"}
+		Says: "readers have no lease from the moment a split is sent until it is applied"}
 	sameStores = explain.Rule{ID: "INV-3bb.9",
 		Says: "a new region has a peer on each store of the old one, in the same role; " +
-			"a peer that is no member at the split gets no part of it. The lists of its ConfState are sorted"}
+			"a peer that is not a member at the split gets no part of it. The lists of its ConfState are sorted"}
 	ownLog = explain.Rule{ID: "INV-3bb.10",
 		Says: "a new region has a log before it has a record, and keeps the term, " +
 			"vote and entries that the store had for it"}
@@ -168,7 +168,7 @@ func splitInto(s *storetest.Store, rc store.RequestContext, regions ...command.N
 	})
 }
 
-// record returns what the data store of s has recorded about a region's peer.
+// record returns what the data engine of s has recorded about a region's peer.
 func record(s *storetest.Store, regionID uint64) replica.Record {
 	s.Cluster.T.Helper()
 	snap, err := s.Data.Uncounted()

@@ -30,7 +30,7 @@ var (
 		Says: "from PrepareMerge until the merge ends, the source serves nothing and doesn't change, " +
 			"even after a restart"}
 	leaseEnds = explain.Rule{ID: "INV-3bc.3",
-		Says: "readers of the source have no lease from the moment in which PrepareMerge is sent"}
+		Says: "readers of the source have no lease from the moment PrepareMerge is sent"}
 	stale = explain.Rule{ID: "INV-3bc.4",
 		Says: "a command that doesn't fit the region's epoch, members or pending merge changes nothing"}
 	covered = explain.Rule{ID: "INV-3bc.5",
@@ -141,7 +141,7 @@ func put(e region.Epoch, key, value string) command.Write {
 	return command.Write{Epoch: e, Batch: storetest.PutBatch(key, value)}
 }
 
-// record returns what the data store of s has recorded about a region's peer.
+// record returns what the data engine of s has recorded about a region's peer.
 func record(s *storetest.Store, regionID uint64) replica.Record {
 	s.Cluster.T.Helper()
 	snap, err := s.Data.Uncounted()

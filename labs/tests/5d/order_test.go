@@ -21,8 +21,8 @@ func TestAnswerAndViewWaitForJob(t *testing.T) {
 	c, s := newLeader(t, written, 1)
 	request := s.Put("a", "1")
 	c.Tick(2)
-	c.Check(!request.Answered() || s.Get("a") == "1", "no answer before the data store has a=1", "%s", request)
-	c.Check(s.View().Applied == s.Applied(), "the view has the applied position of the data store", "%s", s)
+	c.Check(!request.Answered() || s.Get("a") == "1", "no answer before the data engine has a=1", "%s", request)
+	c.Check(s.View().Applied == s.Applied(), "the view has the applied position of the data engine", "%s", s)
 	c.Rule = reported
 	finishJobs(s)
 	c.MustSucceed(request)

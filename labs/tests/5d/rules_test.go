@@ -1,8 +1,8 @@
 // Package stage5d_test grades exercise 5d: asynchronous apply.
 //
 // This file contains the rules of the handout and shared helpers. Package storetest drives the
-// stores. An apply job writes committed entries to the data store in the background. The tests hold
-// such jobs back, as a slow engine would. A store that starts no jobs fails only the tests in
+// stores. An apply job writes committed entries to the data engine in the background. The tests
+// hold such jobs back, as a slow engine would. A store that starts no jobs fails only the tests in
 // budget_test.go.
 package stage5d_test
 
@@ -23,7 +23,7 @@ import (
 // The rules of the handout 5d.
 var (
 	written = explain.Rule{ID: "INV-5d.1",
-		Says: "an entry counts as applied only when the data store has it"}
+		Says: "an entry counts as applied only when the data engine has it"}
 	ordered = explain.Rule{ID: "INV-5d.2",
 		Says: "the entries of a region are written once and in order, and one job runs at a time"}
 	reported = explain.Rule{ID: "INV-5d.3",

@@ -1,4 +1,4 @@
-// Checks of the data store. The model executes each entry when the first store applies it. Every
+// Checks of the data engine. The model executes each entry when the first store applies it. Every
 // store must then have the same records and pairs as the model has at the store's applied position.
 //
 // A string such as "3bb.9" lists the rules of the handouts that demand a check: see report.go.
@@ -40,7 +40,7 @@ func (n *node) checkDataWrite() {
 	}
 }
 
-// checkData compares the data store with the model. Each region must be as it was after the entry
+// checkData compares the data engine with the model. Each region must be as it was after the entry
 // that its applied position names, and there must be no other keys. The exception is the range of a
 // snapshot that the store has yet to install: those keys may have any values.
 func (n *node) checkData() {
@@ -237,7 +237,7 @@ func (n *node) stateAt(id, index uint64) *regionmodel.State {
 	return s
 }
 
-// hasApplied reports whether the data store has an entry, or had it until the region left the
+// hasApplied reports whether the data engine has an entry, or had it until the region left the
 // store.
 func (n *node) hasApplied(id, index uint64) bool {
 	return n.records[id].applied >= index || n.records[id].Tombstone

@@ -208,11 +208,11 @@ func (n *node) allowsSync(old, log *raftlog.State) bool {
 }
 
 // checkCompaction checks a write that has moved the start of a region's log. The log may drop only
-// entries whose effects are durable in the data store.
+// entries whose effects are durable in the data engine.
 func (n *node) checkCompaction(id uint64, from, to raftlog.Position) {
 	durable := n.durableRecords[id].applied
 	n.checkInvariant("log-kept", from.Index < to.Index && to.Index <= durable, "2cb.9 2cb.11",
-		"the log of region %d is compacted only up to %d, which is durable in the data store", id, durable)
+		"the log of region %d is compacted only up to %d, which is durable in the data engine", id, durable)
 	n.check(n.stateAt(id, to.Index).Entry.Term == to.Term, "2cb.1", "the log knows the term of its last deleted entry")
 }
 

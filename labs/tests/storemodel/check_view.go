@@ -88,7 +88,7 @@ func (n *node) checkViewShowsData(v *replica.View) {
 	s := n.stateAt(id, v.Applied.Index)
 	applied := n.hasApplied(id, v.Applied.Index) && s.Entry.Term == v.Applied.Term
 	n.checkInvariant("published-applied", applied, "2ba.5 2bc.10 5d.1",
-		"the view of region %d shows only entries that the data store has", id)
+		"the view of region %d shows only entries that the data engine has", id)
 
 	// The view of a member shows the region. The view of any other peer says that it was removed.
 	correct := v.Removed
@@ -128,7 +128,7 @@ func (w *world) see(s *regionmodel.State) {
 	}
 }
 
-// checkRead checks a read of a range of keys, from the data store as it is now. The argument seen
+// checkRead checks a read of a range of keys, from the data engine as it is now. The argument seen
 // has the versions that clients had seen when the read began, and the read must find no older
 // version. The argument name describes the read in a failure.
 func (n *node) checkRead(name, rules string, within region.Range, seen versions) {

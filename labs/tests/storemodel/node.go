@@ -51,7 +51,7 @@ type node struct {
 	responses, handledResponses map[uint64]time.Duration
 }
 
-// record is what the data store says about a region.
+// record is what the data engine says about a region.
 type record struct {
 	replica.Record
 	applied uint64

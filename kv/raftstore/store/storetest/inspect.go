@@ -65,7 +65,7 @@ type readOnly struct{ engine.Engine }
 
 func (readOnly) Write(*engine.Batch, engine.Durability) error { return nil }
 
-// Applied returns a region's applied position as the data store has recorded it.
+// Applied returns a region's applied position as the data engine has recorded it.
 func (s *Store) Applied(regionID ...uint64) raftlog.Position {
 	s.Cluster.T.Helper()
 	snap := s.snapshot()
