@@ -32,18 +32,19 @@ func TestChartOfBenchmarksMatchesTheTables(t *testing.T) {
 		return chart.BarRow{Name: name, Values: []float64{ratio}}
 	}
 	rows := []chart.BarRow{
-		bar("gets", cell("get | 100 | batched", 1)),
+		bar("gets, lease", cell("get | 100 | batched", 1)),
 		bar("puts", cell("put | 100 | batched", 1)),
 		bar("counter with locks", cell("64", 3)/cell("64", 1)),
 		bar("gets, small cache", cell("large | 100 | batched", 1)),
 		bar("bank, one region", cell("900 | 32", 1)/cell("900 | 32", 0)),
+		bar("gets, read index", cell("get | 100 | index", 1)),
 		bar("etcd", 1),
 		bar("bank, 900 accounts", cell("900 | 32", 2)/cell("900 | 32", 0)),
 		bar("bank, 9 accounts", cell("9 | 32", 2)/cell("9 | 32", 0)),
 	}
 	const caption = "Real processes: three replicas on two cores, with 32 to 100 clients. " +
-		"The last two banks are forced into three regions."
-	picture := chart.Bars("TinyKV beside etcd", caption, []string{"throughput, as a multiple of etcd's"}, rows)
+		"The last two banks are forced into three regions. etcd's gets use a read index."
+	picture := chart.Bars("TinyKV vs. etcd", caption, []string{"throughput, as a multiple of etcd's"}, rows)
 	checkFile(t, "../pictures/benchmarks.svg", chart.SVG(picture))
 }
 
@@ -65,6 +66,6 @@ func TestChartOfRegionsMatchesItsTable(t *testing.T) {
 		}
 		plots = append(plots, plot)
 	}
-	const caption = "Real processes: three stores on two cores, with empty regions and 20 puts a second."
+	const caption = "Real processes: three stores on two cores, with empty regions and 20 puts per second."
 	checkFile(t, "../pictures/regions.svg", chart.SVG(chart.Plots("the cost of a fault", caption, events, plots...)))
 }

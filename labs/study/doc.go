@@ -1,5 +1,5 @@
 // Package study measures what each optimization gains and costs, how the optimizations add up, and
-// when one stops paying.
+// when one stops paying off.
 //
 //	an experiment: off and on ──┐              ┌─► virtual: kv/sim with a cost model ─┐
 //	a sweep of one parameter ───┼─► variants ──┤                                      ├─► medians ──► report
@@ -9,7 +9,7 @@
 // real processes also has the simulator's prediction.
 //
 // The command "labs study" builds and runs the program in the subdirectory virtual or real. The
-// command can't import this package: this package imports the learner's code, and labs must run
+// command can't import this package: this package imports the student's code, and labs must run
 // even when that code doesn't compile.
 //
 // # Invariants

@@ -252,14 +252,14 @@ var Experiments = []Experiment{
 		},
 	},
 	{
-		Name: "hibernation", What: "ten puts a second, and 50 regions",
+		Name: "hibernation", What: "ten puts per second, and 50 regions",
 		AlsoCalled: []string{"hibernate region", "quiescence"},
 		Workload:   workload(sim.OpPut, 1, zones, quiet),
 		Better:     []Metric{Messages, Bytes},
 		Sketch:     heartbeats(400 * time.Millisecond), // the interval of the stores' heartbeats
 	},
 	{
-		Name: "coalesced-heartbeats", What: "ten puts a second, and 50 regions that stay awake",
+		Name: "coalesced-heartbeats", What: "ten puts per second, and 50 regions that stay awake",
 		Workload: workload(sim.OpPut, 1, zones, quiet),
 		Better:   []Metric{Frames},
 		Sketch:   heartbeats(200 * time.Millisecond), // the interval of Raft's heartbeats

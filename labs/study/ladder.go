@@ -1,4 +1,4 @@
-// The ladder: one workload, from the paper's Raft to ours, with one more optimization on each rung.
+// The ladder: one workload, from unoptimized Raft to ours, with one more optimization on each rung.
 
 package study
 
@@ -44,7 +44,7 @@ const ladderClients = 64
 
 const meanColumn = "mean ms"
 
-// stageOf names the stage of project 5 in which a learner writes a rung.
+// stageOf names the stage of project 5 in which a student writes a rung.
 var stageOf = map[string]string{
 	"pipelining": "5a", "coalesced-appends": "5a", "lazy-commit": "5a",
 	"parallel-append": "5b", "follower-reads": "5c", "async-apply": "5d",
@@ -108,7 +108,7 @@ func (d ladder) title(roundTrip time.Duration) string {
 func (l *lab) sweepEnds(ctx context.Context, d ladder, w sim.Workload) (report, error) {
 	return l.sweep(ctx, &Experiment{
 		Name:     d.title(w.RoundTrip),
-		What:     "off is the paper's Raft, and on is ours",
+		What:     "off is unoptimized Raft, and on is ours",
 		Workload: w,
 		Off:      func(w *sim.Workload) { climb(w, l.Setting, nil) },
 		Better:   []Metric{Throughput, Messages},
@@ -122,7 +122,7 @@ const starMeans = "; * off by default"
 // has no rung.
 func (d ladder) variants(w sim.Workload, s request.Setting) (labels []string, variants []Variant) {
 	rungs := slices.DeleteFunc(slices.Concat(d.rungs, d.extras), func(name string) bool { return isFixed(s, name) })
-	labels = []string{"the paper's Raft"}
+	labels = []string{"unoptimized Raft"}
 	for _, name := range rungs {
 		labels = append(labels, "+ "+name+either(slices.Contains(d.extras, name), "*", ""))
 	}
@@ -170,7 +170,7 @@ func (l *lab) measureRungs(ctx context.Context, d ladder, w sim.Workload) (repor
 	return report{tables: []table{t}, pictures: []*chart.Picture{chart.Ladder(title, t.Setting, parts, bars)}}, nil
 }
 
-// besideReference returns the main columns of a learner's ladder, each beside the reference's.
+// besideReference returns the main columns of a student's ladder, each beside the reference's.
 func (l *lab) besideReference(yours table) (table, error) {
 	text, err := os.ReadFile(l.Reference)
 	if err != nil {

@@ -181,7 +181,7 @@ func prediction(e *Experiment) string {
 }
 
 // The guide has a table with the costs of one operation. The rows for TinyKV are measured here. The
-// rows for etcd and for the theoretical limit are constants, which the guide explains.
+// rows for etcd and for the theoretical minimum are constants, which the guide explains.
 func TestGuideShowsTheCostsOfOperations(t *testing.T) {
 	// measured runs one operation of one client, and returns its row of the table.
 	measured := func(what, how string, op sim.Operation, changes ...change) []string {
@@ -201,22 +201,22 @@ func TestGuideShowsTheCostsOfOperations(t *testing.T) {
 		}
 	}
 	checkGenerated(t, "README.md", markdown([][]string{
-		{"operation", "system (TinyKV is simulated)", "round trips", "syncs in a row", "syncs in all", "messages"},
+		{"operation", "system (TinyKV is simulated)", "round trips", "sequential syncs", "total syncs", "messages"},
 		measured("put", "", sim.OpPut),
 		{"", "etcd", "2", "1", "3", "8"},
-		{"", "limit", "2", "1", "2", "2"},
+		{"", "minimum", "2", "1", "2", "2"},
 		measured("get", ", lease", sim.OpGet),
 		measured("", ", read index", sim.OpGet, readIndex),
 		{"", "etcd", "2", "0", "0", "4"},
-		{"", "limit", "1", "0", "0", "0"},
+		{"", "minimum", "1", "0", "0", "0"},
 		measured("transaction in one region", ", two phases", sim.OpTransaction, commit(percolator.TwoPhase)),
 		measured("", ", one phase", sim.OpTransaction, commit(percolator.OnePhase)),
 		{"", "etcd", "2", "1", "3", "8"},
-		{"", "limit", "2", "1", "2", "2"},
+		{"", "minimum", "2", "1", "2", "2"},
 		measured("transaction in two regions", ", two phases", sim.OpTransaction, regions(2),
 			commit(percolator.TwoPhase)),
 		measured("", ", async commit", sim.OpTransaction, regions(2), commit(percolator.AsyncCommit)),
-		{"", "limit, if the regions share no sync", "2", "1", "4", "4"},
+		{"", "minimum, if the regions share no sync", "2", "1", "4", "4"},
 	}))
 }
 

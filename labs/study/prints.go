@@ -1,4 +1,4 @@
-// What the measured code prints. A learner's code runs in this process, and a forgotten print would
+// What the measured code prints. A student's code runs in this process, and a forgotten print would
 // bury the results under thousands of lines.
 
 package study

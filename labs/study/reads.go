@@ -1,4 +1,4 @@
-// The way of a read: five ways to serve a linearizable get, on one workload with some puts.
+// The read path: five ways to serve a linearizable get, on one workload with some puts.
 
 package study
 
@@ -10,7 +10,7 @@ import (
 	"tinykv/labs/study/chart"
 )
 
-// ways are the ways of a read. Each has the switches of the ways before it, and turns on one more.
+// ways are the read modes. Each has the switches of the ways before it, and turns on one more.
 var ways = []struct{ name, adds string }{
 	{"through the log", ""},
 	{"read index", "read-index"},
@@ -21,7 +21,7 @@ var ways = []struct{ name, adds string }{
 
 // reads measures and draws each way.
 func (l *lab) reads(ctx context.Context) (report, error) {
-	const title = "the way of a read"
+	const title = "the read path"
 	w := adjust(workload(sim.OpGet, 16, zones, writes(10)), l.Setting)
 	variants := make([]Variant, len(ways))
 	for i := range variants {

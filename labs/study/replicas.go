@@ -36,7 +36,7 @@ func (l *lab) besideThreeStores(ctx context.Context, rows ...namedWorkload) (rep
 	shared := rows[0].Workload
 	shared.Stores = 0 // the columns name the stores
 	t := table{
-		Name:    fmt.Sprintf("%d stores beside %d", l.Stores, usualReplicas),
+		Name:    fmt.Sprintf("%d stores vs. %d", l.Stores, usualReplicas),
 		Setting: l.caption(describe(&shared, l.Request)),
 		Heading: "stores",
 	}

@@ -260,7 +260,7 @@ func TestMoreStoresAreShownBesideThree(t *testing.T) {
 		})
 		var out strings.Builder
 		require.NoError(t, l.serve(t.Context(), &out))
-		assert.Regexp(t, `(?s)5 stores beside 3: .* 300 +500 `, out.String(), name)
+		assert.Regexp(t, `(?s)5 stores vs\. 3: .* 300 +500 `, out.String(), name)
 	}
 }
 

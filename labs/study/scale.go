@@ -174,7 +174,7 @@ func (l *lab) scaleOut(ctx context.Context) (report, error) {
 		"value %d, network %v, disk %v; %s",
 		leadersPerStore, clientsPerStore, transactorsPerStore, w.ValueBytes, w.RoundTrip, w.Sync, own.medians())
 	t := growthTable(results, sizes)
-	t.Setting = l.kind() + "; thousands of operations a second. The stores form one Raft group, " +
+	t.Setting = l.kind() + "; thousands of operations per second. The stores form one Raft group, " +
 		"or have many regions with random, ascending or skewed keys. " +
 		"The last two columns describe a row's largest cluster: its gain over 3 stores, " +
 		"and the busiest store's share of the requests. " + setting

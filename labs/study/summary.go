@@ -74,11 +74,11 @@ func (l *lab) summarize(ctx context.Context, w io.Writer) (all report, err error
 
 const conclusion = `
 Figures: %s, %s. A dash means no clear difference.
-Each line has a workload that suits it, so the gains don't add up. Go on with:
+Each line has a workload that suits it, so the gains don't add up. Next, try:
   make study NAME=ladder            how they add up on one workload
   make study NAME=pipelining        all figures of one line
-  make study NAME=scale-out         what more stores gain, and where that ends
-  make study NAME=reads             the five ways of a read, beside writes
+  make study NAME=scale-out         how throughput scales, and its bottlenecks
+  make study NAME=reads             the five read modes, with some writes
   make study NAME=geo               replicas in several cities
   make study NAME=election-timeout  figure 16 of the Raft paper
   make study FLAGS=--help           other networks and disks, sweeps, pictures

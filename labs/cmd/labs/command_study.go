@@ -39,9 +39,9 @@ func studyCommand() *cobra.Command {
 line for each optimization: what it gains and what it costs. doc/optimizations has a page for each.
 Five more names are larger studies:
 
-  ladder            from the paper's Raft to ours, one optimization at a time
-  scale-out         what more stores gain, and where that ends
-  reads             the five ways of a read, beside writes
+  ladder            from unoptimized Raft to ours, one optimization at a time
+  scale-out         how throughput scales, and its bottlenecks
+  reads             the five read modes, with some writes
   geo               replicas in several data centres and cities
   election-timeout  figure 16 of the Raft paper
 

@@ -34,7 +34,7 @@ func Ladder(title, caption string, parts []string, rungs []Rung) *Picture {
 	}
 	p := newPicture(title, caption)
 	p.legend(partsLeft, parts...)
-	p.text(rateLeft, p.height, "", "operations a second")
+	p.text(rateLeft, p.height, "", "operations per second")
 	most := 0.0
 	for _, r := range rungs {
 		most = max(most, r.Throughput)

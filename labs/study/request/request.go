@@ -1,6 +1,6 @@
 // Package request holds the options of "labs study". The command passes them to the program that it
 // builds. The package imports nothing of the product, so the command can import it even when a
-// learner's code doesn't compile.
+// student's code doesn't compile.
 package request
 
 import (
