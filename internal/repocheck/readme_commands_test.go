@@ -68,7 +68,7 @@ func TestReadmeCommandsRun(t *testing.T) {
 	t.Chdir(treeRoot)
 	clone := newClone(t)
 
-	// The README's first commands end in a new workspace of a learner. There the test also exports
+	// The README's first commands end in a student's new workspace. There the test also exports
 	// the book, because that command fails if a page links to a file that the workspace lacks.
 	commands := blocks(t, "sh")
 	commands[0] += "\nbin/labs book --export site"
@@ -95,7 +95,7 @@ func runBlock(t *testing.T, dir, block string) {
 		cmd := script(t, dir, command)
 		cmd.Stdin = strings.NewReader(typed)
 		output, err := cmd.CombinedOutput()
-		if strings.HasPrefix(comment, " fails") { // an exercise that the learner has yet to solve
+		if strings.HasPrefix(comment, " fails") { // an exercise that the student has yet to solve
 			require.Error(t, err, "%s", output)
 			assert.Contains(t, string(output), "not implemented")
 			continue

@@ -135,7 +135,8 @@ func TestReadmeHasTheSizeOfTheTree(t *testing.T) {
 	assert.InEpsilon(t, counted, claimed, 0.15, "put the number of lines into README.md")
 }
 
-// The last rungs that are on by default are lazy-commit for puts, and leases for gets.
+// The last rungs that are on by default are lazy-commit for puts, and leases for gets. The
+// baseline for gets is the read index, because the Raft paper already describes it (§8).
 func TestReadmeHasTheGainsOfItsChart(t *testing.T) {
 	t.Chdir(treeRoot)
 	chart := readFile(t, "doc/optimizations/charts/ladder-real.svg")
@@ -147,6 +148,8 @@ func TestReadmeHasTheGainsOfItsChart(t *testing.T) {
 		return value
 	}
 	puts := rate("puts", "lazy-commit") / rate("puts", "Raft")
-	gets := rate("gets", "leases") / rate("gets", "Raft")
-	assert.Contains(t, readFile(t, "README.md"), fmt.Sprintf("%.0f times the puts and %.0f times the gets", puts, gets))
+	gets := rate("gets", "leases") / rate("gets", "read-index")
+	readme := strings.Join(strings.Fields(readFile(t, "README.md")), " ")
+	assert.Contains(t, readme, fmt.Sprintf("%.0f times the write throughput of unoptimized Raft", puts))
+	assert.Contains(t, readme, fmt.Sprintf("%.1f times the read throughput of the read index", gets))
 }

@@ -162,7 +162,8 @@ func TestReader(t *testing.T) {
 	t.Run("UsesAnInputMethod", func(t *testing.T) { escapeDuringACompositionKeepsTheQuery(t, r) })
 	t.Run("FindsTheSubjectsPage", func(t *testing.T) { searchRanksThePageOfASubjectHigh(t, r) })
 	t.Run("IsWarnedOfASolution", func(t *testing.T) { solutionAppearsOnlyAfterAWarning(t, r) })
-	t.Run("SeesTheMessages", func(t *testing.T) { frontPageShowsItsMessagesWithoutScrolling(t, r) })
+	t.Run("SeesTheQuickStart", func(t *testing.T) { frontPageShowsItsQuickStartOnALaptop(t, r) })
+	t.Run("SeesTheMessages", func(t *testing.T) { challengeShowsItsMessagesWithoutScrolling(t, r) })
 }
 
 func readerWalksFromTheFrontPageToAHandoutAndItsChallenge(t *testing.T, r *reader) {
@@ -274,13 +275,16 @@ const inSight = `((all) => all.length > 0 && all.every((e) => {
 // screens are the windows of a laptop's browser and of a phone, in CSS pixels.
 var screens = []struct{ width, height int }{{1366, 650}, {phoneWidth, 844}}
 
-// onFrontPages opens the front page in each language and on each screen, and calls check. The
-// challenge is in English, so the Chinese page has it further down, and is opened there.
+// frontPages are the addresses of the front page, by language.
+var frontPages = map[string]string{"en": "/index.html", "zh": "/zh/index.html"}
+
+// onFrontPages opens the front page at its challenge, in each language and on each screen, and
+// calls check.
 func onFrontPages(r *reader, check func(name string)) {
-	for language, page := range map[string]string{"en": "/index.html", "zh": "/zh/index.html#" + firstChallenge} {
+	for language, page := range frontPages {
 		for _, screen := range screens {
 			r.Open("about:blank", screen.width, screen.height)
-			r.Open(r.url+page, screen.width, screen.height)
+			r.Open(r.url+page+"#"+firstChallenge, screen.width, screen.height)
 			check(fmt.Sprint("front-", language, "-", screen.width))
 		}
 	}
@@ -292,7 +296,17 @@ func (r *reader) sees(selector string) (visible bool) {
 	return visible
 }
 
-func frontPageShowsItsMessagesWithoutScrolling(t *testing.T, r *reader) {
+func frontPageShowsItsQuickStartOnALaptop(t *testing.T, r *reader) {
+	laptop := screens[0]
+	for language, page := range frontPages {
+		r.Open("about:blank", laptop.width, laptop.height)
+		r.Open(r.url+page, laptop.width, laptop.height)
+		r.Screenshot("quick-start-" + language)
+		assert.True(t, r.sees("main > :nth-child(1 of .code)"), language)
+	}
+}
+
+func challengeShowsItsMessagesWithoutScrolling(t *testing.T, r *reader) {
 	onFrontPages(r, func(name string) {
 		r.Screenshot(name)
 		assert.True(t, r.sees(".letter"), name)
