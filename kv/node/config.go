@@ -75,9 +75,10 @@ type Config struct {
 	NetworkDelay, SyncDelay time.Duration
 
 	// A region with more than RegionMaxSize bytes or RegionMaxKeys keys splits into parts of about
-	// RegionSplitSize bytes, or a proportional number of keys. A field that is 0 gets TiKV's
+	// RegionSplitSize bytes, or a proportional number of keys. A field that is 0 gets its
 	// default: 144 MiB for RegionMaxSize, 1,440,000 for RegionMaxKeys, and two thirds of
-	// RegionMaxSize for RegionSplitSize.
+	// RegionMaxSize for RegionSplitSize. Older versions of TiKV had the same defaults; in v8.5 its
+	// maximum size is 384 MiB.
 	RegionMaxSize, RegionMaxKeys, RegionSplitSize uint64
 	// A region with RegionSplitQPS requests per second, and many more than other regions, splits in
 	// two. 0: no region splits by load.

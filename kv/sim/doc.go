@@ -76,7 +76,7 @@
 //	copies                each majority of a region's voters has one that can compute the region's newest state from
 //	                      its own disks, also after splits and merges
 //	durable               a restart finds what was durable: term, vote, log, data; no write empties a log
-//	log-kept              the log contains every entry that the data store may lose
+//	log-kept              the log contains every entry that the data engine may lose
 //	monotone              terms and applied positions never decrease
 //	published-applied     a view claims no more than is applied
 //	one-lease             a region has at most one valid lease

@@ -1,8 +1,8 @@
 // Package memlimit ends a process whose heap grows without bound, and names the code that filled
 // it.
 //
-// A learner's endless loop often appends to a slice. It would take all memory of a laptop within
-// seconds. So the programs that run a learner's code outside the grader call Enforce:
+// A student's endless loop often appends to a slice. It would take all memory of a laptop within
+// seconds. So the programs that run a student's code outside the grader call Enforce:
 //
 //	func main() {
 //		memlimit.Enforce(memlimit.DefaultMiB, nil)

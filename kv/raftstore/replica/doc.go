@@ -1,4 +1,4 @@
-// Package replica implements one peer of one region: a member of a Raft group with a data store
+// Package replica implements one peer of one region: a member of a Raft group with a data engine
 // behind it. A Replica proposes, persists, applies and reads, compacts its log, and sends and
 // installs snapshots. It performs no I/O itself: each turn of the store's loop collects what its
 // replicas need in one Work value and carries that out.
@@ -13,7 +13,7 @@
 //	    ▼                                                                                │
 //	Work:  Revoked │ Immediate │ Log, one sync │ Deferred │ Data │ Answers │ Views │ Streams, Installs, Discards
 //
-// A Replica reads the log and the data store but never writes them. It has no goroutine, clock,
+// A Replica reads the log and the data engine but never writes them. It has no goroutine, clock,
 // lock or global randomness: the same calls produce the same Work.
 //
 // # The peer and its applied state
@@ -41,7 +41,7 @@
 // keeps waiting: its outcome will be known soon, and the caller may hold latches.
 //
 // R4 - Exactly once. The effect of an entry and the applied position are written in one batch. The
-// data store does not sync it: the log is its redo log, and after a crash the replica applies the
+// data engine does not sync it: the log is its redo log, and after a crash the replica applies the
 // entries after the recorded position again.
 //
 // R5 - Reads. A leader answers a read after a quorum has confirmed its leadership, and after it has
@@ -50,7 +50,7 @@
 // confirmed; see follower_read.go.
 //
 // R6 - Compaction. The log is truncated only up to an index that a committed CompactLog allows and
-// that is durable in the data store.
+// that is durable in the data engine.
 //
 // R7 - Sending snapshots. Position, region and configuration are read from the engine snapshot that
 // is sent. The number of open snapshots is bounded.

@@ -1,5 +1,5 @@
 // Package interop runs programs that were written for TiKV, unmodified, against our servers. The
-// code of the exercises serves the same protocol, so these tests also show what a learner's own
+// code of the exercises serves the same protocol, so these tests also show what a student's own
 // store can do.
 //
 //	rawkv of client-go ─┐                       ┌────────── tinykv serve ──────────┐
