@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/region"
@@ -25,7 +26,7 @@ var (
 )
 
 // Replica is one peer of one region: a member of a Raft group, and the state that it has applied.
-// It reads the log and the data store, and returns its writes and messages in a Work. Its methods
+// It reads the log and the data engine, and returns its writes and messages in a Work. Its methods
 // must be called from one goroutine.
 type Replica struct {
 	appliedState
@@ -82,15 +83,37 @@ func New(cfg *Config, regionID uint64, peer region.Peer) (*Replica, error) {
 	return r, r.start(state)
 }
 
-// Open opens a peer that exists on disk. rec and applied must come from the same engine snapshot.
-// If the log records a snapshot to install, the installation starts again. Errors: ErrCorrupt,
-// errors from the log.
-func Open(cfg *Config, rec Record, applied raftlog.Position) (*Replica, error) {
+// Open opens a peer that exists on disk. rec must come from the engine snapshot data. If the log
+// records a snapshot to install, the installation starts again. Errors: ErrCorrupt, errors from
+// the log and the engine.
+func Open(cfg *Config, data engine.Snapshot, rec Record) (*Replica, error) {
+	applied, found, err := ReadApplied(data, rec.Region.ID)
+	if err != nil {
+		return nil, err
+	}
+	if !found {
+		return nil, fmt.Errorf("%w: region %d has no applied position", ErrCorrupt, rec.Region.ID)
+	}
+	lastSplit, err := readLastSplit(data, rec.Region.ID)
+	if err != nil {
+		return nil, err
+	}
+	return open(cfg, &rec, applied, lastSplit)
+}
+
+// OpenCreated opens the peer of a region that a split has just created. Its record and its log
+// must be written. Errors: ErrCorrupt, errors from the log.
+func OpenCreated(cfg *Config, rec Record) (*Replica, error) {
+	return open(cfg, &rec, InitialPosition, nil)
+}
+
+func open(cfg *Config, rec *Record, applied raftlog.Position, lastSplit *snapshot.Split) (*Replica, error) {
 	state, _, err := cfg.Log.State(rec.Region.ID)
 	if err != nil {
 		return nil, err
 	}
-	r := &Replica{appliedState: recordedState(&rec, applied), cfg: cfg, logged: true}
+	r := &Replica{appliedState: recordedState(rec, applied), cfg: cfg, logged: true}
+	r.lastSplit = lastSplit
 	if rec.SpareUntil != 0 {
 		r.spareUntil = rec.SpareUntil
 		r.retired = ErrSpare
@@ -139,7 +162,7 @@ func (r *Replica) start(state raftlog.State) error {
 }
 
 // checkOpened returns ErrCorrupt unless log and data fit together: the log has every entry that the
-// data store must still apply, and every applied entry was in the log.
+// data engine must still apply, and every applied entry was in the log.
 func (r *Replica) checkOpened(state *raftlog.State) error {
 	applied := r.appliedOrInstalling()
 	var older string // the directory that is behind the other one

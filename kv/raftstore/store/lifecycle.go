@@ -2,7 +2,7 @@
 // after its removal from the region. state.go has the states.
 //
 // The store deletes the log of a destroyed peer last. Until the tombstone is durable in the data
-// store, a crash may restore the peer, and it needs its log then. Splits create peers, too
+// engine, a crash may restore the peer, and it needs its log then. Splits create peers, too
 // (split.go), and merges end them (merge.go).
 
 package store
@@ -18,9 +18,9 @@ import (
 )
 
 // targetPeer returns the peer on this store that handles msg, and creates it if necessary. An
-// existing peer of the region gets the message even if msg.To has another id, unless the message
-// proves that peer's removal: then the store removes the peer ([Store.removeStale]). A removed peer
-// never returns, and a new peer never finds another peer's log ([slot.occupied]).
+// existing peer of the region gets the message even if msg.To has a different id, unless the
+// message proves that peer's removal: then the store removes the peer ([Store.removeStale]). A
+// removed peer never returns, and a new peer never finds another peer's log ([slot.occupied]).
 //
 // Only an [isInitialMessage] can create or replace a peer. Later peers have higher ids, but a
 // higher id alone doesn't prove that the old peer was removed. The id is enough only if the old
@@ -167,7 +167,6 @@ func (s *Store) endPeer(p *peer, w *replica.Work) bool {
 // destroyPeer destroys a peer that was removed from its region, and remembers its id.
 func (s *Store) destroyPeer(p *peer, w *replica.Work) {
 	p.Destroy(w)
-	p.ForgetLastSplit(w)
 	sl := s.slot(p.RegionID())
 	sl.removed = p.Peer().ID
 	s.setState(sl, destroyed)

@@ -14,7 +14,7 @@
 // The leaders of source and target may be on different stores: the source's peer on the store of
 // the target's leader makes sure that the merge is committed.
 //
-// Until the merge is durable in the data store, a crash may bring the source back, with its log.
+// Until the merge is durable in the data engine, a crash may bring the source back, with its log.
 // The target then applies CommitMerge again, so its log must still have that entry: the target
 // accepts no snapshot until the merge is durable (checkDurable), and compacts its log only below
 // what is durable.
@@ -45,13 +45,7 @@ func (s *Store) merge(p *peer, e *MergeRegion) error {
 	if target == nil || !target.Initialized() {
 		return fmt.Errorf("%w: this store has no peer of region %d", ErrBadMerge, e.Target)
 	}
-	if err := target.CheckMerging(); err != nil { // if that merge is committed, this one could never end
-		return err
-	}
 	into := target.Region()
-	if err := p.DelayMerge(&into); err != nil {
-		return err
-	}
 	return p.Merge(e.ID, &into)
 }
 

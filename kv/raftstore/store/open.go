@@ -1,4 +1,4 @@
-// Opening a store. Open reads what the log and the data store know about each region, and checks
+// Opening a store. Open reads what the log and the data engine know about each region, and checks
 // that the two fit together.
 
 package store
@@ -15,7 +15,7 @@ import (
 )
 
 // Open opens a store from its disks, without writing. Everything that was acknowledged is there:
-// entries that the data store lacks are applied again, and accepted snapshots are installed.
+// entries that the data engine lacks are applied again, and accepted snapshots are installed.
 // Errors: ErrCorrupt, replica.ErrCorrupt, raftlog.ErrCorrupt, errors from the engine. The text
 // names the region.
 func Open(cfg Config) (*Store, error) {
@@ -70,7 +70,7 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// openRegions opens all regions that the log or the data store has.
+// openRegions opens all regions that the log or the data engine has.
 func (s *Store) openRegions() error {
 	data, err := s.cfg.Data.Snapshot()
 	if err != nil {
@@ -95,7 +95,7 @@ func (s *Store) openRegions() error {
 	return s.checkWaiting()
 }
 
-// openRegion opens one region. Its state follows from the record in the data store and from the
+// openRegion opens one region. Its state follows from the record in the data engine and from the
 // log. A "live" record is one that is not a tombstone.
 //
 //	record             log                             state
@@ -138,7 +138,7 @@ func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
 		return fmt.Errorf("%w: region %d has data but no log: the log directory was lost or belongs to another store",
 			ErrCorrupt, id)
 	case alive:
-		return s.openPeer(data, rec)
+		return s.opened(replica.Open(&s.shared, data, rec))
 	case toInstall:
 		return s.opened(replica.OpenInstalling(&s.shared, id, state))
 	case state.Last == (raftlog.Position{}):
@@ -166,22 +166,6 @@ func installs(state *raftlog.State, rec *replica.Record) (bool, error) {
 		return false, err
 	}
 	return header.To.ID > rec.Peer.ID, nil
-}
-
-// openPeer opens and runs the peer that has this record.
-func (s *Store) openPeer(data engine.Snapshot, rec replica.Record) error {
-	applied, ok, err := replica.ReadApplied(data, rec.Region.ID)
-	if err != nil {
-		return err
-	}
-	if !ok {
-		return fmt.Errorf("%w: region %d has no applied position", ErrCorrupt, rec.Region.ID)
-	}
-	r, err := replica.Open(&s.shared, rec, applied)
-	if err == nil {
-		err = r.LoadLastSplit(data)
-	}
-	return s.opened(r, err)
 }
 
 // opened takes the results of a function that opens a replica, and runs that replica.

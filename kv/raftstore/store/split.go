@@ -42,9 +42,6 @@ func (s *Store) split(p *peer, e *SplitRegion) error {
 			return fmt.Errorf("%w: region %d exists already", ErrBadSplit, id)
 		}
 	}
-	if err := p.DelaySplit(e.Regions); err != nil {
-		return err
-	}
 	return p.Split(e.ID, e.Regions)
 }
 
@@ -117,7 +114,7 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 // starts at [replica.InitialPosition], which is committed.
 //
 // The store may be applying the split again after a crash. Or messages may have created a peer
-// without data, which is perhaps still running. The region keeps every term, vote and entry that it
+// without data, which may still be running. The region keeps every term, vote and entry that it
 // had here. If it had no term, its term is 0. createLog returns the term, and any error of
 // Config.Log.
 //
@@ -162,10 +159,10 @@ func (s *Store) runCreated() {
 // region's first election waits for no timeout: see c.Campaign and [Store.keepEarlyVote].
 // Afterwards s.earlyVotes has only the messages of other regions.
 //
-// Errors come from [replica.Open]. A message that the peer refuses is only counted
+// Errors come from [replica.OpenCreated]. A message that the peer refuses is only counted
 // ([Store.countRefusal]). See also [Store.add].
 func (s *Store) runPeer(c *replica.NewRegion) error {
-	r, err := replica.Open(&s.shared, c.Record, replica.InitialPosition)
+	r, err := replica.OpenCreated(&s.shared, c.Record)
 	if err != nil {
 		return err
 	}
@@ -192,7 +189,7 @@ func (s *Store) checkWaiting() error {
 const maxEarlyVotes = 16
 
 // keepEarlyVote gets each message that the store has refused because a split is pending. It keeps
-// the message in s.earlyVotes only if the sender would otherwise repeat it no sooner than after an
+// the message in s.earlyVotes only if the sender would otherwise resend it no sooner than after an
 // election timeout. That list has the newest [maxEarlyVotes] messages of all regions.
 func (s *Store) keepEarlyVote(msg *replica.Message) {
 	// The store that led the old region usually applies the split first, and campaigns immediately.

@@ -39,7 +39,7 @@ var (
 	ownTerm = explain.Rule{ID: "INV-2bc.8",
 		Says: "only a leader that has applied an entry of its term publishes a lease"}
 	revokedFirst = explain.Rule{ID: "INV-2bc.9",
-		Says: "a lease ends before a message leaves that can make another leader, and before the store stops"}
+		Says: "a lease ends before a message is sent that can make another leader, and before the store stops"}
 	viewRule = explain.Rule{ID: "INV-2bc.10",
 		Says: "a view is true when it is published, and is published only if it changed"}
 	readerRule = explain.Rule{ID: "INV-2bc.11",
@@ -150,7 +150,7 @@ func formatLease(until time.Duration) string {
 
 // whileApplying puts the keys key00, key01 and so on, n in all, through a leader that applies one
 // entry per turn of its loop. All values are "v". Each time the leader has written a batch to its
-// data store, afterWrite is called with the number of batches so far. All entries are committed by
+// data engine, afterWrite is called with the number of batches so far. All entries are committed by
 // then, so a read that afterWrite starts must wait for the remaining ones. whileApplying returns
 // the last key.
 func whileApplying(
