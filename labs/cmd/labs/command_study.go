@@ -39,13 +39,13 @@ func studyCommand() *cobra.Command {
 line for each optimization: what it gains and what it costs. doc/optimizations has a page for each.
 Five more names are larger studies:
 
-  ladder            from the paper's Raft to ours, one optimization at a time
-  scale-out         what more stores gain, and where that ends
-  reads             the five ways of a read, beside writes
+  ladder            from unoptimized Raft to ours, one optimization at a time
+  scale-out         how throughput scales, and its bottlenecks
+  reads             the five read modes, with some writes
   geo               replicas in several data centres and cities
   election-timeout  figure 16 of the Raft paper
 
-The cluster is simulated, so the figures are equal on every machine. Each experiment has a network,
+The cluster is simulated, so the figures are the same everywhere. Each experiment has a network,
 a disk and a number of clients that suit it; the flags replace them. With --real, an experiment or
 the ladder runs on real processes, beside the simulator's prediction. --network and --disk then
 inject delays.

@@ -42,7 +42,7 @@ var (
 		Says: "a caller waits until the outcome of its entry is known, even after leadership is lost, " +
 			"and gets one answer"}
 	cancelled = explain.Rule{ID: "INV-2bb.8",
-		Says: "a cancelled write gets its outcome while the peer leads in the term of the proposal, " +
+		Says: "a cancelled write gets its outcome while the peer is the leader in the term of the proposal, " +
 			"and otherwise Undetermined"}
 	once = explain.Rule{ID: "INV-2bb.9",
 		Says: "the changes of an entry and the applied index are one batch. " +
@@ -53,7 +53,7 @@ var (
 	corrupt = explain.Rule{ID: "INV-2bb.11",
 		Says: "an entry that can't be applied stops the store. No entry is skipped"}
 	covered = explain.Rule{ID: "INV-2bb.12",
-		Says: "after a snapshot, proposals that it perhaps includes are undetermined. Later ones of an earlier " +
+		Says: "after a snapshot, proposals that it may include are undetermined. Later ones of an earlier " +
 			"term are stale"}
 	together = explain.Rule{ID: "INV-2bb.13",
 		Says: "a cluster of these stores keeps acknowledged writes and behaves like a single store"}
@@ -103,7 +103,8 @@ func checkNoProposal(c *storetest.Cluster, s *storetest.Store, before uint64) {
 		"the log ends at %d", lastIndex(s))
 }
 
-// model is the expected content of a data store. It applies entries to a region that never changes.
+// model is the expected content of a data engine. It applies entries to a region that never
+// changes.
 type model struct {
 	region region.Region
 	pairs  [3]map[string]string // by column family: Default, Lock and Write
@@ -179,7 +180,7 @@ func checkData(c *storetest.Cluster, s *storetest.Store) {
 	}
 }
 
-// checkBatches returns a Cluster.Before that checks each batch for the data store: it must contain
+// checkBatches returns a Cluster.Before that checks each batch for the data engine: it must contain
 // an applied position, so that a crash can't separate data and position.
 func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect) {
 	return func(s *storetest.Store, e store.Effect) {
@@ -195,7 +196,7 @@ func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 				positions++
 			}
 		}
-		c.Check(positions > 0, "each batch for the data store contains an applied position",
+		c.Check(positions > 0, "each batch for the data engine contains an applied position",
 			"store %d writes a batch of %d operations without one: %s",
 			s.ID, w.Batch.Len(), storetest.FormatBatch(w.Batch))
 		c.Check(w.Batch.Size() <= engine.MaxBatchSize,
