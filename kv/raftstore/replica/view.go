@@ -1,5 +1,5 @@
 // Views. A View (work.go) is the state that a peer publishes for code outside the store's loop. It
-// includes a lease: the time until which readers may use the data store without asking the peer.
+// includes a lease: the time until which readers may use the data engine without asking the peer.
 
 package replica
 
@@ -15,7 +15,7 @@ import (
 // r.published, the view that readers have now. publish runs at the end of the peer's work in each
 // turn. It doesn't change r.published; [Replica.Done] does that.
 //
-// When this turn's messages leave, readers must not have a longer lease than r.next grants.
+// When this turn's messages are sent, readers must not have a longer lease than r.next grants.
 //
 // See [Replica.view], [sameView] and [Replica.RevokeLease].
 func (r *Replica) publish(w *Work) {
@@ -85,7 +85,7 @@ func (r *Replica) view() View {
 	}
 }
 
-// leaseUntil returns the time until which readers may use the data store without asking this peer,
+// leaseUntil returns the time until which readers may use the data engine without asking this peer,
 // or 0 if they may not. Until then no other peer can lead, except by a leadership transfer, and the
 // data has every write that any leader has acknowledged. A removed peer has no lease.
 //
