@@ -56,7 +56,7 @@ var (
 		Says: "when a snapshot replaces the log, pending writes get their outcome, as far as it is known"}
 	clusterKeepsWrites = explain.Rule{ID: "INV-2cc.14",
 		Says: "a cluster of these stores keeps all acknowledged writes and behaves like a single store, " +
-			"whichever stores are down or crash"}
+			"whichever stores are unreachable or crash"}
 )
 
 // shortLogs makes a follower that misses a few entries need a snapshot.

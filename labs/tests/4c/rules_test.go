@@ -24,7 +24,7 @@ var (
 	primary = explain.Rule{ID: "INV-4c.6",
 		Says: "the primary knows how a transaction has ended"}
 	alive = explain.Rule{ID: "INV-4c.7",
-		Says: "other clients abort a transaction only if its lock has expired, or if it has left no trace"}
+		Says: "other clients end a transaction only if its lock has expired, or if it has left no trace"}
 	pushed = explain.Rule{ID: "INV-4c.8",
 		Says: "a reader bypasses a lock once the transaction can only commit above the reader's timestamp"}
 	async = explain.Rule{ID: "INV-4c.9",

@@ -39,7 +39,7 @@ var (
 	resolves = explain.Rule{ID: "INV-4d.7",
 		Says: "a client that encounters a lock asks the primary, and commits or rolls back the lock accordingly"}
 	patient = explain.Rule{ID: "INV-4d.8",
-		Says: "a client never aborts a transaction that is alive: it bypasses its locks, waits, or gives up. " +
+		Says: "a client never ends a transaction that is alive: it bypasses its locks, waits, or gives up. " +
 			"A commit gives up if its wait could cause a deadlock"}
 	reported = explain.Rule{ID: "INV-4d.9",
 		Says: "errors of the cluster are returned"}
