@@ -27,8 +27,13 @@ const (
 func (b *Balancer) damageOf(c *cluster.Cluster, r *cluster.RegionInfo, p region.Peer, now int64) damage {
 	isDown := slices.Contains(r.Down, p.ID)
 	isFailing := b.isFailing(c, p.StoreID, now)
+
+	// A new balancer counts silence from its own start. Until it has heard a store, it can only
+	// take the leader's word.
+	info, _ := c.Store(p.StoreID)
+	isUnheard := info.LastMillis < b.started
 	switch {
-	case (isDown && isFailing) || isRetired(c, p):
+	case (isDown && (isFailing || isUnheard)) || isRetired(c, p):
 		return dead
 	case isFailing:
 		return failing

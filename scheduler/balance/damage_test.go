@@ -50,6 +50,16 @@ func TestDrainReplacesADeadReplicaFirst(t *testing.T) {
 	assert.Equal(t, 6, replicasOn(s, 1))
 }
 
+func TestRestartedSchedulerStillReplacesADeadReplicaFirst(t *testing.T) {
+	s := withDeadStore(t)
+	s.Drain(1)
+	s.RestartScheduler()
+	s.Join("", oneTiB)
+	s.Settle()
+	assert.Equal(t, 0, replicasOn(s, 2))
+	assert.Equal(t, 6, replicasOn(s, 1))
+}
+
 func TestRebalancingWaitsWhileAReplicaIsDead(t *testing.T) {
 	s := withDeadStore(t)
 	s.Join("", oneTiB)
@@ -109,7 +119,7 @@ func joinAnyZone(s *balancetest.Simulation) { s.Join(fmt.Sprint(s.Random.IntN(3)
 func causeFault(s *balancetest.Simulation) {
 	stores := s.View.Stores()
 	id := stores[s.Random.IntN(len(stores))].Store.ID
-	switch s.Random.IntN(6) {
+	switch s.Random.IntN(7) {
 	case 0:
 		joinAnyZone(s)
 	case 1:
@@ -124,5 +134,7 @@ func causeFault(s *balancetest.Simulation) {
 		s.ReportDown()
 	case 5: // repairs that can wait then meet several faults together
 		s.Balancer.PauseUntil(s.Now + time.Minute.Milliseconds())
+	case 6:
+		s.RestartScheduler()
 	}
 }

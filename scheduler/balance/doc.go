@@ -25,7 +25,8 @@
 //  4. the sum, over all stores, of bytes² / capacity, which is smallest when all disks are equally
 //     full
 //
-// Each move lowers one number and raises no earlier number. So while no store or region changes, no
+// Each move lowers one number and raises no earlier number, except that a drain may replace a dead
+// replica first, wherever the target is (B7). So while no store or region changes, no
 // sequence of moves leads back to an earlier placement, and the moves come to an end. Leaders are
 // balanced in the same way, by their number, unless an administrator evicts them from a store or
 // grants them to one (leaders.go). A store whose disk is in trouble leads nothing while another

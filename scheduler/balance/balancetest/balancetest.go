@@ -29,6 +29,9 @@ import (
 // Tick is the time between two patrols, in milliseconds.
 const Tick = int64(1000)
 
+// twoHeartbeats is the silence after which the scheduler can know that a store is dead.
+const twoHeartbeats = 20 * Tick
+
 // Test is how a simulation reports to the test or the program that runs it.
 type Test interface {
 	Logf(format string, args ...any)    // records what happens
@@ -44,6 +47,7 @@ type Simulation struct {
 	Balancer *balance.Balancer
 	Now      int64 // the virtual time, in milliseconds
 	reported int64 // when the stores sent their last heartbeat
+	restart  int64 // when RestartScheduler was last called; 0: never
 	lastID   uint64
 	capacity map[uint64]uint64 // by store
 	Dead     map[uint64]bool   // the ids of the stores that are dead
@@ -195,6 +199,13 @@ func (s *Simulation) ReportDown() {
 	}
 }
 
+// RestartScheduler replaces the balancer by one that has no operators, and has heard no store yet.
+func (s *Simulation) RestartScheduler() {
+	s.Logf("the scheduler restarts")
+	s.Balancer = balance.New(s.Balancer.Options(), s.Now)
+	s.restart = s.Now
+}
+
 // check reports a broken invariant unless ok is true. want states the rule. got is a format for
 // args, and says what has happened instead.
 func (s *Simulation) check(invariant string, ok bool, want, got string, args ...any) {
@@ -230,20 +241,20 @@ func (s *Simulation) checkRemoval(o balance.Operator) {
 			continue
 		}
 		// Without the leader's report, silence only decides among replicas that may leave anyway,
-		// and only against a store that is heard.
+		// and only against a store that is heard. A new scheduler must observe the silence itself.
 		mayLeave := !moves || s.isDrained(p.StoreID)
-		isKnown := slices.Contains(r.Down, p.ID) || (mayLeave && !s.isSilent(last.Store))
+		silenceDecides := mayLeave && !s.isSilent(last.Store) && s.Now-s.restart >= twoHeartbeats
+		isKnown := slices.Contains(r.Down, p.ID) || silenceDecides
 		s.check("orders", !s.Dead[p.StoreID] || !isKnown, "a dead replica is removed before a live one",
 			"%v (%s), but store %d of region %d is dead", last, o.Reason, p.StoreID, r.Region.ID)
 	}
 }
 
-// isSilent reports whether a store has missed two heartbeats. The scheduler can't know of a death
-// sooner.
+// isSilent reports whether a store has missed two heartbeats.
 func (s *Simulation) isSilent(id uint64) bool {
 	info, err := s.View.Store(id)
 	s.Must("Store", err)
-	return s.Now-info.LastMillis >= 20*Tick
+	return s.Now-info.LastMillis >= twoHeartbeats
 }
 
 func (s *Simulation) isDrained(id uint64) bool {
