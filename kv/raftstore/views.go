@@ -55,7 +55,7 @@ func notify(changed *atomic.Pointer[chan struct{}]) {
 }
 
 // reportUse tells the loop that a region has served a lease read. The loop doesn't see such reads,
-// and would otherwise let the region hibernate.
+// and would otherwise count the region as idle.
 func (s *RaftStore) reportUse(regionID uint64) {
 	c := s.views.cell(regionID)
 	if c == nil || s.opts.HibernateTicks == 0 {

@@ -77,6 +77,12 @@ func (t *ApplyTask) End() { t.ended = true }
 // that has not ended. The store doesn't destroy such a peer.
 func (r *Replica) Applying() bool { return r.queue.task != nil && !r.queue.task.ended }
 
+// HasApplyBacklog reports whether committed entries wait for the background thread, and for nothing
+// else.
+func (r *Replica) HasApplyBacklog() bool {
+	return r.queue.task != nil || (len(r.queue.entries) > 0 && r.merge.postponed == nil)
+}
+
 // countForTask returns how many entries at the head of r.queue.entries a new task can take now.
 // Entries are applied in log order ([applyQueue]), and a task never changes the region ([isWrite]).
 // A region that is being merged into another one (r.merging) gets no task.

@@ -12,9 +12,10 @@
 //
 // The incarnation is a random number that a store chooses each time it starts.
 //
-// It does no harm if the last append is lost. The follower then goes on ticking, misses the
-// leader's heartbeats, and asks for votes. The vote request wakes the other members, and the leader
-// sends heartbeats again. A learner can't ask for votes, so it sends a wake-up (wakeMembers).
+// It is safe to lose the last append. The follower then goes on ticking, misses the leader's
+// heartbeats, and asks for votes. The vote request wakes the other members, and the leader sends
+// heartbeats again. If a majority has lost it, they may elect a new leader first. A learner can't
+// ask for votes, so it sends a wake-up (wakeMembers).
 
 package replica
 

@@ -151,9 +151,9 @@ type MergeRegion struct {
 	Target uint64 // a region id
 }
 
-// Used reports that clients read a region without the store's loop, relying on its lease. Without
-// this event the region would hibernate. It wakes no peer. The driver reports it once in each
-// heartbeat interval.
+// Used reports that clients read a region without the store's loop, relying on its lease. That
+// postpones its hibernation, unless the store's leaders hibernate early (pace.go). It wakes no
+// peer. The driver reports it once in each heartbeat interval.
 type Used struct{ RegionID uint64 }
 
 // CurrentRegion is the newest state of a region that the scheduler knows. If it proves that this

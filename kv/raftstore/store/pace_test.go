@@ -17,6 +17,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -33,12 +34,15 @@ func neverOverloaded(cfg *store.Config) { cfg.Limits.MaxAwake = math.MaxInt }
 
 // pacedCluster returns a cluster that has far more regions than may be awake. They hibernate, and
 // store 1 leads them.
-func pacedCluster(t *testing.T) *storetest.Cluster {
+func pacedCluster(t *testing.T, changes ...func(cfg *store.Config)) *storetest.Cluster {
 	c := storetest.New(t, storetest.Options{Regions: pacedRegions, Quiet: true, Config: func(cfg *store.Config) {
 		hibernates(cfg)
 		cfg.Limits.MaxAwake = maxAwake
 		cfg.Raft.ReadMode = raft.ReadLease
 		cfg.Raft.HeartbeatTicks = heartbeatTicks
+		for _, change := range changes {
+			change(cfg)
+		}
 	}})
 	tickPaced(t, c)
 	for id := uint64(1); id <= pacedRegions; id++ {
@@ -153,6 +157,26 @@ func TestSpreadPutsNeedFewHeartbeatsAndNoElections(t *testing.T) {
 	c.Tick(outageTicks)
 	assert.Less(t, len(c.SentBy(c.Store(1), raft.MsgHeartbeat)), pacedRegions/10)
 	assert.Zero(t, len(c.SentBy(c.Store(2), raft.MsgPreVote)))
+}
+
+// The leader sends no more heartbeats, but the followers can't hibernate before they have applied.
+func TestWriteStallOnFollowersCausesNoElections(t *testing.T) {
+	c := pacedCluster(t, func(cfg *store.Config) { cfg.AsyncApply = true })
+	c.Sent = nil
+	followers := c.Stores[1:]
+	for _, s := range followers {
+		s.HoldJobs = simstore.Is[store.Apply]
+	}
+	for id := 2; id <= maxAwake/2; id++ {
+		c.Store(1).Put(fmt.Sprintf("z%05d", id), "v")
+	}
+	c.Run()
+	c.Tick(outageTicks)
+	require.Zero(t, awakePeers(c.Store(1)))
+	require.NotZero(t, awakePeers(followers...))
+	for _, s := range followers {
+		assert.Zero(t, len(c.SentBy(s, raft.MsgPreVote)), "store %d", s.ID)
+	}
 }
 
 func TestBriefSilenceOfAStoreCostsFewElections(t *testing.T) {

@@ -234,10 +234,12 @@ func (s *Store) receiveRaft(msg *replica.Message) {
 		s.countRefusal(err)
 		return
 	}
-	p.lastAppend = nil
-	if msg.Incarnation != 0 { // its leader hibernates
+	switch {
+	case msg.Incarnation != 0: // its leader hibernates
 		lastAppend := *msg // msg belongs to the driver
 		p.lastAppend = &lastAppend
+	case msg.Raft.Type != raft.MsgReadIndexResp: // a late response doesn't mean that anyone is awake
+		p.lastAppend = nil
 	}
 	s.followLeader(p)
 }

@@ -176,6 +176,10 @@ func (s *Store) tickAwake(at time.Duration) {
 			p.MissTick(at) // pace.go says why one tick in a turn must do
 			continue
 		}
+		if p.lastAppend != nil && p.HasApplyBacklog() {
+			p.MissTick(at) // its leader hibernates, so missing heartbeats are no reason to campaign
+			continue
+		}
 		p.ticked = true
 		s.stats.PeerTicks++
 		p.Tick(at)
