@@ -71,6 +71,15 @@ func (s *Store) followLeader(p *peer) {
 	s.setActivity(p, hibernating)
 }
 
+// isAboutToHibernate reports whether a follower has got its leader's last append, and only waits
+// for the apply. Like a hibernating follower, it relies on the heartbeats of its leader's store.
+func (s *Store) isAboutToHibernate(p *peer) bool {
+	if p.lastAppend == nil || !p.HasApplyBacklog() {
+		return false
+	}
+	return s.remote(p.lastAppend.From.StoreID).silent < s.cfg.Raft.ElectionTicks
+}
+
 // wake marks a peer as in use, before it gets a request or a message. A peer that hibernates gets
 // ticks again, and learns how much time has passed.
 func (s *Store) wake(p *peer) {

@@ -25,6 +25,7 @@ const (
 	pacedRegions = 300
 	maxAwake     = 40
 	lastPacedKey = "z00300"
+	lastStalled  = 50
 
 	heartbeatTicks = 2 // as in a real store
 )
@@ -159,24 +160,36 @@ func TestSpreadPutsNeedFewHeartbeatsAndNoElections(t *testing.T) {
 	assert.Zero(t, len(c.SentBy(c.Store(2), raft.MsgPreVote)))
 }
 
-// The leader sends no more heartbeats, but the followers can't hibernate before they have applied.
-func TestWriteStallOnFollowersCausesNoElections(t *testing.T) {
+// stalledFollowers returns a cluster whose leaders hibernate after puts. The followers can't
+// hibernate, because their stores don't apply the puts. The last put is in the region lastStalled.
+func stalledFollowers(t *testing.T) *storetest.Cluster {
 	c := pacedCluster(t, func(cfg *store.Config) { cfg.AsyncApply = true })
 	c.Sent = nil
-	followers := c.Stores[1:]
-	for _, s := range followers {
+	for _, s := range c.Stores[1:] {
 		s.HoldJobs = simstore.Is[store.Apply]
 	}
-	for id := 2; id <= maxAwake/2; id++ {
+	for id := lastStalled - maxAwake/2 + 1; id <= lastStalled; id++ {
 		c.Store(1).Put(fmt.Sprintf("z%05d", id), "v")
 	}
 	c.Run()
 	c.Tick(outageTicks)
 	require.Zero(t, awakePeers(c.Store(1)))
-	require.NotZero(t, awakePeers(followers...))
-	for _, s := range followers {
+	require.Equal(t, maxAwake/2, awakePeers(c.Store(2)))
+	return c
+}
+
+func TestWriteStallOnFollowersCausesNoElections(t *testing.T) {
+	c := stalledFollowers(t)
+	for _, s := range c.Stores[1:] {
 		assert.Zero(t, len(c.SentBy(s, raft.MsgPreVote)), "store %d", s.ID)
 	}
+}
+
+func TestFollowersInAWriteStallNoticeThatTheirLeaderIsLost(t *testing.T) {
+	c := stalledFollowers(t)
+	c.Store(1).Crash(storetest.LoseUnsynced)
+	c.Tick(outageTicks)
+	assert.True(t, c.Store(2).Leads(lastStalled) || c.Store(3).Leads(lastStalled))
 }
 
 func TestBriefSilenceOfAStoreCostsFewElections(t *testing.T) {

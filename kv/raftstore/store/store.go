@@ -176,7 +176,7 @@ func (s *Store) tickAwake(at time.Duration) {
 			p.MissTick(at) // pace.go says why one tick in a turn must do
 			continue
 		}
-		if p.lastAppend != nil && p.HasApplyBacklog() {
+		if s.isAboutToHibernate(p) {
 			p.MissTick(at) // its leader hibernates, so missing heartbeats are no reason to campaign
 			continue
 		}
