@@ -179,6 +179,12 @@ func (r *Replica) checkOpened(state *raftlog.State) error {
 		ErrCorrupt, r.id, state.Truncated.Index, state.Last.Index, applied, older)
 }
 
+// IsFromLeader reports whether the raft message m comes from this peer's leader, in the current
+// term.
+func (r *Replica) IsFromLeader(m *Message) bool {
+	return m.From.ID == r.node.Lead() && r.node.Term() == m.Raft.Term
+}
+
 // IsOnlyVoter reports whether this peer is the only voter of its region, and has not retired.
 func (r *Replica) IsOnlyVoter() bool {
 	return r.retired == nil && len(r.conf.VotersOutgoing) == 0 && slices.Equal(r.conf.Voters, []uint64{r.peer.ID})

@@ -56,28 +56,42 @@ func (s *Store) hibernateLeader(p *peer) {
 	s.setActivity(p, hibernating)
 }
 
-// followLeader makes a follower hibernate after the last append of its leader, if it can. That
-// message may commit entries, so the store tries again when the follower has applied them. The
-// message also shows that the leader's store is alive, and whether that store has restarted.
-func (s *Store) followLeader(p *peer) {
-	msg := p.lastAppend
-	if msg == nil || p.activity != awake || !p.CanFollow(msg) {
-		return
-	}
-	p.lastAppend = nil
+// recordLastAppend keeps msg, the last append of p's leader, until p can hibernate. The message
+// also shows that the leader's store is alive, and whether that store has restarted.
+func (s *Store) recordLastAppend(p *peer, msg *replica.Message) {
 	s.heardFrom(msg)
 	s.remote(msg.From.StoreID).incarnation = msg.Incarnation
-	p.leaderStore = msg.From.StoreID
+	lastAppend := *msg // msg belongs to the driver
+	p.lastAppend = &lastAppend
+}
+
+// followLeader makes a follower hibernate after the last append of its leader, if it can. That
+// message may commit entries, so the store tries again when the follower has applied them.
+func (s *Store) followLeader(p *peer) {
+	if p.activity != awake || !s.leaderHibernates(p) || !p.CanFollow(p.lastAppend) {
+		return
+	}
+	p.leaderStore = p.lastAppend.From.StoreID
+	p.lastAppend = nil
 	s.setActivity(p, hibernating)
 }
 
-// isAboutToHibernate reports whether a follower has got its leader's last append, and only waits
-// for the apply. Like a hibernating follower, it relies on the heartbeats of its leader's store.
+// leaderHibernates reports whether p has got its leader's last append, and the leader's store is
+// not known to have restarted since then.
+func (s *Store) leaderHibernates(p *peer) bool {
+	msg := p.lastAppend
+	return msg != nil && msg.Incarnation == s.remote(msg.From.StoreID).incarnation
+}
+
+// isAboutToHibernate reports whether a follower only waits for the apply, and can meanwhile rely on
+// the heartbeats of its leader's store. This store watches those heartbeats only on behalf of
+// followers that already hibernate. If there are none, the follower needs its own election timeout.
 func (s *Store) isAboutToHibernate(p *peer) bool {
-	if p.lastAppend == nil || !p.HasApplyBacklog() {
+	if !s.leaderHibernates(p) || !p.HasApplyBacklog() {
 		return false
 	}
-	return s.remote(p.lastAppend.From.StoreID).silent < s.cfg.Raft.ElectionTicks
+	remote := s.remote(p.lastAppend.From.StoreID)
+	return remote.leaders > 0 && remote.silent < s.cfg.Raft.ElectionTicks
 }
 
 // wake marks a peer as in use, before it gets a request or a message. A peer that hibernates gets

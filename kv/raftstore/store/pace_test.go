@@ -192,6 +192,44 @@ func TestFollowersInAWriteStallNoticeThatTheirLeaderIsLost(t *testing.T) {
 	assert.True(t, c.Store(2).Leads(lastStalled) || c.Store(3).Leads(lastStalled))
 }
 
+// No follower hibernates, so no store watches the heartbeats of the leader's store.
+func TestWriteStallOfAllFollowersDoesNotHideTheLossOfTheLeader(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Quiet: true, Config: func(cfg *store.Config) {
+		hibernates(cfg)
+		cfg.AsyncApply = true
+	}})
+	leader := c.Elect(1)
+	for _, s := range c.Others(leader) {
+		s.HoldJobs = simstore.Is[store.Apply]
+	}
+	leader.MustPut("k", "v")
+	for tick := 0; awakePeers(leader) > 0; tick++ {
+		require.Less(t, tick, outageTicks, "the leader must hibernate")
+		c.Tick(1)
+	}
+	leader.Crash(storetest.LoseUnsynced)
+	c.Tick(outageTicks)
+	assert.True(t, c.Store(2).Leads() || c.Store(3).Leads())
+}
+
+// The last append is old by the time the follower has applied its entries.
+func TestEndOfAWriteStallIsNoSignOfLifeFromTheLeadersStore(t *testing.T) {
+	const electionTicks = 10
+	c := stalledFollowers(t)
+	c.Store(1).Crash(storetest.LoseUnsynced)
+	c.Tick(electionTicks / 2)
+	for _, s := range c.Stores[1:] {
+		s.HoldJobs = nil
+		for _, job := range s.Jobs {
+			job.Held = false
+		}
+	}
+	c.Run()
+	require.Zero(t, awakePeers(c.Store(2)))
+	c.Tick(electionTicks/2 + 1)
+	assert.NotZero(t, awakePeers(c.Store(2)), "the silence counts from the crash")
+}
+
 func TestBriefSilenceOfAStoreCostsFewElections(t *testing.T) {
 	c := pacedCluster(t)
 	c.Isolate(c.Store(1))

@@ -235,9 +235,8 @@ func (s *Store) receiveRaft(msg *replica.Message) {
 		return
 	}
 	switch {
-	case msg.Incarnation != 0: // its leader hibernates
-		lastAppend := *msg // msg belongs to the driver
-		p.lastAppend = &lastAppend
+	case msg.Incarnation != 0 && p.IsFromLeader(msg):
+		s.recordLastAppend(p, msg)
 	case msg.Raft.Type != raft.MsgReadIndexResp: // a late response doesn't mean that anyone is awake
 		p.lastAppend = nil
 	}
