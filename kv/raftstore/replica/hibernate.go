@@ -127,7 +127,8 @@ func (r *Replica) addIncarnation(messages []Message) {
 // CanFollow reports whether this follower can hibernate, now that raft has stepped m. That requires
 // that m comes from the follower's leader in the current term, and is that leader's last append
 // before hibernation. Message.Incarnation marks such an append. The follower must need nothing more
-// from that leader, and have no work left ([Replica.isSettled]).
+// from that leader, and have no work left ([Replica.isSettled]). If the result is false, the store
+// may ask again in a later turn.
 func (r *Replica) CanFollow(m *Message) bool {
 	isLastAppend := m.Incarnation != 0 && m.Raft.Type == raft.MsgApp
 	fromLeader := m.Raft.Term == r.node.Term() && r.node.Lead() == m.From.ID

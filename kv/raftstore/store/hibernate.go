@@ -56,8 +56,8 @@ func (s *Store) hibernateLeader(p *peer) {
 	s.setActivity(p, hibernating)
 }
 
-// recordLastAppend keeps msg, the last append of p's leader, until p can hibernate. The message
-// also shows that the leader's store is alive, and whether that store has restarted.
+// recordLastAppend keeps msg, the last append of a leader, until p can hibernate. The message also
+// shows that the sender's store is alive, and whether that store has restarted.
 func (s *Store) recordLastAppend(p *peer, msg *replica.Message) {
 	s.heardFrom(msg)
 	s.remote(msg.From.StoreID).incarnation = msg.Incarnation
@@ -68,7 +68,7 @@ func (s *Store) recordLastAppend(p *peer, msg *replica.Message) {
 // followLeader makes a follower hibernate after the last append of its leader, if it can. That
 // message may commit entries, so the store tries again when the follower has applied them.
 func (s *Store) followLeader(p *peer) {
-	if p.activity != awake || !s.leaderHibernates(p) || !p.CanFollow(p.lastAppend) {
+	if p.activity != awake || !s.hasLastAppend(p) || !p.CanFollow(p.lastAppend) {
 		return
 	}
 	p.leaderStore = p.lastAppend.From.StoreID
@@ -76,9 +76,9 @@ func (s *Store) followLeader(p *peer) {
 	s.setActivity(p, hibernating)
 }
 
-// leaderHibernates reports whether p has got its leader's last append, and the leader's store is
-// not known to have restarted since then.
-func (s *Store) leaderHibernates(p *peer) bool {
+// hasLastAppend reports whether p has got a last append, and the sender's store is not known to
+// have restarted since then.
+func (s *Store) hasLastAppend(p *peer) bool {
 	msg := p.lastAppend
 	return msg != nil && msg.Incarnation == s.remote(msg.From.StoreID).incarnation
 }
@@ -87,7 +87,7 @@ func (s *Store) leaderHibernates(p *peer) bool {
 // the heartbeats of its leader's store. This store watches those heartbeats only on behalf of
 // followers that already hibernate. If there are none, the follower needs its own election timeout.
 func (s *Store) isAboutToHibernate(p *peer) bool {
-	if !s.leaderHibernates(p) || !p.HasApplyBacklog() {
+	if !s.hasLastAppend(p) || !p.IsFromLeader(p.lastAppend) || !p.HasApplyBacklog() {
 		return false
 	}
 	remote := s.remote(p.lastAppend.From.StoreID)

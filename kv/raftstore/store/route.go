@@ -235,7 +235,7 @@ func (s *Store) receiveRaft(msg *replica.Message) {
 		return
 	}
 	switch {
-	case msg.Incarnation != 0 && p.IsFromLeader(msg):
+	case msg.Incarnation != 0: // the sender hibernates
 		s.recordLastAppend(p, msg)
 	case msg.Raft.Type != raft.MsgReadIndexResp: // a late response doesn't mean that anyone is awake
 		p.lastAppend = nil
