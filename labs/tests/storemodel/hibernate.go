@@ -107,6 +107,9 @@ func (w *world) keepBusy(leader *node, busy *regionmodel.History) {
 		for range storeHeartbeatTicks {
 			w.succeeds("5e.5", leader.read(busy))
 			talking, sent := w.listen(busy.ID)
+			if talking != 0 {
+				w.sayf("region %d sends a message, so it is awake", talking)
+			}
 			leader.check(talking == 0, "5e.7", "region %d goes on hibernating", talking)
 			heartbeats = append(heartbeats, sent...)
 		}
