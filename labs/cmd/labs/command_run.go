@@ -64,18 +64,19 @@ Each test runs in its own process, so one that hangs or panics does not affect t
 	}
 	f.add(command)
 	command.Flags().StringVar(&f.run, "run", "",
-		"run only this `test`, or those that match a regular expression")
+		"run only these `tests`, with commas between them, or those that match a regular expression")
 	command.Flags().BoolVar(&f.race, "race", false, "build with the race detector (slower, needs a C compiler)")
 	command.Flags().Uint64Var(&f.seed, "seed", 0, "run seeded tests with this seed")
 	command.Flags().Uint64Var(&f.seeds, "seeds", 0, "run seeded tests with this number of seeds, from --seed on")
 	register(command)
 }
 
-// printNextFunction says what to do after the selected tests have passed. If no stub remains, a
-// function may still lack the parts that later tasks add.
+// printNextFunction says what to do after the selected tests have passed. Only in a stepwise
+// stage is the first stub also the next task. In the others, a task may leave a function empty or
+// incomplete until a later task.
 func printNextFunction(out io.Writer, r *grade.Report) {
 	for _, s := range r.Stages {
-		if next := report.NextFunction(s); next != "" && len(s.Tests) > 0 {
+		if next := report.NextFunction(s); next != "" && len(s.Tests) > 0 && s.Stage.Stepwise {
 			fmt.Fprintf(out, "\n%s\n", next)
 			return
 		}

@@ -39,7 +39,7 @@ failed in the last run run first. A save stops the current run. Press ctrl-C to 
 	}
 	f.add(command)
 	command.Flags().StringVar(&f.run, "run", "",
-		"run only this `test`, or those that match a regular expression")
+		"run only these `tests`, with commas between them, or those that match a regular expression")
 	register(command)
 }
 

@@ -165,6 +165,19 @@ func TestPassingTestNamesANextStepWhenNoStubRemains(t *testing.T) {
 	assert.Equal(t, "\nnext: continue with the handout's tasks, or run all tests: make project4d\n", out.String())
 }
 
+// Task 2 of 2ab empties maybeCommit, and task 3 writes it. The first stub belongs to task 4.
+func TestPassingTestDoesNotSkipAnEmptiedFunction(t *testing.T) {
+	stage, _ := course.ByID("2ab")
+	result := grade.StageResult{
+		Stage:         stage,
+		Tests:         []grade.TestResult{{Test: stage.Tests[0].Name, Outcome: grade.Passed}},
+		Unimplemented: []string{stage.Functions[len(stage.Functions)-1].String()},
+	}
+	var out bytes.Buffer
+	printNextFunction(&out, &grade.Report{Stages: []grade.StageResult{result}})
+	assert.Contains(t, out.String(), "continue with the handout's tasks")
+}
+
 func TestCompletedStageNamesTheNext(t *testing.T) {
 	stages := course.Stages()
 	assert.Contains(t, stepsAfter(t, stages[0].ID), "make read STAGE="+stages[1].ID)

@@ -54,29 +54,34 @@ func (f *runFlags) add(c *cobra.Command) {
 }
 
 // only returns the regular expression that selects the tests for --run, or nil without that flag.
-// If the flag is the name of a test, only that test matches. Otherwise the flag is itself the
+// If the flag is a list of names of tests, only those tests match. Otherwise the flag is itself the
 // regular expression.
 func (f *runFlags) only(stages []course.Stage) (*regexp.Regexp, error) {
 	if f.run == "" {
 		return nil, nil
 	}
+	var tests []string
+	for _, s := range stages {
+		for _, t := range s.Tests {
+			tests = append(tests, t.Name)
+		}
+	}
+	names := strings.Fields(strings.ReplaceAll(f.run, ",", " "))
+	unknown := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(tests, name) })
+	if len(names) > 0 && unknown < 0 {
+		return regexp.MustCompile("^(?:" + strings.Join(names, "|") + ")$"), nil
+	}
 	re, err := regexp.Compile(f.run)
 	if err != nil {
 		return nil, fmt.Errorf("RUN=%q is not a regular expression: %w", f.run, err)
 	}
-	found := false
-	for _, s := range stages {
-		for _, t := range s.Tests {
-			if t.Name == f.run {
-				return regexp.MustCompile("^" + f.run + "$"), nil
-			}
-			found = found || re.MatchString(t.Name)
-		}
+	if slices.ContainsFunc(tests, re.MatchString) {
+		return re, nil
 	}
-	if !found {
-		return nil, fmt.Errorf("RUN=%q matches no test of these stages", f.run)
+	if len(names) > 1 {
+		return nil, fmt.Errorf("these stages have no test %s", names[unknown])
 	}
-	return re, nil
+	return nil, fmt.Errorf("RUN=%q matches no test of these stages", f.run)
 }
 
 // applyTo sets the options that say how the tests are built and run.

@@ -192,6 +192,9 @@ func TestRunFlagSelectsByNameOrPattern(t *testing.T) {
 		"":        {"TestTwo", "TestTwoMore", "TestNone"},
 		"TestTwo": {"TestTwo"},
 		"Two":     {"TestTwo", "TestTwoMore"},
+
+		"TestTwo,TestNone": {"TestTwo", "TestNone"},
+		"TestTwo TestNone": {"TestTwo", "TestNone"},
 	} {
 		f := runFlags{run: pattern}
 		re, err := f.only(stages)
@@ -201,7 +204,7 @@ func TestRunFlagSelectsByNameOrPattern(t *testing.T) {
 			assert.Equal(t, slices.Contains(want, test.Name), got, "--run %q", pattern)
 		}
 	}
-	for _, pattern := range []string{"(", "TestTwoo"} {
+	for _, pattern := range []string{"(", "TestTwoo", "TestTwo,TestNon", ","} {
 		f := runFlags{run: pattern}
 		_, err := f.only(stages)
 		assert.Error(t, err, "--run %q, no error", pattern)
