@@ -128,7 +128,7 @@ func TestUpdateNeedsAWorkspaceWithGitAndItsStarter(t *testing.T) {
 
 	// The workspace has no repository, and then it lacks the archive of the starter.
 	require.NoError(t, os.RemoveAll(filepath.Join(w.Root, ".git")))
-	assert.ErrorContains(t, clone.Update(t.Context(), w.Root, t.Logf, refuse), "needs git")
+	assert.ErrorContains(t, clone.Update(t.Context(), w.Root, t.Logf, refuse), "git init")
 	git(t, w.Root, "init", "-q")
 	require.NoError(t, os.Remove(filepath.Join(w.Root, starterFile)))
 	write(t, w, "mine.txt", "x")

@@ -16,7 +16,7 @@ var (
 	unfinished = explain.Rule{ID: "INV-5e.3",
 		Says: "A leader doesn't hibernate while it has work that only ticks finish"}
 	follows = explain.Rule{ID: "INV-5e.4",
-		Says: "A follower hibernates only at the last append of its current leader, " +
+		Says: "A follower hibernates only after the last append of its current leader, " +
 			"with exactly that leader's log and nothing to do"}
 	wakes = explain.Rule{ID: "INV-5e.5",
 		Says: "A request or an unexpected message wakes a peer. Then it behaves as if it had never hibernated"}
