@@ -120,6 +120,10 @@ func TestVoteNeedsUpToDateLog(t *testing.T) {
 		if !grantsVote(c.StartOutdated(), raft.Message{Type: kind, From: 2, Term: 1}) {
 			c.Broken("granted: the candidate's configuration may be newer than the voter's (§6)", "not granted")
 		}
+		c = newCluster(t, upToDate)
+		if !grantsVote(c.StartUnlisted(), raft.Message{Type: kind, From: 2, Term: 1}) {
+			c.Broken("granted: the candidate's configuration may be newer than the voter's (§6)", "not granted")
+		}
 	}
 }
 

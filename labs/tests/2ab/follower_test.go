@@ -75,6 +75,10 @@ func TestAppendNeedsMatchingPreviousEntry(t *testing.T) {
 	n = newCluster(t, matching).StartOutdated()
 	responseTo(n, app(1, 0, 0, 0, 1))
 	hasLog(n, 1)
+
+	n = newCluster(t, matching).StartUnlisted()
+	responseTo(n, app(1, 0, 0, 0, 1))
+	hasLog(n, 1)
 }
 
 // Conflicting entries are replaced, matching ones are kept (figure 2, AppendEntries 3 and 4).
@@ -225,6 +229,10 @@ func TestHeartbeatAdvancesCommit(t *testing.T) {
 	}
 
 	n = newcomer(newCluster(t, followerCommit), 1)
+	n.Receive(raft.Message{Type: raft.MsgHeartbeat, From: 2, Term: 1, Commit: 1})
+	committed(n, 1)
+
+	n = newCluster(t, followerCommit).StartUnlisted(1)
 	n.Receive(raft.Message{Type: raft.MsgHeartbeat, From: 2, Term: 1, Commit: 1})
 	committed(n, 1)
 

@@ -82,6 +82,13 @@ func (c *Cluster) StartOutdated(logTerms ...uint64) *Node {
 	return c.Start(1, LogOf(Voters(1, 3, 4), logTerms...))
 }
 
+// StartUnlisted starts node 1 with a log of these terms, and a configuration that lacks node 1.
+func (c *Cluster) StartUnlisted(logTerms ...uint64) *Node {
+	c.T.Helper()
+	c.Logf("node 1 hasn't applied its own addition yet, so it knows only the voters 2 3 4")
+	return c.Start(1, LogOf(Voters(2, 3, 4), logTerms...))
+}
+
 // Restart restarts the node from its disk.
 func (n *Node) Restart() *Node {
 	n.Cluster.T.Helper()
