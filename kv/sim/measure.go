@@ -5,6 +5,7 @@ package sim
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 )
@@ -13,6 +14,10 @@ const (
 	// measureFrom is when clients start. Leaders are in place by then, and the scheduler knows
 	// them. It lies between two ticks, so a short measurement counts no heartbeats.
 	measureFrom = 72*tick + tick/2
+
+	// maxHibernateTicks lets idle regions hibernate before measureFrom. Their leaders are in place
+	// after 30 ticks.
+	maxHibernateTicks = int(measureFrom/tick) - 30
 
 	measuredBackoff = 10 * time.Millisecond // the pause of a client whose request was refused
 	maxPause        = 100 * tick            // without a successful operation; then the measurement fails
@@ -37,6 +42,10 @@ type meter struct {
 // Measure runs a workload. Equal workloads give equal results on every machine. The error is a
 // broken invariant.
 func Measure(w Workload) (Measurement, error) {
+	if w.HibernateTicks > maxHibernateTicks {
+		return Measurement{}, fmt.Errorf("idle regions would still be awake: with HibernateTicks above %d, "+
+			"raise measureFrom in kv/sim/measure.go", maxHibernateTicks)
+	}
 	w.Stores = cmp.Or(w.Stores, 3)
 	c := newCluster(cmp.Or(w.Seed, 1), Options{
 		Stores:   w.Stores,

@@ -30,6 +30,13 @@ func TestTheTableIsSound(t *testing.T) {
 	}
 }
 
+// The handouts say so, and classes weigh the stages on that basis.
+func TestEachStageHasAHundredPoints(t *testing.T) {
+	for _, s := range Stages() {
+		assert.Equal(t, 100, s.Points(), "stage %s: a new test takes its points from the others", s.ID)
+	}
+}
+
 func TestSelectAcceptsIDsAndPrefixes(t *testing.T) {
 	table := stagesNamed("1a", "1b", "2aa", "2ab", "2b")
 	for words, want := range map[string]string{

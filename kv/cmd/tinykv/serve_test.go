@@ -6,10 +6,14 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -91,6 +95,21 @@ faults = true
 	assert.Equal(t, map[string]string{"zone": "eu1", "host": "h7"}, flags.Labels)
 	assert.Equal(t, uint64(8<<20), flags.RegionMaxSize)
 	assert.True(t, flags.Faults)
+}
+
+func TestGuideListsEachFlagForItsKindOfStore(t *testing.T) {
+	page, err := os.ReadFile("../../../doc/operations/serve.md")
+	require.NoError(t, err)
+	_, tables, _ := strings.Cut(string(page), "\n## Flags\n")
+	_, ofCluster, _ := strings.Cut(tables, "For a store of a cluster:")
+	cmd, _ := serveCommand()
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		row := regexp.MustCompile("(?m)^\\| [^|]*`--" + f.Name + "`")
+		assert.True(t, row.MatchString(tables), "give --%s a row in doc/operations/serve.md", f.Name)
+		needsCluster := f.Name == schedulerFlag || slices.Contains(clusterFlags, f.Name)
+		assert.Equal(t, row.MatchString(ofCluster), needsCluster,
+			"--%s: clusterFlags must match the page's table for a store of a cluster", f.Name)
+	})
 }
 
 func TestBadConfigurationFilesAreRefused(t *testing.T) {

@@ -50,7 +50,9 @@ var Extras = Switches{
 }
 
 // HibernateTicks is how many ticks without a request pass before a region hibernates: about three
-// election timeouts.
+// election timeouts. These places assume its value: the sessions of labs/handouts/5e.md, the text
+// of doc/optimizations/hibernation.md, hibernateTime in kv/tests/bench, idleTime in
+// labs/study/real, and inScene in the tests of kv/node.
 const HibernateTicks = 30
 
 // valueIf returns the value if the condition holds, and otherwise 0.

@@ -118,6 +118,11 @@ func ParseTS(s string) (uint64, error) {
 	if _, err := fmt.Sscanf(s, "%dh+%d", &hours, &logical); err == nil {
 		return hours*Hour + logical, nil
 	}
+	if whole, counter, ok := strings.Cut(s, "s+"); ok {
+		ts, err := ParseTS(whole + "s")
+		logical, counterErr := strconv.ParseUint(counter, 10, 18)
+		return ts + logical, errors.Join(err, counterErr)
+	}
 	seconds, isTime := strings.CutSuffix(s, "s")
 	n, err := strconv.ParseUint(seconds, 10, 64)
 	if isTime {

@@ -5,6 +5,7 @@ package overlay
 import (
 	"bytes"
 	"fmt"
+	"strings"
 )
 
 // Edit replaces the text Old by New. Old must occur exactly once in File, unless Whole is set.
@@ -32,7 +33,7 @@ func Apply(tree Files, edits []Edit) (Files, error) {
 		}
 		if n := bytes.Count(content, []byte(e.Old)); n != 1 || e.Old == "" {
 			return nil, fmt.Errorf("edit of %s: the text occurs %d times instead of once: %q",
-				e.File, n, firstLine(e.Old))
+				e.File, n, firstLine(missingPart(content, e.Old)))
 		}
 		if e.Old == e.New {
 			return nil, fmt.Errorf("edit of %s: old and new are the same: %q", e.File, firstLine(e.Old))
@@ -40,6 +41,19 @@ func Apply(tree Files, edits []Edit) (Files, error) {
 		changed[e.File] = bytes.Replace(content, []byte(e.Old), []byte(e.New), 1)
 	}
 	return changed, nil
+}
+
+// missingPart returns old from the first line on at which it no longer matches content. If content
+// has all of old, it returns old.
+func missingPart(content []byte, old string) string {
+	matched := 0
+	for line := range strings.Lines(old) {
+		if !bytes.Contains(content, []byte(old[:matched+len(line)])) {
+			return old[matched:]
+		}
+		matched += len(line)
+	}
+	return old
 }
 
 func firstLine(text string) string {
