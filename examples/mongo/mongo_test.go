@@ -36,7 +36,7 @@ func startFront(t *testing.T, cluster testcluster.Cluster) string {
 }
 
 func connect(t *testing.T, addr string) *mongo.Client {
-	c, err := mongo.Connect(options.Client().SetHosts([]string{addr}).SetServerSelectionTimeout(testcluster.Patience))
+	c, err := mongo.Connect(options.Client().SetHosts([]string{addr}).SetServerSelectionTimeout(testcluster.Timeout))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Disconnect(t.Context()) }) // the context has ended, so this doesn't wait for the server
 	return c
@@ -201,7 +201,7 @@ func TestTransactionsMapOntoOurs(t *testing.T) {
 		"a failed statement": func(id string) {
 			s.handle(ctx, inTransaction(id, "insert", "c", "documents", bson.A{document("_id", id)}))
 		},
-		"old age": func(string) { s.expire(time.Now().Add(2 * transactionLifetime)) },
+		"old age": func(string) { s.expire(time.Now().Add(2 * transactionTTL)) },
 	} {
 		t.Run(name+" ends the transaction", func(t *testing.T) {
 			s.handle(ctx, startWithInsert(name, name))
@@ -260,7 +260,7 @@ func TestCursorServesOnlyItsTransaction(t *testing.T) {
 		{"aborted", func(s *server, id string) { s.handle(ctx, inTransaction(id, "abortTransaction", 1)) }, 0},
 		{"committed", func(s *server, id string) { s.handle(ctx, commit(id)) }, 0},
 		// The cursor has a lifetime of its own, which is longer than the transaction's.
-		{"expired", func(s *server, _ string) { s.expire(time.Now().Add(2 * transactionLifetime)) }, 1},
+		{"expired", func(s *server, _ string) { s.expire(time.Now().Add(2 * transactionTTL)) }, 1},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -423,7 +423,7 @@ func TestConnectionSurvivesAMalformedMessage(t *testing.T) {
 	conn, err := net.Dial("tcp", testcluster.Serve(t, newServer(nil)))
 	require.NoError(t, err)
 	defer conn.Close()
-	require.NoError(t, conn.SetDeadline(time.Now().Add(testcluster.Patience)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(testcluster.Timeout)))
 
 	// send sends an OP_MSG with this body, and returns the reply. A request has the same form as a
 	// reply, so encodeReply can build the header. Only its first field, the length, has to be

@@ -199,7 +199,7 @@ func hello(*request) (bson.D, error) {
 		"maxBsonObjectSize", maxDocumentBytes,
 		"maxMessageSizeBytes", maxMessageBytes,
 		"maxWriteBatchSize", 100_000,
-		"logicalSessionTimeoutMinutes", int(sessionLifetime.Minutes()),
+		"logicalSessionTimeoutMinutes", int(sessionTTL.Minutes()),
 		"localTime", time.Now(),
 	), nil
 }

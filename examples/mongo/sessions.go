@@ -20,11 +20,11 @@ import (
 
 // Limits. The times are MongoDB's defaults.
 const (
-	sessionLifetime     = 30 * time.Minute // after its last use
-	cursorLifetime      = 10 * time.Minute // after its last use
-	transactionLifetime = time.Minute      // after its start
-	maxSessions         = 100_000
-	maxCursors          = 1000
+	sessionTTL     = 30 * time.Minute // after its last use
+	cursorTTL      = 10 * time.Minute // after its last use
+	transactionTTL = time.Minute      // after its start
+	maxSessions    = 100_000
+	maxCursors     = 1000
 )
 
 // session is the state of the last transaction that a driver has started under one session id.
@@ -178,11 +178,11 @@ func (s *server) Sweep(context.Context) (more bool, _ error) {
 func (s *server) expire(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.cursors, func(_ int64, c *cursor) bool { return now.Sub(c.used) > cursorLifetime })
-	maps.DeleteFunc(s.sessions, func(_ string, ses *session) bool { return now.Sub(ses.used) > sessionLifetime })
+	maps.DeleteFunc(s.cursors, func(_ int64, c *cursor) bool { return now.Sub(c.used) > cursorTTL })
+	maps.DeleteFunc(s.sessions, func(_ string, ses *session) bool { return now.Sub(ses.used) > sessionTTL })
 	for _, ses := range s.sessions {
 		if ses.mu.TryLock() { // a session that is running a command is left to the next sweep
-			if now.Sub(ses.began) > transactionLifetime {
+			if now.Sub(ses.began) > transactionTTL {
 				ses.abort()
 			}
 			ses.mu.Unlock()

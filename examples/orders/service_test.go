@@ -108,11 +108,11 @@ func TestCountsOfTheComparison(t *testing.T) {
 	for _, link := range f.links {
 		dbs = append(dbs, link)
 	}
-	units := unitsDesign(dbs, testcluster.Patience, func(_ context.Context, p phase) (func() error, error) {
+	units := unitsDesign(dbs, testcluster.Timeout, func(_ context.Context, p phase) (func() error, error) {
 		f.links[0].down.Store(p == hang || p == crash)
 		return noEnd, nil
 	})
-	c := comparison{rate: rate, timeout: testcluster.Patience, lockstep: true, progress: io.Discard}
+	c := comparison{rate: rate, timeout: testcluster.Timeout, lockstep: true, progress: io.Discard}
 	outcomes, err := c.run(t.Context(), units, clusterDesign(database{cluster.Cluster, cluster.Client}))
 	require.NoError(t, err)
 	var report bytes.Buffer

@@ -70,7 +70,7 @@ func newFixture(t *testing.T, links int) fixture {
 			f.links[i].db = testcluster.Start(t, 1).Client
 		}
 	}
-	f.Units = NewUnits(routes, testcluster.Patience)
+	f.Units = NewUnits(routes, testcluster.Timeout)
 	return f
 }
 
@@ -138,7 +138,7 @@ func TestNumbersAreUniqueAfterRestarts(t *testing.T) {
 	f := newFixture(t, 3)
 	create(t, f, 6)
 	require.NoError(t, f.store.Restart(t.Context(), f.store.Stores()[0]))
-	create(t, NewUnits(f.routes, testcluster.Patience), 6)
+	create(t, NewUnits(f.routes, testcluster.Timeout), 6)
 	assert.Equal(t, 12, orderCount(t, f))
 }
 
@@ -265,7 +265,7 @@ func TestOrdersKeepTheirNumbersInColdStorage(t *testing.T) {
 func TestMoveToColdStorageLosesNoPayment(t *testing.T) {
 	f := newFixture(t, 5)
 	number := create(t, f, 1)[0]
-	stale := NewUnits(&Routes{table: f.routes.Table()}, testcluster.Patience)
+	stale := NewUnits(&Routes{table: f.routes.Table()}, testcluster.Timeout)
 	f.links[0].beforeCommit = func() { require.NoError(t, f.MoveToCold(t.Context(), 1, f.links[4])) }
 	assert.ErrorIs(t, stale.Change(t.Context(), number, Paid), errMoved, "a payment that began before the move")
 	assert.Equal(t, Created, stateOf(t, f, number))

@@ -261,7 +261,7 @@ func normalize(name string, got, want any) (any, any) {
 func differOnlyByDelay(name string, got, want any) bool {
 	var ours, theirs int64
 	fmt.Sscanf(fmt.Sprint(got, " ", want), ":%d :%d", &ours, &theirs)
-	slack := int64(testcluster.Patience.Seconds())
+	slack := int64(testcluster.Timeout.Seconds())
 	fixedTime := int64(9e9) // the first of the choices for ATSECONDS
 	if name[0] == 'p' {     // PTTL and PEXPIRETIME answer in milliseconds
 		slack *= 1000

@@ -88,7 +88,7 @@ func (c *connection) doAll(commands string) (last any) {
 }
 
 func (c *connection) send(data string) {
-	require.NoError(c.t, c.conn.SetDeadline(time.Now().Add(testcluster.Patience)))
+	require.NoError(c.t, c.conn.SetDeadline(time.Now().Add(testcluster.Timeout)))
 	_, err := io.WriteString(c.conn, data)
 	require.NoError(c.t, err)
 }

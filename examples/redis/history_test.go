@@ -77,7 +77,7 @@ func (op operation) send(ctx context.Context, c *redis.Client) (seen int64, err 
 
 // connect returns a client that never repeats a command.
 func connect(t *testing.T, addr string) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, ReadTimeout: testcluster.Patience})
+	c := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, ReadTimeout: testcluster.Timeout})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -154,7 +154,7 @@ func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 		},
 	}
 	for pair, history := range histories {
-		assert.Equal(t, porcupine.Ok, porcupine.CheckOperationsTimeout(model, history, testcluster.Patience),
+		assert.Equal(t, porcupine.Ok, porcupine.CheckOperationsTimeout(model, history, testcluster.Timeout),
 			"pair %d: %v", pair, history)
 	}
 }

@@ -86,7 +86,7 @@ func TestWatchNoticesExpiry(t *testing.T) {
 	for existed := false; !existed; {
 		existed = c.doAll("unwatch; set k 1 px 300; watch k; exists k") == ":1"
 	}
-	require.Eventually(t, func() bool { return c.do("exists", "k") == ":0" }, testcluster.Patience, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return c.do("exists", "k") == ":0" }, testcluster.Timeout, 20*time.Millisecond)
 	assert.Equal(t, "nil array", c.doAll("multi; ping; exec"))
 }
 
@@ -121,7 +121,7 @@ func TestSweeperFreesExpiredKeys(t *testing.T) {
 	c := dial(t, startFront(t, cluster))
 	c.doAll("multi; set s 1 px 1; zadd z 1 a; pexpire z 1; rename z renamed; set kept 1 px 1; persist kept; exec")
 	assert.Eventually(t, func() bool { return len(storedPairs(t, cluster.Client, "redis/")) == 1 },
-		testcluster.Patience, 50*time.Millisecond)
+		testcluster.Timeout, 50*time.Millisecond)
 	assert.Equal(t, []any{"$kept"}, c.do("keys", "*"))
 }
 

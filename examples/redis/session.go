@@ -170,9 +170,9 @@ type watch struct {
 	expiry   int64  // as in meta
 }
 
-// placeholderLifetime is how long a missing key can be watched. After that EXEC fails as if the key
+// placeholderTTL is how long a missing key can be watched. After that EXEC fails as if the key
 // had changed.
-const placeholderLifetime = 24 * time.Hour
+const placeholderTTL = 24 * time.Hour
 
 var errWatchedKeyChanged = errors.New("a watched key has changed")
 
@@ -190,7 +190,7 @@ func (s *session) watch(ctx context.Context, keys []string) reply {
 			for _, key := range keys {
 				o := c.lookup(key)
 				if !o.exists() && o.kind != kindPlaceholder {
-					o.meta = meta{kind: kindPlaceholder, expiry: t.now + placeholderLifetime.Milliseconds()}
+					o.meta = meta{kind: kindPlaceholder, expiry: t.now + placeholderTTL.Milliseconds()}
 					o.changed = true
 				}
 				found[o.metaKey] = watch{t.commitTS(o.metaKey), o.expiry}

@@ -54,7 +54,7 @@ func TestFrontStopsInOrderWithoutAReaderOfItsOutput(t *testing.T) {
 	defer writer.Close()
 	require.NoError(t, reader.Close())
 
-	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
 	process := exec.CommandContext(ctx, os.Args[0], "-scheduler", cluster.SchedulerAddr(), "-addr", addr.String())
 	process.Env = append(os.Environ(), beFront+"=1")
@@ -63,7 +63,7 @@ func TestFrontStopsInOrderWithoutAReaderOfItsOutput(t *testing.T) {
 	require.Eventually(t, func() bool {
 		conn, err := net.Dial("tcp", addr.String())
 		return err == nil && conn.Close() == nil
-	}, testcluster.Patience, 20*time.Millisecond)
+	}, testcluster.Timeout, 20*time.Millisecond)
 	require.NoError(t, process.Process.Signal(os.Interrupt))
 	assert.NoError(t, process.Wait())
 }

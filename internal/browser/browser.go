@@ -1,6 +1,6 @@
 // Package browser opens our web pages in headless Chromium, for tests. A test clicks and types as
 // people do, and reads what the page then shows. A step that fails, or that takes longer than
-// waitLimit, fails the test.
+// waitTimeout, fails the test.
 //
 //	b := browser.Start(t)
 //	b.Open(server.URL, 390, 844) // the screen of a phone
@@ -28,8 +28,8 @@ import (
 	"tinykv/internal/prerequisite"
 )
 
-// waitLimit is generous, because Chromium is slow on a busy machine.
-const waitLimit = 3 * time.Minute
+// waitTimeout is generous, because Chromium is slow on a busy machine.
+const waitTimeout = 3 * time.Minute
 
 // Browser is a Chromium with one tab.
 type Browser struct {
@@ -84,10 +84,10 @@ func isError(event any) bool {
 }
 
 // run performs an action in the tab and returns its result. If the action fails or takes longer
-// than waitLimit, the test fails. The argument what names the action in that failure.
+// than waitTimeout, the test fails. The argument what names the action in that failure.
 func run[T any](b *Browser, what string, action chromedp.Action[T]) T {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.tab, waitLimit)
+	ctx, cancel := context.WithTimeout(b.tab, waitTimeout)
 	defer cancel()
 	result, err := chromedp.Run(ctx, action)
 	require.NoError(b.t, err, what)
@@ -141,7 +141,7 @@ func (b *Browser) Follow(selector string) {
 	require.Eventually(b.t, func() bool {
 		arrived, err := chromedp.Run(b.tab, chromedp.Evaluate[bool](hasArrived))
 		return err == nil && arrived // an error means that the page has changed during the question
-	}, waitLimit, 20*time.Millisecond, "the link %s doesn't lead to %s", selector, target)
+	}, waitTimeout, 20*time.Millisecond, "the link %s doesn't lead to %s", selector, target)
 }
 
 // Press types characters, or the special keys of chromedp's package kb.

@@ -24,14 +24,14 @@ import (
 	"tinykv/internal/prerequisite"
 )
 
-// commandLimit only catches a command that hangs. The first build on a busy machine takes many
+// commandTimeout only catches a command that hangs. The first build on a busy machine takes many
 // minutes.
-const commandLimit = 20 * time.Minute
+const commandTimeout = 20 * time.Minute
 
 // script returns a command that runs shell code in dir. Its process group is killed when the test
 // ends.
 func script(t *testing.T, dir, code string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), commandTimeout)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, "sh", "-ec", code)
 	cmd.Dir = dir

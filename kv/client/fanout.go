@@ -22,9 +22,9 @@ const (
 	maxGroupBytes = 1 << 20
 	// maxGroupsAtOnce bounds the concurrent requests of one call.
 	maxGroupsAtOnce = 8
-	// diskFullPatience is how long a job with blocksOthers retries on a full disk. In that time a
+	// diskFullTimeout is how long a job with blocksOthers retries on a full disk. In that time a
 	// store that has room may become the leader.
-	diskFullPatience = 2 * time.Second
+	diskFullTimeout = 2 * time.Second
 )
 
 // job is a call on many items. An item is a key, a pair or a range.
@@ -35,7 +35,7 @@ type job[T any] struct {
 	// sorted by key.
 	ordered bool
 	// blocksOthers says that the caller may hold locks for which other transactions wait. So on a
-	// full disk the job gives up after diskFullPatience.
+	// full disk the job gives up after diskFullTimeout.
 	blocksOthers bool
 	key          func(T) []byte // returns the key that selects an item's region
 	size         func(T) int    // returns the bytes that an item adds to a request
@@ -233,7 +233,7 @@ func (r *round[T]) record(j *job[T], begun time.Time, items []T, o outcome) {
 		}
 	}
 	blocksOthersOnFullDisk := o.diskFull && j.blocksOthers
-	if blocksOthersOnFullDisk && time.Since(begun) >= diskFullPatience {
+	if blocksOthersOnFullDisk && time.Since(begun) >= diskFullTimeout {
 		o.retry = false
 	}
 

@@ -15,9 +15,9 @@ const (
 	// followerTimeout bounds a read from a follower. The read also gets at most half of the call's
 	// remaining time: the rest is for the leader.
 	followerTimeout = 2 * time.Second
-	// followerPause is how long a store gets no follower reads after it has failed to respond to
+	// followerBackoff is how long a store gets no follower reads after it has failed to respond to
 	// one.
-	followerPause = 10 * time.Second
+	followerBackoff = 10 * time.Second
 )
 
 // followerCalls are the calls that go to followers.
@@ -33,19 +33,19 @@ func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build 
 	}
 	at.Peer = follower
 
-	limit := followerTimeout
+	timeout := followerTimeout
 	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline)/2)
+		timeout = min(timeout, time.Until(deadline)/2)
 	}
 	rc := c.requestContext(at)
 	rc.ReplicaRead = true
-	rc.MaxExecutionDurationMs = uint64(max(1, limit.Milliseconds()))
+	rc.MaxExecutionDurationMs = uint64(max(1, timeout.Milliseconds()))
 	req := build(at, rc)
 	if !slices.Contains(followerCalls, req.name) {
 		return nil, false
 	}
 
-	attempt, cancel := context.WithTimeout(ctx, limit)
+	attempt, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var res Response
 	addr, err := c.storeAddress(attempt, at.Peer.StoreID)
@@ -61,12 +61,12 @@ func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build 
 	return res, err == nil && res.GetRegionError() == nil
 }
 
-// chooseFollower returns a random follower whose store hasn't failed within followerPause. It
+// chooseFollower returns a random follower whose store hasn't failed within followerBackoff. It
 // assumes that at.Peer is the leader.
 func (c *Client) chooseFollower(at regionLocation) (region.Peer, bool) {
 	c.mu.Lock()
 	followers := slices.DeleteFunc(slices.Clone(at.Region.Peers), func(p region.Peer) bool {
-		return p == at.Peer || time.Since(c.failedAt[p.StoreID]) < followerPause
+		return p == at.Peer || time.Since(c.failedAt[p.StoreID]) < followerBackoff
 	})
 	c.mu.Unlock()
 	if len(followers) == 0 {

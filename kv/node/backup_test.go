@@ -317,7 +317,7 @@ func TestBackupThatDoesNotFitIsRefusedBeforeAnyWrite(t *testing.T) {
 		leaveRoom := func(mib uint64) {
 			const plentyMiB = 500
 			c.machines[0].setFree(plentyMiB)
-			time.Sleep(noticeLimit) // the engine compacts
+			time.Sleep(noticeTimeout) // the engine compacts
 			const reserveMiB = 64
 			availableMiB := c.machines[0].node().space.last.Load().Available >> 20
 			neededMiB := plentyMiB - availableMiB // by the engine, for the data that it has accepted

@@ -21,9 +21,9 @@ import (
 
 var hotFlag = flag.Bool("hot", false, "run the tests of hot regions, which wait for several heartbeats")
 
-// balanceLimit bounds the wait for the balancer. It includes the minute for which the balancer
+// balanceTimeout bounds the wait for the balancer. It includes the minute for which the balancer
 // leaves a region alone after an election.
-const balanceLimit = 5 * time.Minute
+const balanceTimeout = 5 * time.Minute
 
 // balancedCluster is a scheduler with its balancer, and the stores that a test adds.
 type balancedCluster struct {
@@ -49,7 +49,7 @@ func startBalanced(t *testing.T, opts balance.Options, regions int) *balancedClu
 	require.Eventually(t, func() bool {
 		_, percentDone, _ := c.pd.SplitRegions(step(t), keys)
 		return percentDone == 100
-	}, stepLimit, 10*time.Millisecond)
+	}, stepTimeout, 10*time.Millisecond)
 	return c
 }
 
@@ -65,7 +65,7 @@ func (c *balancedCluster) await(what string, isDone func([]client.RegionInfo) bo
 	require.Eventually(c.t, func() bool {
 		regions, err := c.pd.ScanRegions(step(c.t), region.Range{}, 100)
 		return err == nil && len(regions) > 0 && isDone(regions)
-	}, balanceLimit, 50*time.Millisecond, what)
+	}, balanceTimeout, 50*time.Millisecond, what)
 }
 
 // keyOfRegion returns a key in region i of startBalanced, counted from 0.
@@ -77,7 +77,7 @@ func TestSmallRegionsOfTwoStoresMerge(t *testing.T) {
 	kv := connect(t, c.cfg.Schedulers[0])
 	for i := range 4 {
 		require.Eventually(t, func() bool { return kv.Put(step(t), keyOfRegion(i), []byte("v")) == nil },
-			stepLimit, time.Millisecond)
+			stepTimeout, time.Millisecond)
 	}
 	c.await("one region", func(regions []client.RegionInfo) bool {
 		return regions[0].Region.Range.Equal(region.Range{}) // the range of all keys

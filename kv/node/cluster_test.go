@@ -90,7 +90,7 @@ func TestPeerThatWasRemovedWhileOfflineIsDestroyed(t *testing.T) {
 	awaitReplicas(t, nodes...)
 
 	back := start(t, offline.cfg)
-	assert.Eventually(t, func() bool { return len(statusOf(t, back).Regions) == 0 }, stepLimit, 20*time.Millisecond)
+	assert.Eventually(t, func() bool { return len(statusOf(t, back).Regions) == 0 }, stepTimeout, 20*time.Millisecond)
 }
 
 func TestDamagedLogSaysHowToReplaceTheStore(t *testing.T) {
@@ -171,7 +171,7 @@ func TestMessagesThatNoPeerSentAreRefused(t *testing.T) {
 		require.NoError(t, stream.Send(&storepb.Frame{Hello: hello, Messages: []*storepb.Message{message}}))
 		_, _ = stream.CloseAndRecv()
 		isCounted := func() bool { return counter(t, n, c.counter) > count }
-		assert.Eventually(t, isCounted, stepLimit, 20*time.Millisecond, c.name)
+		assert.Eventually(t, isCounted, stepTimeout, 20*time.Millisecond, c.name)
 		// A real election may have raised the term a little, but not by 1000.
 		assert.Less(t, statusOf(t, n).Regions[0].Term, before.Term+1000, c.name)
 	}

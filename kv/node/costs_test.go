@@ -54,7 +54,7 @@ func TestNewStoreGetsALeader(t *testing.T) {
 		s.splitAt("b", "c", "d", "e", "f")
 		time.Sleep(15 * time.Second) // the leaders spread, and their regions hibernate
 		added := s.awaitStart(s.addStore())
-		s.await(noticeLimit, func() error {
+		s.await(noticeTimeout, func() error {
 			if !slices.ContainsFunc(added.store().Views(), func(v replica.View) bool { return v.Leads() }) {
 				return errors.New("the new store leads no region")
 			}
@@ -147,7 +147,7 @@ func (m *costMeter) awaitUsual(start []byte) {
 func (m *costMeter) awaitAtMost(start []byte, limit func(*replica.View) cost) {
 	m.t.Helper()
 	key := append(slices.Clone(start), 0)
-	m.await(noticeLimit, func() error {
+	m.await(noticeTimeout, func() error {
 		// This get fills the region cache, and wakes the leader, which then renews its lease.
 		if _, _, err := m.raw.Get(m.ctx, key); err != nil {
 			return err

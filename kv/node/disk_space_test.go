@@ -65,7 +65,7 @@ func TestPutsNeedAMajorityWithRoom(t *testing.T) {
 		assert.ErrorContains(s.t, s.put("k"), "the disk is full", "the only store with room leads")
 
 		s.leader.setFree(enoughMiB)
-		s.await(noticeLimit, func() error { return s.put("k") })
+		s.await(noticeTimeout, func() error { return s.put("k") })
 	})
 }
 
@@ -87,7 +87,7 @@ func (s *scene) leaveFullFollowerBehind() {
 	for range 200 {
 		require.NoError(s.t, s.put("k"))
 	}
-	time.Sleep(noticeLimit)
+	time.Sleep(noticeTimeout)
 	s.awaitProblem(cluster.PendingPeer, s.follower)
 }
 

@@ -24,8 +24,8 @@ const (
 	// between two advances of the safe point. TiDB has the same defaults.
 	DefaultGCLifeTime = 10 * time.Minute
 	maxGCInterval     = 10 * time.Minute
-	// gcLimit bounds one advance of the safe point, including its search for old locks.
-	gcLimit = 5 * time.Minute
+	// gcTimeout bounds one advance of the safe point, including its search for old locks.
+	gcTimeout = 5 * time.Minute
 	// safePointInterval is the time between two requests for the safe point.
 	safePointInterval = 2 * time.Second
 	// safePointDelay is how often the store checks whether the safe point has advanced since its
@@ -48,7 +48,7 @@ func (n *Node) advanceSafePoint(ctx context.Context, s storage) {
 // advanceSafePointOnce asks for a safe point that is Config.GCLifeTime in the past, unless TiDB
 // uses the cluster. It uses an ordinary client, whose CollectGarbage first resolves old locks.
 func (n *Node) advanceSafePointOnce(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, gcLimit)
+	ctx, cancel := context.WithTimeout(ctx, gcTimeout)
 	defer cancel()
 	hasTiDB, err := n.registration.scheduler.HasTiDB(ctx)
 	if err != nil {

@@ -40,7 +40,7 @@ import (
 
 // faultTime is the duration of a temporary fault. It is long enough for the cluster to notice the
 // fault.
-const faultTime = noticeLimit + 5*time.Second
+const faultTime = noticeTimeout + 5*time.Second
 
 // Amounts of free space for setFree. A store with little data has a reserve of 64 MiB.
 const (
@@ -96,7 +96,7 @@ func (s *scene) put(key string) error {
 // not nil, the problem must be on the store of m.
 func (c *virtualCluster) awaitProblem(kind cluster.Kind, m *machine) (found cluster.Problem) {
 	c.t.Helper()
-	c.await(noticeLimit, func() error {
+	c.await(noticeTimeout, func() error {
 		for _, p := range c.health() {
 			if p.Kind == kind && (m == nil || p.Store == m.id()) {
 				found = p
@@ -233,10 +233,10 @@ func (s *scene) moveTo(from, to *machine) {
 }
 
 // awaitStores waits until the first region has its voters on exactly these machines, and has no
-// learner. With a limit of 0 it checks only once.
-func (s *scene) awaitStores(limit time.Duration, machines ...*machine) {
+// learner. With a timeout of 0 it checks only once.
+func (s *scene) awaitStores(timeout time.Duration, machines ...*machine) {
 	s.t.Helper()
-	s.await(limit, func() error {
+	s.await(timeout, func() error {
 		r := s.regions()[0]
 		lacks := func(m *machine) bool {
 			_, has := r.Region.PeerOn(m.id())
@@ -253,7 +253,7 @@ func (s *scene) awaitStores(limit time.Duration, machines ...*machine) {
 func TestHealthzOfAStoreHasWhatTheSchedulerSees(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.follower.cutOff(time.Hour, s.leader, s.other)
-		time.Sleep(noticeLimit)
+		time.Sleep(noticeTimeout)
 		for m, want := range map[*machine]int{s.follower: http.StatusServiceUnavailable, s.leader: http.StatusOK} {
 			w := httptest.NewRecorder()
 			m.node().healthz(w, nil)
@@ -302,7 +302,7 @@ func TestHibernatingLeaderReportsAReplicaThatADiskHasForgotten(t *testing.T) {
 		added := s.awaitStart(s.addStore())
 		old := added.copyDisk()
 		s.moveTo(s.follower, added)
-		s.awaitStores(noticeLimit, s.leader, s.other, added)
+		s.awaitStores(noticeTimeout, s.leader, s.other, added)
 		time.Sleep(10 * time.Second) // the region hibernates
 
 		added.takeDown(time.Millisecond, (*process).kill) // too short for the leader to miss the store
@@ -350,7 +350,7 @@ func TestReplicaThatStaysDownOnALiveStoreIsReplaced(t *testing.T) {
 		m := s.awaitStart(s.addStore())
 		empty := m.copyDisk()
 		s.moveTo(s.follower, m)
-		s.awaitStores(noticeLimit, s.leader, s.other, m)
+		s.awaitStores(noticeTimeout, s.leader, s.other, m)
 		require.NoError(s.t, s.currentScheduler().DrainStore(s.follower.id()))
 		m.restartWith(func(*vfs.MemFS) { m.disk = empty })
 		s.awaitProblem(cluster.DownPeer, m)
@@ -383,7 +383,7 @@ func TestReplicasLeaveAStoreThatIsOutOfSpace(t *testing.T) {
 		s.awaitStores(0, s.leader, s.follower, s.other)
 
 		s.leader.setFree(outOfSpaceMiB)
-		s.awaitStores(noticeLimit, extra, s.follower, s.other)
+		s.awaitStores(noticeTimeout, extra, s.follower, s.other)
 	})
 }
 
@@ -431,7 +431,7 @@ func TestSlowDiskGetsNoLeadersBack(t *testing.T) {
 			s.splitAt("a", "b", "c", "d", "e")
 			repair := s.leader.slowDown(sync)
 			s.awaitProblem(cluster.SlowDisk, s.leader)
-			s.await(noticeLimit, func() error { return s.checkLeadsNothing(s.leader) })
+			s.await(noticeTimeout, func() error { return s.checkLeadsNothing(s.leader) })
 			for range 150 {
 				time.Sleep(time.Second)
 				require.NoError(s.t, s.checkLeadsNothing(s.leader))
@@ -480,7 +480,7 @@ func TestDrainEndsAlthoughItsSnapshotMeetsADamagedFile(t *testing.T) {
 		s.damage(s.leader) // no read has found it yet
 		extra := s.awaitStart(s.addStore())
 		require.NoError(s.t, s.currentScheduler().DrainStore(s.follower.id()))
-		s.awaitStores(noticeLimit, s.leader, s.other, extra)
+		s.awaitStores(noticeTimeout, s.leader, s.other, extra)
 	})
 }
 
@@ -615,7 +615,7 @@ func TestSpaceAndSizesFollowDeletions(t *testing.T) {
 					}
 				}
 				s.splitAt(string(key(pairs * 3 / 4)))
-				time.Sleep(noticeLimit)
+				time.Sleep(noticeTimeout)
 				require.Len(s.t, s.regions(), 2)
 
 				// Delete all but the first c.left pairs.
@@ -684,7 +684,7 @@ func TestRecoveryOfTheSchedulerHappensOnce(t *testing.T) {
 		s.startScheduler()
 		for range 2 {
 			member.lost <- struct{}{}
-			time.Sleep(noticeLimit)
+			time.Sleep(noticeTimeout)
 			s.awaitHealth()
 		}
 	})
@@ -704,7 +704,7 @@ func TestSchedulerFromAnOldCopySkipsTheIDsInUse(t *testing.T) {
 
 		s.schedulerOptions.Member = old
 		s.restartScheduler(nil)
-		time.Sleep(noticeLimit)
+		time.Sleep(noticeTimeout)
 		id, err := s.kv.Scheduler().AllocID(s.ctx)
 		require.NoError(s.t, err)
 		assert.Greater(s.t, id, highestID(s.leader.store().EachView))

@@ -42,8 +42,8 @@ type heartbeats struct {
 	loaded time.Time // when stores was last cleared
 }
 
-// orderLimit bounds the execution of an order.
-const orderLimit = 10 * time.Second
+// orderTimeout bounds the execution of an order.
+const orderTimeout = 10 * time.Second
 
 // regionHeartbeat is the last heartbeat of a region.
 type regionHeartbeat struct {
@@ -185,7 +185,7 @@ func (n *Node) storeStats(s storage) client.StoreStats {
 // sendStore reports the store. A scheduler that does not know the store has lost its data: then the
 // store registers again.
 func (m *registration) sendStore(ctx context.Context, stats client.StoreStats) (client.Health, error) {
-	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	health, err := m.scheduler.StoreHeartbeat(ctx, stats)
 	if !errors.Is(err, client.ErrUnknownStore) {
@@ -211,7 +211,7 @@ func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage, tick
 	// Each order runs in its own goroutine.
 	var logged atomic.Int64 // when a failed order was last logged, in seconds since 1970
 	execute := func(o client.Order) {
-		ctx, cancel := context.WithTimeout(ctx, orderLimit)
+		ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 		defer cancel()
 		err := s.execute(ctx, o)
 		if err != nil && time.Since(time.Unix(logged.Load(), 0)) >= waitingInterval {
@@ -266,7 +266,7 @@ func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage, tick
 // send reports the regions that this store leads and that are due. It also keeps the addresses of
 // the other stores up to date.
 func (h *heartbeats) send(ctx context.Context, views iter.Seq[*replica.View]) error {
-	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if time.Since(h.loaded) >= heartbeatInterval {
 		h.loaded = time.Now()

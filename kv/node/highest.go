@@ -80,7 +80,7 @@ func awaitApplied(ctx context.Context, s storage) error {
 		return v.Installing || v.Applied.Index < end
 	}
 	for slices.ContainsFunc(s.Views(), lags) {
-		if !every(ctx, schedulerPause) {
+		if !every(ctx, schedulerRetryInterval) {
 			return ctx.Err()
 		}
 	}

@@ -79,7 +79,7 @@ func loseStore(c *virtualCluster) {
 	lost.takeDown(forGood, (*process).losePower)
 	actors.Wait()
 
-	reading, cancel := context.WithTimeout(c.ctx, settleLimit)
+	reading, cancel := context.WithTimeout(c.ctx, settleTimeout)
 	defer cancel()
 	for _, key := range acknowledged {
 		value, _, err := kv.Raw().Get(reading, []byte(key))

@@ -38,10 +38,10 @@ import (
 )
 
 const (
-	// abortLimit bounds how long a failed Start takes to stop what it has started.
-	abortLimit = 5 * time.Second
-	// hangLimit is how long Close waits for the disk after its context has ended.
-	hangLimit = 10 * time.Second
+	// abortTimeout bounds how long a failed Start takes to stop what it has started.
+	abortTimeout = 5 * time.Second
+	// hangTimeout is how long Close waits for the disk after its context has ended.
+	hangTimeout = 10 * time.Second
 )
 
 // Node is a store that serves. Make it with Start. Its methods may be called from any goroutine.
@@ -84,7 +84,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	defer func() {
 		if err != nil {
-			abort, cancel := context.WithTimeout(context.Background(), abortLimit)
+			abort, cancel := context.WithTimeout(context.Background(), abortTimeout)
 			defer cancel()
 			_ = n.Close(abort) // the caller needs err, not the errors of stopping
 			err = adviseFullDisk(err)
@@ -211,8 +211,8 @@ func (n *Node) Close(ctx context.Context) error {
 		// The end of ctx cuts off the requests in flight. Only a hanging disk can delay the rest.
 		select {
 		case n.closed = <-done:
-		case <-time.After(hangLimit):
-			n.closed = fmt.Errorf("the store did not stop within %v: its disk probably hangs", hangLimit)
+		case <-time.After(hangTimeout):
+			n.closed = fmt.Errorf("the store did not stop within %v: its disk probably hangs", hangTimeout)
 		}
 	})
 	return n.closed

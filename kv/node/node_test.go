@@ -34,15 +34,15 @@ import (
 )
 
 const (
-	anyPort   = "127.0.0.1:0"
-	stepLimit = 3 * time.Minute // a step takes a few milliseconds on an idle machine
+	anyPort     = "127.0.0.1:0"
+	stepTimeout = 3 * time.Minute // a step takes a few milliseconds on an idle machine
 )
 
 // step returns a context for one step of a test. It also works in a cleanup function, when
 // t.Context has ended.
 func step(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), stepLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), stepTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -226,7 +226,7 @@ func awaitReplicas(t *testing.T, nodes ...*Node) {
 			onAllStores := slices.Equal(stores, r.Stores)
 			knowsLeader := r.LeaderStore != 0
 			return onAllStores && knowsLeader && !r.Installing
-		}, stepLimit, 20*time.Millisecond)
+		}, stepTimeout, 20*time.Millisecond)
 	}
 }
 

@@ -47,7 +47,7 @@ func TestFollowersElectALeaderWithoutTheScheduler(t *testing.T) {
 		c.network.isolate(schedulerIP, time.Hour)
 		leader.takeDown(time.Hour, (*process).kill)
 
-		ctx, cancel := context.WithTimeout(c.ctx, 2*callLimit)
+		ctx, cancel := context.WithTimeout(c.ctx, 2*callTimeout)
 		defer cancel()
 		value, _, err := kv.Raw().Get(ctx, []byte("k"))
 		require.NoError(c.t, err)

@@ -223,7 +223,7 @@ func (n *Node) reclaimSpace(
 func (s *replicatedStore) measureAgain(ctx context.Context, v *replica.View, compacted bool, limits splitLimits) {
 	s.sizes.forget(v.Region.ID)
 	if compacted && v.Leads() {
-		ctx, cancel := context.WithTimeout(ctx, splitLimit)
+		ctx, cancel := context.WithTimeout(ctx, splitTimeout)
 		defer cancel()
 		_, _ = s.scanForSplit(ctx, v, limits) // after an error the engine's estimate counts
 	}

@@ -176,7 +176,7 @@ func (n *Node) serveStopped(ctx context.Context, s *stoppedStore, p ports) error
 // scheduler knows the stopped stores and the highest ids that they use.
 func (n *Node) reportStopped(ctx context.Context, replicas []recovery.Replica) {
 	m := n.registration
-	limited, cancel := context.WithTimeout(ctx, callLimit)
+	limited, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if known, err := m.scheduler.Store(limited, n.StoreID()); err == nil && known.LastMillis != 0 {
 		return

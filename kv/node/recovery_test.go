@@ -310,11 +310,11 @@ func (l *loss) startChanges(ctx context.Context, actors *sync.WaitGroup) <-chan 
 	}
 	changes := newNemesis(l.simulation, []string{"split", "merge", "merge", "move", "transfer"})
 	changes.kv = l.kv
-	maxPause := 4 * time.Second / time.Duration(*lossRegions)
+	maxInterval := 4 * time.Second / time.Duration(*lossRegions)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for every(ctx, randomTime(changes.random, maxPause)) {
+		for every(ctx, randomTime(changes.random, maxInterval)) {
 			kind := oneOf(changes.random, changes.kinds...)
 			m := oneOf(changes.random, l.machines...)
 			actions[kind](changes, m, 0) // a change has no duration
@@ -374,7 +374,7 @@ func (l *loss) recover(failed []*machine) {
 	// request is the worst moment: only one of the two survivors has executed the plan.
 	anyRequest := 1 + l.random.IntN(20)
 	untilFourthFails := oneOf(l.random, 4, anyRequest, anyRequest)
-	limit, cancel := context.WithTimeout(l.ctx, settleLimit)
+	limit, cancel := context.WithTimeout(l.ctx, settleTimeout)
 	defer cancel()
 	var err error // the result of the latest attempt
 	for limit.Err() == nil {
@@ -565,7 +565,7 @@ func (l *loss) noteEntry(e *raft.Entry, applied uint64, greatest map[string]int)
 // checkData checks that each key has at least the value that has survived, and can be written. The
 // client has the old regions in its cache.
 func (l *loss) checkData() {
-	ctx, cancel := context.WithTimeout(l.ctx, settleLimit)
+	ctx, cancel := context.WithTimeout(l.ctx, settleTimeout)
 	defer cancel()
 	var checks sync.WaitGroup
 	for _, key := range l.keys {

@@ -148,7 +148,7 @@ func (s *replicatedStore) splitByLoad(ctx context.Context, v *replica.View, samp
 	if key == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, orderLimit)
+	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
 	s.registration.log.Info("splitting a busy region", "region", v.Region.ID)
 	_, err := s.SplitRegion(ctx, s.Context(v), [][]byte{key})

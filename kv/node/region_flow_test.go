@@ -158,5 +158,5 @@ func TestBusyRegionSplits(t *testing.T) {
 			assert.NoError(t, err)
 		}
 		return len(statusOf(t, n).Regions) == 2
-	}, stepLimit, 20*time.Millisecond)
+	}, stepTimeout, 20*time.Millisecond)
 }

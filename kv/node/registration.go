@@ -30,10 +30,10 @@ import (
 )
 
 const (
-	callLimit         = 2 * time.Second        // for one exchange with the scheduler
-	registrationLimit = 10 * time.Second       // for all calls of a registration
-	schedulerPause    = 100 * time.Millisecond // between two attempts of a wait
-	waitingInterval   = 10 * time.Second       // between two log lines about the same trouble
+	callTimeout            = 2 * time.Second        // for one exchange with the scheduler
+	registrationTimeout    = 10 * time.Second       // for all calls of a registration
+	schedulerRetryInterval = 100 * time.Millisecond // between two attempts of a wait
+	waitingInterval        = 10 * time.Second       // between two log lines about the same trouble
 )
 
 // The versions that the two kinds of stores report to the scheduler. The kind is a suffix, because
@@ -112,7 +112,7 @@ func (m *registration) join(ctx context.Context) (created bool, err error) {
 	if err := checkReachable(m.self.Address, []string{leader}); err != nil {
 		return false, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, registrationLimit)
+	ctx, cancel := context.WithTimeout(ctx, registrationTimeout)
 	defer cancel()
 	if m.api, err = m.scheduler.API(ctx); err != nil {
 		return false, err
@@ -150,7 +150,7 @@ func (m *registration) checkUnique(ctx context.Context) error {
 	if err != nil || old.Store.StatusAddress == self.StatusAddress {
 		return nil // the store is new, or at its old address
 	}
-	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	other, err := statusapi.GetVia(ctx, m.system.httpTransport(m.tls), m.tls.Scheme(), old.Store.StatusAddress)
 	sameIDs := other.StoreID == self.ID && other.ClusterID == m.dir.Identity().ClusterID
@@ -166,7 +166,7 @@ func (m *registration) checkUnique(ctx context.Context) error {
 func (m *registration) awaitScheduler(ctx context.Context) (client.Members, error) {
 	var logged time.Time
 	for {
-		attempt, cancel := context.WithTimeout(ctx, callLimit)
+		attempt, cancel := context.WithTimeout(ctx, callTimeout)
 		members, err := m.scheduler.Members(attempt)
 		cancel()
 		if err == nil || errors.Is(err, client.ErrOtherCluster) {
@@ -176,7 +176,7 @@ func (m *registration) awaitScheduler(ctx context.Context) (client.Members, erro
 			logged = time.Now()
 			m.log.Info("waiting for the scheduler", "err", err)
 		}
-		if !every(ctx, schedulerPause) {
+		if !every(ctx, schedulerRetryInterval) {
 			return members, err
 		}
 	}
@@ -254,9 +254,9 @@ func adviseNewStore(err error) error {
 }
 
 // timestamp gets a timestamp from the scheduler, and records it in m.last. It gives up after
-// callLimit, so that no request waits long for a scheduler that is down.
+// callTimeout, so that no request waits long for a scheduler that is down.
 func (m *registration) timestamp(ctx context.Context) (uint64, error) {
-	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	ts, err := m.scheduler.Timestamp(ctx)
 	if err == nil {
@@ -318,7 +318,7 @@ func (m *registration) knownAddress(storeID uint64) string {
 
 // loadAddress asks the scheduler for the address of a store, and remembers it.
 func (m *registration) loadAddress(ctx context.Context, storeID uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	info, err := m.scheduler.Store(ctx, storeID)
 	if err != nil {

@@ -392,7 +392,7 @@ var storeFaults = []fault{
 			p.discard(p.faulty)
 			p.addExtra()
 			return func() {
-				p.await(noticeLimit, func() error { return p.shell(p.fromRemedy(`(remove-store \d+)`)) })
+				p.await(noticeTimeout, func() error { return p.shell(p.fromRemedy(`(remove-store \d+)`)) })
 			}
 		},
 	},
@@ -765,7 +765,7 @@ func (p *patient) cure(f fault) {
 // requireCured requires a cluster without problems that has kept its data, and accepts writes.
 func (p *patient) requireCured() {
 	p.awaitHealth()
-	p.await(noticeLimit, func() error {
+	p.await(noticeTimeout, func() error {
 		if health := p.health(); len(health) > 0 { // also the warnings that awaitHealth allows
 			return errors.New(health.String())
 		}

@@ -25,10 +25,10 @@ const (
 	// silentInterval is the time between two requests to the scheduler about peers without a
 	// leader.
 	silentInterval = 3 * time.Second
-	// An order that finds no quorum or a silent target is tried wakeAttempts times, with wakePause
-	// in between.
+	// An order that finds no quorum or a silent target is tried wakeAttempts times, with
+	// wakeInterval in between.
 	wakeAttempts = 10
-	wakePause    = 100 * time.Millisecond
+	wakeInterval = 100 * time.Millisecond
 	// respondTicks is how recent a store's last response must be if it is to get a leader. Even if
 	// all regions hibernate, a store answers a heartbeat every four ticks.
 	respondTicks = 6
@@ -48,7 +48,7 @@ func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
 		if !awaitsResponse || attempts == wakeAttempts {
 			return err
 		}
-		if !every(ctx, wakePause) {
+		if !every(ctx, wakeInterval) {
 			return err
 		}
 	}

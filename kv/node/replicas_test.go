@@ -99,7 +99,7 @@ func TestReplicaRead(t *testing.T) {
 				RegionEpoch: regionpb.FromEpoch(info.Region.Epoch),
 				ReplicaRead: true,
 			})
-		}, stepLimit, 20*time.Millisecond, name)
+		}, stepTimeout, 20*time.Millisecond, name)
 	}
 	check("a follower serves a get", func(c *assert.CollectT, _, follower tikvpb.TikvClient, rc *kvrpcpb.Context) {
 		got, err := follower.RawGet(step(t), &kvrpcpb.RawGetRequest{Context: rc, Key: key})

@@ -257,10 +257,10 @@ func (s *replicatedStore) stop() error {
 }
 
 const (
-	// maxLeadersLogged bounds the leader changes logged in one round, and logPause is the minimum
-	// time between rounds: after a restart, thousands of regions can elect leaders.
+	// maxLeadersLogged bounds the leader changes logged in one round, and logInterval is the
+	// minimum time between rounds: after a restart, thousands of regions can elect leaders.
 	maxLeadersLogged = 10
-	logPause         = time.Second
+	logInterval      = time.Second
 )
 
 // logLeaders logs the new leaders of regions.
@@ -285,7 +285,7 @@ func (n *Node) logLeaders(ctx context.Context, s *raftstore.RaftStore) {
 		}
 
 		// Pause, so that a busy store can't flood the log. Then wait for the next change.
-		if !every(ctx, logPause) {
+		if !every(ctx, logInterval) {
 			return
 		}
 		select {

@@ -84,7 +84,7 @@ func (s *simulation) runRollingRestart() {
 // returnAfterLargeWrites writes 32 MiB while the store of m is down, and lets the store catch up
 // over a slow link. Like an operator, it waits only until the health report is empty.
 func (s *simulation) returnAfterLargeWrites(m *machine, kv *client.Client) {
-	s.await(noticeLimit, func() error {
+	s.await(noticeTimeout, func() error {
 		if m.node() != nil {
 			return errors.New("the store has not stopped")
 		}
@@ -105,7 +105,7 @@ func (s *simulation) returnAfterLargeWrites(m *machine, kv *client.Client) {
 
 	s.network.setDistant(m.ip)
 	defer s.network.setDistant("")
-	s.await(settleLimit, func() error {
+	s.await(settleTimeout, func() error {
 		if health := s.health(); m.node() == nil || len(health) > 0 {
 			return fmt.Errorf("the store is not back: %v", health)
 		}

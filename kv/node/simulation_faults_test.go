@@ -181,9 +181,9 @@ func newNemesis(s *simulation, kinds []string) *nemesis {
 }
 
 // run acts until ctx ends.
-func (n *nemesis) run(ctx context.Context, actions map[string]action, maxPause time.Duration) {
-	n.log.Info("nemesis", "kinds", n.kinds, "max_pause", maxPause)
-	for len(n.kinds) > 0 && every(ctx, time.Duration(n.random.Int64N(int64(maxPause)))) {
+func (n *nemesis) run(ctx context.Context, actions map[string]action, maxInterval time.Duration) {
+	n.log.Info("nemesis", "kinds", n.kinds, "max_pause", maxInterval)
+	for len(n.kinds) > 0 && every(ctx, time.Duration(n.random.Int64N(int64(maxInterval)))) {
 		if n.random.IntN(2) == 0 {
 			// Clients call in bursts. Act during the first 20 message delays of the next burst.
 			messageDelay := minDelay + n.network.maxDelay

@@ -109,10 +109,10 @@ func (s *simulation) run() {
 	faults := newNemesis(s, someOf(random, faultKinds, 0.4))
 	changes := newNemesis(s, someOf(random, changeKinds, 0.8))
 	changes.kv, changes.sockets = s.connect("10.0.3.1", client.Options{})
-	faultPause := oneOf(random, 1500*time.Millisecond, 4*time.Second)
-	changePause := oneOf(random, time.Second/2, 2*time.Second)
-	actors.Go(func() { faults.run(ctx, faultKinds, faultPause) })
-	actors.Go(func() { changes.run(ctx, changeKinds, changePause) })
+	faultInterval := oneOf(random, 1500*time.Millisecond, 4*time.Second)
+	changeInterval := oneOf(random, time.Second/2, 2*time.Second)
+	actors.Go(func() { faults.run(ctx, faultKinds, faultInterval) })
+	actors.Go(func() { changes.run(ctx, changeKinds, changeInterval) })
 	actors.Wait()
 
 	// Wait until the last fault has ended.
@@ -158,7 +158,7 @@ func (s *simulation) checkCosts(costs *costMeter, random *rand.Rand) {
 
 	// No cost at all may pass to the next term.
 	start := oneOf(random, regions...).Region.Range.Start
-	s.await(noticeLimit, func() error { return s.transferDuringReads(start) })
+	s.await(noticeTimeout, func() error { return s.transferDuringReads(start) })
 	costs.awaitUsual(start)
 }
 
@@ -316,7 +316,7 @@ func (s *simulation) checkRecovery(random *rand.Rand) {
 	s.awaitRecovery()
 	kv, _ := s.connect("10.0.3.2", client.Options{})
 	last := workload.Client{History: s.history, ID: len(s.clients), KV: kv, Random: random}
-	ctx, cancel := context.WithTimeout(s.ctx, settleLimit)
+	ctx, cancel := context.WithTimeout(s.ctx, settleTimeout)
 	defer cancel()
 	require.NoError(s.t, last.ReadAll(ctx), "after the faults")
 	for range 3 {
@@ -339,11 +339,11 @@ func (s *simulation) checkTimestampsAdvance(ctx context.Context, kv *client.Clie
 }
 
 // awaitRecovery waits until the cluster has converged. Meanwhile it checks that the health report
-// is honest: a cluster that has not converged must show a problem within noticeLimit. The
+// is honest: a cluster that has not converged must show a problem within noticeTimeout. The
 // balancer's own moves are no problem, so that period begins again with each new operator.
 func (s *simulation) awaitRecovery() {
 	quiet := time.Now() // since then, neither a problem nor the balancer has explained the delay
-	s.await(settleLimit, func() error {
+	s.await(settleTimeout, func() error {
 		err := s.checkConverged()
 		_ = s.currentScheduler().Inspect(func(state scheduler.State) error {
 			if n := len(state.History); n > 0 {
@@ -354,7 +354,7 @@ func (s *simulation) awaitRecovery() {
 		if err == nil || len(s.curable()) > 0 {
 			quiet = time.Now()
 		}
-		require.Less(s.t, time.Since(quiet), noticeLimit, "the health report is clean, but %v", err)
+		require.Less(s.t, time.Since(quiet), noticeTimeout, "the health report is clean, but %v", err)
 		return err
 	})
 }

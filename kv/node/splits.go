@@ -14,7 +14,7 @@ import (
 
 const (
 	splitInterval = time.Second     // between two checks of the sizes of all regions
-	splitLimit    = 5 * time.Minute // for scanning and splitting one region
+	splitTimeout  = 5 * time.Minute // for scanning and splitting one region
 	// reviseChecks is the number of checks between two calls of reviseEstimates. The store doesn't
 	// call it at every check, because each call may flush a memtable.
 	reviseChecks = 5
@@ -56,7 +56,7 @@ func (s *replicatedStore) SplitRegion(
 	s.registration.log.Info("region split", "region", old.ID, "new_regions", len(created))
 	// Report the split at once, because the caller may ask the scheduler for the new regions next.
 	// A caller that has given up needs the report too, because it will try again.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
 	if err := s.registration.scheduler.ReportBatchSplit(ctx, parts); err != nil {
 		s.registration.log.Warn("cannot report a split to the scheduler, heartbeats will", "region", old.ID, "err", err)
@@ -103,7 +103,7 @@ func (s *replicatedStore) splitIfLarge(ctx context.Context, v *replica.View, lim
 	if !hasParts && !m.needsScan(grown, limits.max) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, splitLimit)
+	ctx, cancel := context.WithTimeout(ctx, splitTimeout)
 	defer cancel()
 	if !hasParts {
 		m, err = s.scanForSplit(ctx, v, limits)

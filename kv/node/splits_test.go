@@ -50,13 +50,13 @@ func TestLargeRegionSplits(t *testing.T) {
 		infos, err := pd.ScanRegions(step(t), region.Range{}, 100)
 		require.NoError(t, err)
 		return len(infos) >= 7 // 512 KiB make 8 parts, or 7 if the last regions are larger
-	}, stepLimit, 50*time.Millisecond)
+	}, stepTimeout, 50*time.Millisecond)
 	// The store reports a split to the scheduler before it records the sizes of the parts.
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
 		for _, r := range statusOf(t, n).Regions {
 			assert.LessOrEqual(c, r.Size, cfg.RegionMaxSize, "region %d", r.ID)
 		}
-	}, stepLimit, 50*time.Millisecond)
+	}, stepTimeout, 50*time.Millisecond)
 	found, err := kv.Scan(step(t), client.ScanOptions{}, 1000)
 	require.NoError(t, err)
 	assert.Equal(t, pairs, found)
@@ -151,7 +151,7 @@ func TestEveryRegionGetsItsReplicas(t *testing.T) {
 	}
 	require.Eventually(t, func() bool {
 		return !slices.ContainsFunc(nodes, lacksReplicas)
-	}, stepLimit, 50*time.Millisecond)
+	}, stepTimeout, 50*time.Millisecond)
 }
 
 func TestImpossibleSplitsAreRefused(t *testing.T) {

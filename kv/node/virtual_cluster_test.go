@@ -59,11 +59,11 @@ import (
 const (
 	schedulerIP   = "10.0.0.1"
 	schedulerAddr = schedulerIP + ":2379"
-	// settleLimit bounds how long a cluster without faults may take to repair itself, in virtual
+	// settleTimeout bounds how long a cluster without faults may take to repair itself, in virtual
 	// time.
-	settleLimit = 3 * time.Minute
-	// noticeLimit bounds how long the health report may be wrong.
-	noticeLimit = 30 * time.Second
+	settleTimeout = 3 * time.Minute
+	// noticeTimeout bounds how long the health report may be wrong.
+	noticeTimeout = 30 * time.Second
 )
 
 // virtualCluster is a scheduler with its records in memory, and machines that run stores.
@@ -480,24 +480,24 @@ func (c *virtualCluster) health() cluster.Health {
 	return health
 }
 
-// await fails the test unless check succeeds within limit.
-func (c *virtualCluster) await(limit time.Duration, check func() error) {
+// await fails the test unless check succeeds within timeout.
+func (c *virtualCluster) await(timeout time.Duration, check func() error) {
 	c.t.Helper()
 	err := check()
-	end := time.Now().Add(limit)
+	end := time.Now().Add(timeout)
 	for err != nil && time.Now().Before(end) {
 		c.log.Info("waiting", "err", err)
 		time.Sleep(500 * time.Millisecond)
 		err = check()
 	}
-	require.NoError(c.t, err, "after %v; the health report is:\n%v", limit, c.health())
+	require.NoError(c.t, err, "after %v; the health report is:\n%v", timeout, c.health())
 }
 
 // awaitHealth fails the test unless the cluster converges, and the health report is soon clean.
 func (c *virtualCluster) awaitHealth() {
 	c.t.Helper()
 	c.awaitConvergence()
-	c.await(noticeLimit, func() error {
+	c.await(noticeTimeout, func() error {
 		if health := c.curable(); len(health) > 0 {
 			return errors.New(health.String())
 		}
@@ -523,7 +523,7 @@ func (c *virtualCluster) regions() (regions []cluster.RegionInfo) {
 // awaitConvergence fails the test unless the cluster soon passes checkConverged.
 func (c *virtualCluster) awaitConvergence() {
 	c.t.Helper()
-	c.await(settleLimit, c.checkConverged)
+	c.await(settleTimeout, c.checkConverged)
 }
 
 // checkConverged returns an error unless all of the following holds. All stores run. The

@@ -82,8 +82,8 @@ func (s *simulation) runWithoutFaults() {
 	busy, cancel := context.WithTimeout(s.ctx, 1500*time.Millisecond)
 	defer cancel()
 	var actors sync.WaitGroup
-	changePause := oneOf(random, 200*time.Millisecond, time.Second)
-	actors.Go(func() { changes.run(busy, changeKinds, changePause) })
+	changeInterval := oneOf(random, 200*time.Millisecond, time.Second)
+	actors.Go(func() { changes.run(busy, changeKinds, changeInterval) })
 	for id := range oneOf(random, 3, 6, 12) {
 		kv, _ := s.connect(fmt.Sprint("10.0.2.", id+1), client.Options{Interceptor: describeRequests(s.forbidExpiry)})
 		c := &workload.Client{History: s.history, ID: id, KV: kv, Random: s.newRandom()}

@@ -26,7 +26,7 @@ func TestFollowerIsDownAndPendingUntilItCatchesUp(t *testing.T) {
 			c.Helper()
 			require.Eventually(c, func() bool {
 				return slices.Equal(ids, n.view().Down) && slices.Equal(ids, n.view().Pending)
-			}, 2*stepLimit, tick)
+			}, 2*stepTimeout, tick)
 		}
 		await(away.ID)
 		c.heal(away.StoreID)

@@ -31,10 +31,10 @@ import (
 )
 
 const (
-	clusterID = 42
-	regionID  = 4
-	tick      = 100 * time.Millisecond
-	stepLimit = 10 * time.Second // longer than any election
+	clusterID   = 42
+	regionID    = 4
+	tick        = 100 * time.Millisecond
+	stepTimeout = 10 * time.Second // longer than any election
 )
 
 // The indexes in node.engines.
@@ -212,7 +212,7 @@ func (n *node) write(key, value string) error { return n.writeInTerm(0, key, val
 
 // writeInTerm writes a pair, but only if the store leads in this term. Term 0 allows any term.
 func (n *node) writeInTerm(term uint64, key, value string) error {
-	ctx, cancel := context.WithTimeout(n.c.Context(), stepLimit)
+	ctx, cancel := context.WithTimeout(n.c.Context(), stepTimeout)
 	defer cancel()
 	rc := n.rc()
 	rc.Term = term
@@ -221,7 +221,7 @@ func (n *node) writeInTerm(term uint64, key, value string) error {
 
 // read returns "" for a key without a value.
 func (n *node) read(key string) (string, error) {
-	ctx, cancel := context.WithTimeout(n.c.Context(), stepLimit)
+	ctx, cancel := context.WithTimeout(n.c.Context(), stepTimeout)
 	defer cancel()
 	snap, err := n.store.Snapshot(ctx, n.rc())
 	if err != nil {
@@ -247,7 +247,7 @@ func (n *node) assertValue(key, want string) {
 // leader.
 func (c *cluster) leader(ids ...uint64) *node {
 	c.Helper()
-	deadline := time.Now().Add(stepLimit)
+	deadline := time.Now().Add(stepTimeout)
 	for time.Now().Before(deadline) {
 		for _, id := range ids {
 			if c.agree(id, ids) {
@@ -256,7 +256,7 @@ func (c *cluster) leader(ids ...uint64) *node {
 		}
 		time.Sleep(tick)
 	}
-	c.Fatalf("stores %v have no leader after %v", ids, stepLimit)
+	c.Fatalf("stores %v have no leader after %v", ids, stepTimeout)
 	return nil
 }
 
@@ -309,7 +309,7 @@ func (c *cluster) assertEqualReplicas() {
 			}
 		}
 		return true
-	}, stepLimit, tick)
+	}, stepTimeout, tick)
 	for _, n := range c.nodes {
 		assert.Equal(c, leader.dump(), n.dump(), "store %d", n.id)
 	}

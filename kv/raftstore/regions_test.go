@@ -28,7 +28,7 @@ func (n *node) split() {
 		PeerIDs: []uint64{rightID + 1, rightID + 2, rightID + 3},
 	}
 	require.NoError(n.c, n.store.SplitRegion(n.c.Context(), n.rc(), []command.NewRegion{right}))
-	require.Eventually(n.c, func() bool { return len(n.store.Contexts()) == 2 }, stepLimit, tick)
+	require.Eventually(n.c, func() bool { return len(n.store.Contexts()) == 2 }, stepTimeout, tick)
 }
 
 // hookedData is an engine that calls a function before its next snapshot.
@@ -52,7 +52,7 @@ func TestLeaseReadNoticesASplit(t *testing.T) {
 	runCluster(t, func(o *Options) { o.Data = hookedData{o.Data, &before} }, func(c *cluster) {
 		n := c.leader(1, 2, 3)
 		require.NoError(c, n.write("m", "1"))
-		require.Eventually(c, func() bool { return n.view().LeaseUntil > n.store.now()+tick }, stepLimit, tick)
+		require.Eventually(c, func() bool { return n.view().LeaseUntil > n.store.now()+tick }, stepTimeout, tick)
 		// This function runs inside the read, just before the read takes its engine snapshot.
 		splitAndMoveAway := func() {
 			n.split()
@@ -60,16 +60,16 @@ func TestLeaseReadNoticesASplit(t *testing.T) {
 			require.Eventually(c, func() bool {
 				_ = n.store.TransferLeader(c.Context(), rightID, rightID+next.id)
 				return len(next.store.Contexts()) == 1
-			}, stepLimit, tick)
+			}, stepTimeout, tick)
 			peer := region.Peer{ID: rightID + n.id, StoreID: n.id}
 			require.Eventually(c, func() bool {
 				rc := next.store.Contexts()[0]
 				return next.store.ChangePeer(c.Context(), rc, raft.ConfChangeRemoveNode, peer) == nil
-			}, stepLimit, tick)
+			}, stepTimeout, tick)
 			// The peer may miss its removal. This cluster has no scheduler to tell the store, so
 			// the test does that.
 			n.store.ReportRegion(next.store.views.of(rightID).Region)
-			require.Eventually(c, func() bool { return n.dump() == "" }, stepLimit, tick)
+			require.Eventually(c, func() bool { return n.dump() == "" }, stepTimeout, tick)
 		}
 		before.Store(&splitAndMoveAway)
 		value, err := n.read("m")
@@ -87,7 +87,7 @@ func TestCloseTransfersLeadershipsToVoters(t *testing.T) {
 		change := func(kind raft.ConfChangeType, peer region.Peer) {
 			require.Eventually(c, func() bool {
 				return n.store.ChangePeer(c.Context(), n.store.Contexts()[0], kind, peer) == nil
-			}, stepLimit, tick)
+			}, stepTimeout, tick)
 			synctest.Wait()
 		}
 		others := c.others(n.id)
@@ -111,6 +111,6 @@ func TestRegionMergesOnlyIntoItsLeftNeighbour(t *testing.T) {
 		err := n.store.MergeRegion(c.Context(), leftID, rightID)
 		require.ErrorContains(c, err, "the target must be the left neighbour")
 		merge := func() bool { return n.store.MergeRegion(c.Context(), rightID, leftID) == nil }
-		assert.Eventually(c, merge, stepLimit, tick)
+		assert.Eventually(c, merge, stepTimeout, tick)
 	})
 }

@@ -222,8 +222,8 @@ const (
 	// newRegionWait bounds how long a change waits for the regions of the last split. It allows for
 	// an election timeout.
 	newRegionWait = 3 * time.Second
-	// newRegionPause is the longest pause between two attempts of such a change.
-	newRegionPause = 50 * time.Millisecond
+	// newRegionMaxBackoff is the longest pause between two attempts of such a change.
+	newRegionMaxBackoff = 50 * time.Millisecond
 )
 
 // proposeChange is propose for a change of a region's members or range. It repeats the request
@@ -231,7 +231,7 @@ const (
 // TiKV's client would pause for seconds after the error, and so would the scheduler.
 func (s *RaftStore) proposeChange(ctx context.Context, e store.Event) error {
 	end := time.Now().Add(newRegionWait)
-	for pause := time.Millisecond; ; pause = min(2*pause, newRegionPause) {
+	for pause := time.Millisecond; ; pause = min(2*pause, newRegionMaxBackoff) {
 		err := s.propose(ctx, e, noData)
 		if !errors.As(err, new(*replica.NewRegionError)) || time.Now().After(end) {
 			return err

@@ -216,9 +216,9 @@ func (c *sharedCounter) holder(storeID uint64, key string) (*replica.View, *kvrp
 }
 
 // read checks the value that a store returns. The store may refuse the read.
-func (c *sharedCounter) read(storeID uint64, limit time.Duration) {
+func (c *sharedCounter) read(storeID uint64, timeout time.Duration) {
 	floor := c.highest()
-	ctx, cancel := context.WithTimeout(c.Context(), limit)
+	ctx, cancel := context.WithTimeout(c.Context(), timeout)
 	defer cancel()
 	_, rc := c.holder(storeID, counterKey)
 	rc.ReplicaRead = c.followerReads

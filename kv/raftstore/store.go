@@ -79,10 +79,10 @@ const (
 	// costs its stores four messages per heartbeat, even without requests. A leader keeps its
 	// leadership even if three heartbeats in a row are lost.
 	defaultHeartbeatTicks = 2
-	// transferLimit bounds how long Close waits for other stores to take over its leaderships.
-	transferLimit = 500 * time.Millisecond
-	// outcomeLimit bounds how long Close then waits for the outcomes of the proposals in flight.
-	outcomeLimit = time.Second
+	// transferTimeout bounds how long Close waits for other stores to take over its leaderships.
+	transferTimeout = 500 * time.Millisecond
+	// outcomeTimeout bounds how long Close then waits for the outcomes of the proposals in flight.
+	outcomeTimeout = time.Second
 	// allProposals is the size of RaftStore.proposals. It is no limit: the queue has that.
 	allProposals = math.MaxInt64
 )
@@ -257,16 +257,16 @@ func (s *RaftStore) Changed() <-chan struct{} { return *s.views.changed.Load() }
 // returns when everything has stopped.
 func (s *RaftStore) Close() {
 	s.closing.Do(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), transferLimit)
+		ctx, cancel := context.WithTimeout(context.Background(), transferTimeout)
 		s.transferLeaders(ctx)
 		cancel()
 
 		// A leader may step down before its last entries are committed. It learns their outcome
 		// from the next leader. If it stopped now, it would have to answer "undetermined".
-		ctx, cancel = context.WithTimeout(context.Background(), outcomeLimit)
+		ctx, cancel = context.WithTimeout(context.Background(), outcomeTimeout)
 		defer cancel()
 		if err := s.proposals.Acquire(ctx, allProposals); err != nil {
-			s.log.Warn("stopping with proposals whose outcome is unknown", "waited", outcomeLimit)
+			s.log.Warn("stopping with proposals whose outcome is unknown", "waited", outcomeTimeout)
 		} else {
 			defer s.proposals.Release(allProposals)
 		}

@@ -227,7 +227,7 @@ func TestCloseWaitsForTheOutcomeOfAProposal(t *testing.T) {
 		leader := c.leader(1, 2, 3)
 		outcome := leader.writeWhileCutOff()
 		go leader.store.Close()
-		time.Sleep(transferLimit + tick)
+		time.Sleep(transferTimeout + tick)
 		c.heal(leader.id)
 		assert.NoError(c, <-outcome)
 	})
@@ -239,7 +239,7 @@ func TestCloseWithoutAQuorumAnswersUndetermined(t *testing.T) {
 		outcome := leader.writeWhileCutOff()
 		begun := time.Now()
 		leader.stop()
-		assert.LessOrEqual(c, time.Since(begun), transferLimit+outcomeLimit, "the time of the stop")
+		assert.LessOrEqual(c, time.Since(begun), transferTimeout+outcomeTimeout, "the time of the stop")
 		assert.ErrorAs(c, <-outcome, new(*region.UndeterminedError))
 	})
 }
@@ -303,7 +303,7 @@ func TestFollowerFarBehindGetsASnapshot(t *testing.T) {
 		for i := range 200 {
 			require.NoError(c, leader.write(fmt.Sprint("k", i%50), fmt.Sprint(i)))
 		}
-		time.Sleep(stepLimit) // compaction waits for a sync of the data
+		time.Sleep(stepTimeout) // compaction waits for a sync of the data
 		require.GreaterOrEqual(c, leader.view().Truncated.Index, uint64(100))
 		behind.start()
 		c.assertEqualReplicas()
@@ -327,7 +327,7 @@ func TestSafePointReachesAllReplicasByLogAndBySnapshot(t *testing.T) {
 			batch.RaiseSafePoint(1000 - i)
 			require.NoError(c, leader.store.Write(c.Context(), leader.rc(), batch))
 		}
-		time.Sleep(stepLimit) // compaction waits for a sync of the data
+		time.Sleep(stepTimeout) // compaction waits for a sync of the data
 		behind.start()
 		c.assertEqualReplicas()
 		require.NotZero(c, behind.view().Installs)
@@ -386,7 +386,7 @@ func TestSplitRegionServesBothParts(t *testing.T) {
 		created := command.NewRegion{ID: 20, Start: []byte("g"), PeerIDs: []uint64{21, 22, 23}}
 		old := n.rc()
 		require.NoError(t, n.store.SplitRegion(c.Context(), old, []command.NewRegion{created}))
-		require.Eventually(t, func() bool { return len(n.store.Contexts()) == 2 }, stepLimit, tick) // it leads both
+		require.Eventually(t, func() bool { return len(n.store.Contexts()) == 2 }, stepTimeout, tick) // it leads both
 
 		// A request with the old epoch is refused, and learns of both regions.
 		var changed *region.EpochNotMatchError

@@ -114,7 +114,7 @@ func singleStore(t *testing.T, logFS, dataFS vfs.FS) *RaftStore {
 	require.Eventually(t, func() bool {
 		views := s.Views()
 		return len(views) == 1 && views[0].Leads() && views[0].Applied.Term == views[0].Term
-	}, stepLimit, time.Millisecond)
+	}, stepTimeout, time.Millisecond)
 	return s
 }
 

@@ -11,9 +11,9 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// gcPause is the time between two batches of a collection. It leaves most of a processor to
+// gcDelay is the time between two batches of a collection. It leaves most of a processor to
 // requests.
-const gcPause = 10 * time.Millisecond
+const gcDelay = 10 * time.Millisecond
 
 // SetSafePoint tells the server that versions replaced at or before a timestamp may be deleted.
 // From then on the server refuses reads below this safe point. Transactions that began at or below
@@ -30,7 +30,7 @@ func (s *Server) KvGC(ctx context.Context, req *kvrpcpb.GCRequest) (*kvrpcpb.GCR
 		return nil, err
 	}
 	find := func(snap engine.Snapshot, start []byte) ([][]byte, []byte, error) {
-		time.Sleep(gcPause)
+		time.Sleep(gcDelay)
 		return txn.FindGarbage(snap, start, req.GetSafePoint())
 	}
 	collect := func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, bool, error) {

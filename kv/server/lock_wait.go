@@ -292,9 +292,9 @@ func (s *Server) awaitTurn(
 		deadlock = s.reportWait(reporting, w)
 	}
 	holder := s.currentWait(w).LockedBy
-	patience := s.lockWaits.holder
+	timeout := s.lockWaits.holder
 	if w.lockExpired {
-		patience = expiredWait
+		timeout = expiredWait
 	}
 	for {
 		select {
@@ -310,7 +310,7 @@ func (s *Server) awaitTurn(
 		case <-ctx.Done():
 			s.metrics.waited("lock", waitTimeout)
 			return false, context.Cause(ctx)
-		case <-time.After(min(patience, time.Until(deadline))):
+		case <-time.After(min(timeout, time.Until(deadline))):
 			// Go on waiting only if the queue moves, which means that the lock has a new holder.
 			before := holder
 			holder = s.currentWait(w).LockedBy
@@ -318,7 +318,7 @@ func (s *Server) awaitTurn(
 				s.metrics.waited("lock", waitTimeout)
 				return false, nil
 			}
-			patience = s.lockWaits.holder
+			timeout = s.lockWaits.holder
 		}
 	}
 }

@@ -15,8 +15,8 @@ const (
 	// sweepPairs is how many pairs one step reads: some milliseconds of work. The deletion of that
 	// many keys of raw.MaxKeySize must fit into one log entry.
 	sweepPairs = 512
-	// sweepPause is the time between two steps. It leaves most of a processor to requests.
-	sweepPause = 20 * time.Millisecond
+	// sweepInterval is the time between two steps. It leaves most of a processor to requests.
+	sweepInterval = 20 * time.Millisecond
 )
 
 // SweepEvery sweeps regions at an interval until ctx ends. contexts returns one request context for
@@ -59,7 +59,7 @@ func (s *Server) SweepExpired(ctx context.Context, rc *kvrpcpb.Context) (removed
 
 // sweepCF is SweepExpired for one column family.
 func (s *Server) sweepCF(ctx context.Context, rc *kvrpcpb.Context, cfName string) (removed int, err error) {
-	pause := time.NewTicker(sweepPause)
+	pause := time.NewTicker(sweepInterval)
 	defer pause.Stop()
 	var start []byte
 	for {

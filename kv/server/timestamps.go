@@ -11,8 +11,8 @@ import (
 	"tinykv/kv/txn"
 )
 
-// schedulerPatience is how long a fast commit waits for the scheduler before it uses two phases.
-const schedulerPatience = 250 * time.Millisecond
+// schedulerTimeout is how long a fast commit waits for the scheduler before it uses two phases.
+const schedulerTimeout = 250 * time.Millisecond
 
 var errSchedulerIsSlow = errors.New("the scheduler has not answered in time")
 
@@ -21,7 +21,7 @@ type schedulerLink struct {
 	timestamp func(context.Context) (uint64, error) // see Options
 	expected  func() uint64                         // see Options; may be nil
 
-	slow    atomic.Bool // the last request with schedulerPatience has failed
+	slow    atomic.Bool // the last request with schedulerTimeout has failed
 	probing atomic.Bool // a request in the background is checking whether the scheduler is still slow
 }
 
@@ -49,10 +49,10 @@ func (l *schedulerLink) tryAllocate() (uint64, error) {
 	return 0, errSchedulerIsSlow
 }
 
-// allocateInTime waits at most schedulerPatience for a timestamp, and records in l.slow whether it
+// allocateInTime waits at most schedulerTimeout for a timestamp, and records in l.slow whether it
 // has failed.
 func (l *schedulerLink) allocateInTime() (uint64, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), schedulerPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), schedulerTimeout)
 	defer cancel()
 	ts, err := l.timestamp(ctx)
 	l.slow.Store(err != nil)

@@ -80,15 +80,15 @@ func (h *history) keys() []int {
 	return keys
 }
 
-// checkLimit is the wall-clock time limit for one key, thousands of times what the checker usually
-// needs.
-const checkLimit = 20 * time.Second
+// checkTimeout is the wall-clock time limit for one key, thousands of times what the checker
+// usually needs.
+const checkTimeout = 20 * time.Second
 
 // check returns the first key whose history is not linearizable (porcupine.Illegal) or could not be
 // checked in time (porcupine.Unknown). If there is no such key, the result is porcupine.Ok.
 func (h *history) check() (key int, result porcupine.CheckResult) {
 	for _, key := range h.keys() {
-		result := porcupine.CheckOperationsTimeout(register, forChecker(h.operationsOn(key)), checkLimit)
+		result := porcupine.CheckOperationsTimeout(register, forChecker(h.operationsOn(key)), checkTimeout)
 		if result != porcupine.Ok {
 			return key, result
 		}
@@ -148,7 +148,7 @@ func (op *operation) String() string {
 
 // page returns an HTML page with the history of a key, or nil after an error.
 func (h *history) page(key int) []byte {
-	_, info := porcupine.CheckOperationsVerbose(register, forChecker(h.operationsOn(key)), checkLimit)
+	_, info := porcupine.CheckOperationsVerbose(register, forChecker(h.operationsOn(key)), checkTimeout)
 	info.AddAnnotations(h.notes)
 	var page bytes.Buffer
 	if err := porcupine.Visualize(register, info, &page); err != nil {

@@ -20,7 +20,7 @@ const (
 	maxHibernateTicks = int(measureFrom/tick) - 30
 
 	measuredBackoff = 10 * time.Millisecond // the pause of a client whose request was refused
-	maxPause        = 100 * tick            // without a successful operation; then the measurement fails
+	stallTimeout    = 100 * tick            // without a successful operation; then the measurement fails
 )
 
 // meter is the state of a measurement.
@@ -127,8 +127,8 @@ func (m *meter) run() {
 	}
 	for m.running > 0 {
 		c.step()
-		if m.sinceLastAnswer() > maxPause {
-			c.fail("liveness", "no operation has succeeded for %v", maxPause)
+		if m.sinceLastAnswer() > stallTimeout {
+			c.fail("liveness", "no operation has succeeded for %v", stallTimeout)
 		}
 	}
 	settled := c.now + m.RoundTrip + 2*m.Sync // time for the slower follower, whose work counts too
@@ -187,7 +187,7 @@ func (m *meter) runClient(t *transactor, i int) {
 		} else if m.WritePercent > 0 {
 			r.Puts = append(r.Puts, c.now-began)
 		}
-		r.LongestPause = max(r.LongestPause, m.sinceLastAnswer())
+		r.LongestStall = max(r.LongestStall, m.sinceLastAnswer())
 		r.Elapsed = c.now - measureFrom
 	}
 }
@@ -200,7 +200,7 @@ func IsWrite(n, percent int) bool { return n*percent%100 < percent }
 // succeeds.
 func (m *meter) call(t *transactor, i int, isGet bool) {
 	c := m.c
-	d := Decision{Verb: VerbCall, Client: i, What: "get", Keys: []int{m.chooseKey(t, i)}, For: maxPause}
+	d := Decision{Verb: VerbCall, Client: i, What: "get", Keys: []int{m.chooseKey(t, i)}, For: stallTimeout}
 	m.readsByLog[i] = isGet && m.LogReads
 	if !isGet || m.LogReads {
 		d.What = "put"

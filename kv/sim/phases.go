@@ -357,7 +357,7 @@ func (c *Cluster) checkLinearizable() {
 	}
 	if result == porcupine.Unknown {
 		c.fail("history-undecided", "the checker could not decide in %v whether the history of %s is linearizable",
-			checkLimit, c.keyName(key))
+			checkTimeout, c.keyName(key))
 	}
 	c.fail("linearizable",
 		"no order of the calls on %s explains their results; the history page shows the longest prefix",

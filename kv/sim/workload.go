@@ -146,7 +146,7 @@ type Measurement struct {
 	Latencies    []time.Duration // the latencies of the operations that succeeded, ascending
 	Gets, Puts   []time.Duration // with WritePercent: the same by their kind
 	Elapsed      time.Duration   // from the start of the measurement to the last answer
-	LongestPause time.Duration   // the longest time in which no operation succeeded
+	LongestStall time.Duration   // the longest time in which no operation succeeded
 
 	Spans     []Span    // what has happened; the spans of one kind and one store are in order
 	Breakdown Breakdown // for puts and gets in one region, without faults

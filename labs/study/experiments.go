@@ -212,7 +212,7 @@ var Experiments = []Experiment{
 		Name: "pre-vote", What: "puts, while a follower is partitioned for 4s and returns",
 		AlsoCalled: []string{"prevote"},
 		Workload:   workload(sim.OpPut, 1, zones, faults(cut(1, 3), cut(3, 1), cut(2, 3), cut(3, 2), heal)),
-		Better:     []Metric{LongestPause},
+		Better:     []Metric{LongestStall},
 		Sketch: Sketch{
 			Starts: at(0), Lanes: []uint64{1, 3}, From: 500 * time.Millisecond, Change: lasting(5 * time.Second),
 			Only: []raft.MessageType{
@@ -223,7 +223,7 @@ var Experiments = []Experiment{
 	{
 		Name: "check-quorum", What: "puts, while the leader receives nothing from its followers for 4s",
 		Workload: workload(sim.OpPut, 1, zones, readIndex, faults(cut(2, 1), cut(3, 1), heal)),
-		Better:   []Metric{LongestPause},
+		Better:   []Metric{LongestStall},
 		Sketch: Sketch{
 			Starts: at(0), Lanes: []uint64{2, 1, 3}, From: 500 * time.Millisecond,
 			Only: []raft.MessageType{raft.MsgHeartbeat, raft.MsgVote, raft.MsgVoteResp},
@@ -233,7 +233,7 @@ var Experiments = []Experiment{
 		Name: "rejection-hints", What: "puts, while a new leader needs a follower that has missed 4s",
 		AlsoCalled: []string{"fast backup"},
 		Workload:   workload(sim.OpPut, 1, cities, faults(cut(1, 3), cut(2, 3), transfer, heal, stopLeader)),
-		Better:     []Metric{LongestPause, Messages},
+		Better:     []Metric{LongestStall, Messages},
 		Sketch: Sketch{
 			Starts: at(600, 700, 800), Lanes: []uint64{2, 3}, From: heal.At,
 			Only: []raft.MessageType{raft.MsgApp, raft.MsgAppResp},
@@ -245,7 +245,7 @@ var Experiments = []Experiment{
 		AlsoCalled: []string{"transfer leader"},
 		Workload:   workload(sim.OpPut, 1, zones, faults(transfer, stopLeader, restartLeader)),
 		Off:        faults(stopLeader, restartLeader),
-		Better:     []Metric{LongestPause},
+		Better:     []Metric{LongestStall},
 		Sketch: Sketch{
 			Starts: at(0), Lanes: []uint64{1, 2, 3}, Change: lasting(7 * time.Second),
 			Only: []raft.MessageType{raft.MsgTimeoutNow, raft.MsgVote, raft.MsgVoteResp},

@@ -210,7 +210,7 @@ func (l *lab) addSituation(ctx context.Context, t *table, w sim.Workload, y layo
 	}
 	note := ""
 	if losesLeader {
-		seconds := samples[len(values)].median(LongestPause) / 1000
+		seconds := samples[len(values)].median(LongestStall) / 1000
 		note = fmt.Sprintf("%.1f s down, then %s leads", seconds, s.stores[0])
 	}
 	t.add(s.name, note, values...)

@@ -30,7 +30,7 @@ const (
 	GetP99       Metric = "get p99 ms"
 	PutP50       Metric = "put p50 ms"
 	InLoop       Metric = "% leader's gets in loop" // they had no lease, or didn't use it
-	LongestPause Metric = "longest pause ms"        // between two successful operations
+	LongestStall Metric = "longest pause ms"        // between two successful operations
 	Messages     Metric = "messages/op"             // between stores
 	Frames       Metric = "frames/op"               // the network frames that carry these messages
 	Bytes        Metric = "bytes/op"                // the size of these frames
@@ -106,7 +106,7 @@ func simulate(_ context.Context, _ *request.Request, v Variant) (Figures, error)
 		f[PutP50] = Timings(m.Puts, m.Elapsed)[P50]
 		f[InLoop] = 100 * float64(m.LoopGets) / float64(max(1, m.LeaderGets))
 	}
-	f[LongestPause] = millis(m.LongestPause)
+	f[LongestStall] = millis(m.LongestStall)
 	f[Busiest] = 100 * float64(m.MostRequests) / float64(m.Requests)
 	f[inQueue] = millis(m.Breakdown.Queue)
 	f[inNetwork] = millis(m.Breakdown.Network)

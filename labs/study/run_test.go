@@ -300,7 +300,7 @@ func TestRowOfHopelessElectionsEndsEarly(t *testing.T) {
 	skipUnlessAsked(t)
 	downtimes, err := newLab(request.Request{}).downtimes(t.Context(), "12-24", s)
 	require.NoError(t, err)
-	assert.Len(t, downtimes, int(rowLimit/election.Limit))
+	assert.Len(t, downtimes, int(rowTimeout/election.Timeout))
 }
 
 func TestLadderHasOneScaleAndBreaksAnOutlier(t *testing.T) {

@@ -89,7 +89,7 @@ var plainNames = map[Metric]string{
 	Throughput:   "throughput",
 	P50:          "latency",
 	GetP50:       "get latency",
-	LongestPause: "pause",
+	LongestStall: "pause",
 	Entries:      "entries",
 }
 

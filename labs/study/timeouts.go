@@ -52,8 +52,8 @@ const (
 const (
 	trials = 1000 // as in the paper
 	// A trial takes as long to simulate as it is without a leader. So a row ends early when its
-	// trials have lasted rowLimit together. It checks that after each batch.
-	rowLimit      = 500 * time.Second
+	// trials have lasted rowTimeout together. It checks that after each batch.
+	rowTimeout    = 500 * time.Second
 	trialsInBatch = 10
 )
 
@@ -77,7 +77,7 @@ func (l *lab) measureTimeouts(ctx context.Context, title string, timeouts []time
 		Name: title,
 		Setting: fmt.Sprintf("%s; ms without a leader, with the timer of the paper's figure 2, with ours, and with "+
 			"ours and pre-vote; 5 nodes, network %v, disk %v; trials end after %v",
-			l.kind(), s.RoundTrip, s.Sync, election.Limit),
+			l.kind(), s.RoundTrip, s.Sync, election.Timeout),
 		Heading: "timeout",
 	}
 	var names []string
@@ -112,7 +112,7 @@ func (l *lab) measureTimeouts(ctx context.Context, title string, timeouts []time
 
 // downtimes returns the results of the trials, ascending.
 func (l *lab) downtimes(ctx context.Context, name string, s election.Setting) (results []time.Duration, err error) {
-	for total := time.Duration(0); len(results) < trials && total < rowLimit; {
+	for total := time.Duration(0); len(results) < trials && total < rowTimeout; {
 		batch := make([]time.Duration, trialsInBatch)
 		err := l.each(ctx, name, len(batch), 1, func(i int) (err error) {
 			batch[i], err = election.Downtime(s, uint64(len(results)+i))
@@ -132,7 +132,7 @@ func (l *lab) downtimes(ctx context.Context, name string, s election.Setting) (r
 
 // statistics returns the median and the maximum. A trial without a leader is infinite.
 func statistics(downtimes []time.Duration) []float64 {
-	value := func(d time.Duration) float64 { return either(d < election.Limit, millis(d), math.Inf(1)) }
+	value := func(d time.Duration) float64 { return either(d < election.Timeout, millis(d), math.Inf(1)) }
 	n := len(downtimes)
 	return []float64{value(downtimes[n/2]), value(downtimes[n-1])}
 }
@@ -144,7 +144,7 @@ func distribution(downtimes []time.Duration, shortest time.Duration) chart.Curve
 	reached := 0.0
 	for percent := 1; percent <= 100; percent++ {
 		d := downtimes[(len(downtimes)*percent-1)/100]
-		if d < election.Limit {
+		if d < election.Timeout {
 			reached = float64(percent)
 		}
 		c.X = append(c.X, millis(d))
@@ -157,7 +157,7 @@ func distribution(downtimes []time.Duration, shortest time.Duration) chart.Curve
 func downtimeAxis(shortest timeout) chart.Axis {
 	least := float64(shortest.min) / 2
 	axis := chart.Axis{Name: "ms (log scale)", Log: true, Ticks: []chart.Tick{{Value: least, Label: fmt.Sprint(least)}}}
-	for _, ms := range []float64{30, 100, 300, 1000, 3000, millis(election.Limit)} {
+	for _, ms := range []float64{30, 100, 300, 1000, 3000, millis(election.Timeout)} {
 		if ms > 2*least {
 			axis.Ticks = append(axis.Ticks, chart.Tick{Value: ms, Label: fmt.Sprint(ms)})
 		}

@@ -16,10 +16,10 @@ func (c *Cluster) nemesis() {
 	}
 	c.horizons = nil // lift the limits that changeRole may have put on the leader's messages
 	n := c.nodes[c.rnd.IntN(len(c.nodes))]
-	maxPause := int64(30 * tickMicros)
+	maxInterval := int64(30 * tickMicros)
 	switch c.opts.Bias {
 	case BiasTransfers, BiasRestarts, BiasChanges, BiasTornWrites:
-		maxPause = 8 * tickMicros
+		maxInterval = 8 * tickMicros
 	}
 
 	switch {
@@ -38,7 +38,7 @@ func (c *Cluster) nemesis() {
 	default:
 		c.anyFault(n)
 	}
-	c.schedule(c.rnd.Int64N(maxPause), event{kind: evNemesis})
+	c.schedule(c.rnd.Int64N(maxInterval), event{kind: evNemesis})
 }
 
 // disruptLeader crashes or isolates the leader. An isolated leader appends entries that few nodes

@@ -67,7 +67,7 @@ type Client struct {
 	close      context.CancelFunc
 
 	refreshes singleflight.Group // the running lookups of Refresh, by name
-	slow      atomic.Bool        // the last of these lookups has exceeded refreshPatience
+	slow      atomic.Bool        // the last of these lookups has exceeded refreshTimeout
 
 	mu        sync.Mutex                  // guards the fields below
 	conns     map[string]*grpc.ClientConn // by address

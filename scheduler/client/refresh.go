@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// refreshPatience is how long Refresh waits. A Raft election or a short request can afford it.
-const refreshPatience = 50 * time.Millisecond
+// refreshTimeout is how long Refresh waits. A Raft election or a short request can afford it.
+const refreshTimeout = 50 * time.Millisecond
 
 // Refresh runs lookup in the background, once for all concurrent calls with the same name. lookup
 // should ask the scheduler within its context, and update the caller's cache. Afterwards the caller
@@ -20,7 +20,7 @@ func (c *Client) Refresh(ctx context.Context, name string, lookup func(context.C
 	done := c.refreshes.DoChan(name, func() (any, error) {
 		ctx, cancel := context.WithTimeout(c.ctx, attemptTimeout)
 		defer cancel()
-		late := time.AfterFunc(refreshPatience, func() { c.slow.Store(true) })
+		late := time.AfterFunc(refreshTimeout, func() { c.slow.Store(true) })
 		lookup(ctx)
 		if inTime := late.Stop(); inTime {
 			c.slow.Store(false)
@@ -32,7 +32,7 @@ func (c *Client) Refresh(ctx context.Context, name string, lookup func(context.C
 	}
 	select {
 	case <-done:
-	case <-time.After(refreshPatience):
+	case <-time.After(refreshTimeout):
 	case <-ctx.Done():
 	}
 }

@@ -21,9 +21,9 @@ const (
 	prefix = "/pd/api/v1"
 
 	maxBodyBytes = 1 << 20
-	// requestLimit bounds the time of a request. It is long, because a request for a split waits
+	// requestTimeout bounds the time of a request. It is long, because a request for a split waits
 	// for a store.
-	requestLimit = 30 * time.Second
+	requestTimeout = 30 * time.Second
 )
 
 var errNotFound = errors.New("not found")
@@ -42,7 +42,7 @@ type endpoint func(*http.Request) (any, error)
 // New returns the handler of a scheduler. It asks the other schedulers for their health through
 // transport.
 func New(s *server.Server, transport http.RoundTripper) http.Handler {
-	a := &api{server: s, others: &http.Client{Transport: transport, Timeout: pingLimit}}
+	a := &api{server: s, others: &http.Client{Transport: transport, Timeout: pingTimeout}}
 	mux := http.NewServeMux()
 	for _, routes := range []map[string]endpoint{a.routes(), a.tidbRoutes()} {
 		for route, e := range routes {
@@ -132,7 +132,7 @@ func (a *api) inspect(read func(server.State, *http.Request) (any, error)) endpo
 // the text of its error as a JSON string. A request that needs the leader is redirected to it.
 func (a *api) serve(e endpoint) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), requestLimit)
+		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 		defer cancel()
 		r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
 		r = r.WithContext(ctx)

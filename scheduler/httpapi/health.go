@@ -18,8 +18,8 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// pingLimit is how long a healthy scheduler may take to respond.
-const pingLimit = 3 * time.Second
+// pingTimeout is how long a healthy scheduler may take to respond.
+const pingTimeout = 3 * time.Second
 
 // view returns the health report. Only the leader has the whole report, so view returns
 // server.ErrNotLeader if another scheduler leads. If no scheduler leads, view returns a NoScheduler
@@ -98,7 +98,7 @@ func (a *api) health(r *http.Request) (any, error) {
 // CheckOthers returns a check that asks all schedulers of a group for their own problems, except
 // the one with the name self.
 func CheckOthers(m server.Member, self string, transport http.RoundTripper) server.Check {
-	client := &http.Client{Transport: transport, Timeout: pingLimit}
+	client := &http.Client{Transport: transport, Timeout: pingTimeout}
 	return func(ctx context.Context) cluster.Health {
 		// If Members fails, there is no scheduler to ask. api.view reports that error.
 		members, _, _ := m.Members(ctx)

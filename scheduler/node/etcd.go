@@ -36,9 +36,9 @@ const (
 	// maxRequestBytes is enough for server.MaxSaveBytes and the names of the records. etcd's
 	// default is 1.5 MB.
 	maxRequestBytes = 4 << 20
-	// transferLimit is how long a member that stops may take to transfer the leadership of etcd.
+	// transferTimeout is how long a member that stops may take to transfer the leadership of etcd.
 	// Without a limit, etcd tries for six seconds, even if the other members have just stopped.
-	transferLimit = time.Second
+	transferTimeout = time.Second
 	// history is how long etcd keeps overwritten values.
 	history = "1h"
 	// damagedAdvice is the default of Config.Advice.
@@ -241,7 +241,7 @@ func (e *etcd) stop() {
 	e.log.level.SetLevel(zapcore.InvalidLevel)
 
 	// Close first tries to transfer etcd's leadership. HardStop ends that if it takes too long.
-	hardStop := time.AfterFunc(transferLimit, e.Server.HardStop)
+	hardStop := time.AfterFunc(transferTimeout, e.Server.HardStop)
 	defer hardStop.Stop()
 	e.Close()
 }

@@ -30,11 +30,11 @@ import (
 )
 
 const (
-	// askLimit bounds a request to another scheduler.
-	askLimit = 2 * time.Second
-	// joinPause is the time between two attempts to join. After each change of its members, etcd
-	// refuses the next one for five seconds.
-	joinPause = 200 * time.Millisecond
+	// askTimeout bounds a request to another scheduler.
+	askTimeout = 2 * time.Second
+	// joinRetryInterval is the time between two attempts to join. After each change of its members,
+	// etcd refuses the next one for five seconds.
+	joinRetryInterval = 200 * time.Millisecond
 	// joinWarningInterval is the time between two lines in the log while a scheduler can't join.
 	joinWarningInterval = 10 * time.Second
 )
@@ -84,7 +84,7 @@ func (c *Config) askPeer(ctx context.Context, addr string) (members []groupMembe
 	if err != nil {
 		return nil, err
 	}
-	client := &http.Client{Transport: c.TLS.Transport(), Timeout: askLimit}
+	client := &http.Client{Transport: c.TLS.Transport(), Timeout: askTimeout}
 	res, err := client.Do(req)
 	if err != nil {
 		return nil, err
@@ -138,7 +138,7 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 		select {
 		case <-ctx.Done():
 			return nil, fmt.Errorf("cannot join the other schedulers: %w", errors.Join(joinErr, context.Cause(ctx)))
-		case <-time.After(joinPause):
+		case <-time.After(joinRetryInterval):
 		}
 	}
 }
@@ -187,7 +187,7 @@ func (c *Config) joinThrough(ctx context.Context, addr string, known []groupMemb
 	}
 	defer conn.Close()
 	group := etcdserverpb.NewClusterClient(conn)
-	ctx, cancel := context.WithTimeout(ctx, 3*askLimit)
+	ctx, cancel := context.WithTimeout(ctx, 3*askTimeout)
 	defer cancel()
 
 	for _, m := range known {

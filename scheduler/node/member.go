@@ -38,11 +38,11 @@ const (
 	// long lease doesn't delay the election after a restart, because a member that finds its own id
 	// in the leader key overwrites the key at once.
 	aloneLeaseSeconds = 60
-	// A lease is renewed when a third of it has passed, and after a failure every renewPause until
-	// it has expired.
-	renewPause = 100 * time.Millisecond
-	// resignLimit bounds a resignation. If it fails, the lease expires.
-	resignLimit = time.Second
+	// A lease is renewed when a third of it has passed, and after a failure every
+	// renewRetryInterval until it has expired.
+	renewRetryInterval = 100 * time.Millisecond
+	// resignTimeout bounds a resignation. If it fails, the lease expires.
+	resignTimeout = time.Second
 )
 
 // member implements server.Member.
@@ -315,10 +315,10 @@ func (l *leadership) stop() { l.end.Do(func() { close(l.done) }) }
 // renew keeps the lease alive until the leadership ends.
 func (l *leadership) renew() {
 	defer l.stop()
-	pause := l.ttl / 3
+	delay := l.ttl / 3
 	for l.Valid() {
 		select {
-		case <-time.After(pause):
+		case <-time.After(delay):
 		case <-l.done:
 			return
 		}
@@ -329,11 +329,11 @@ func (l *leadership) renew() {
 		switch {
 		case err == nil:
 			l.extend(start)
-			pause = l.ttl / 3
+			delay = l.ttl / 3
 		case errors.Is(err, rpctypes.ErrLeaseNotFound):
 			return
 		default:
-			pause = renewPause
+			delay = renewRetryInterval
 		}
 	}
 }
@@ -368,7 +368,7 @@ func (l *leadership) Save(records map[string][]byte) error {
 // Resign implements server.Leadership.
 func (l *leadership) Resign(ctx context.Context) {
 	l.stop()
-	ctx, cancel := context.WithTimeout(ctx, resignLimit)
+	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
 	defer cancel()
 	_, _ = l.client.Revoke(ctx, l.lease) // etcd deletes the leader key with its lease
 }

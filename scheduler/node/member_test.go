@@ -112,7 +112,7 @@ func TestLeadershipLastsWhileItsLeaseIsRenewed(t *testing.T) {
 	l, err := m.Campaign(step(t))
 	require.NoError(t, err)
 	firstExpiry := l.(*leadership).expires.Load()
-	require.Eventually(t, func() bool { return int64(m.now()) > firstExpiry }, stepLimit, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return int64(m.now()) > firstExpiry }, stepTimeout, 10*time.Millisecond)
 	assert.True(t, l.Valid())
 	l.Resign(step(t))
 	assert.False(t, l.Valid())

@@ -28,14 +28,14 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// stepLimit bounds one step of a test. A step takes less than a second on an idle machine.
-const stepLimit = 3 * time.Minute
+// stepTimeout bounds one step of a test. A step takes less than a second on an idle machine.
+const stepTimeout = 3 * time.Minute
 
-// step returns the context for one step of a test. It ends after stepLimit. Unlike t.Context, it
+// step returns the context for one step of a test. It ends after stepTimeout. Unlike t.Context, it
 // can also be used in a cleanup function.
 func step(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), stepLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), stepTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -239,7 +239,7 @@ func TestViewOfHealthNamesAStoppedScheduler(t *testing.T) {
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
 			health, _ := nodes[0].server.Health()
 			assert.Equal(c, want, health.Has(cluster.SchedulerDown), health)
-		}, stepLimit, 100*time.Millisecond)
+		}, stepTimeout, 100*time.Millisecond)
 	}
 	require.NoError(t, nodes[2].Close(step(t)))
 	awaitDown(true)
@@ -262,7 +262,7 @@ func TestLeaderWithoutAMajorityOfEtcdStopsServing(t *testing.T) {
 	require.Eventually(t, func() bool {
 		leader = slices.IndexFunc(nodes, leads)
 		return leader >= 0
-	}, stepLimit, 50*time.Millisecond)
+	}, stepTimeout, 50*time.Millisecond)
 
 	// Stop the two other schedulers.
 	require.NoError(t, nodes[(leader+1)%3].Close(step(t)))
@@ -270,8 +270,8 @@ func TestLeaderWithoutAMajorityOfEtcdStopsServing(t *testing.T) {
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
 		_, err := nodes[leader].server.GetMembers(step(t), nil)
 		assert.ErrorContains(c, err, fmt.Sprint("--recover-cluster ", nodes[leader].ClusterID()))
-	}, stepLimit, 50*time.Millisecond)
-	assert.Eventually(t, func() bool { return !leads(nodes[leader]) }, stepLimit, 50*time.Millisecond)
+	}, stepTimeout, 50*time.Millisecond)
+	assert.Eventually(t, func() bool { return !leads(nodes[leader]) }, stepTimeout, 50*time.Millisecond)
 }
 
 func TestLostSchedulerOfThreeIsReplaced(t *testing.T) {

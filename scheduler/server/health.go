@@ -17,8 +17,8 @@ import (
 const (
 	// healthInterval is the time between two rounds of watchHealth.
 	healthInterval = 2 * time.Second
-	// checkLimit bounds a Check.
-	checkLimit = 5 * time.Second
+	// checkTimeout bounds a Check.
+	checkTimeout = 5 * time.Second
 )
 
 // Check returns problems that the state of the cluster doesn't show, such as a certificate that
@@ -32,7 +32,7 @@ func (s *Server) watchHealth() {
 	for sleep(s.ctx, healthInterval) {
 		var found cluster.Health
 		for _, check := range s.opts.Checks {
-			ctx, cancel := context.WithTimeout(s.ctx, checkLimit)
+			ctx, cancel := context.WithTimeout(s.ctx, checkTimeout)
 			found = append(found, check(ctx)...)
 			cancel()
 		}

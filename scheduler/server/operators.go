@@ -153,7 +153,7 @@ func (s *Server) ScatterRegion(
 
 	// Retry with the same pauses and the same default limit as SplitRegions.
 	left := ids // the regions that are not scattered yet
-	pause := firstSplitPause
+	backoff := minSplitBackoff
 	retries := cmp.Or(req.GetRetryLimit(), defaultSplitRetries)
 	for {
 		l.mu.Lock()
@@ -161,10 +161,10 @@ func (s *Server) ScatterRegion(
 		l.mu.Unlock()
 		l.startOperators(started)
 		left = rest
-		if len(left) == 0 || retries == 0 || !sleep(ctx, pause) {
+		if len(left) == 0 || retries == 0 || !sleep(ctx, backoff) {
 			break
 		}
-		pause *= 2
+		backoff *= 2
 		retries--
 	}
 	res := &pdpb.ScatterRegionResponse{

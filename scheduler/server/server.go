@@ -26,14 +26,14 @@ import (
 )
 
 const (
-	// campaignPause is the time between two attempts to lead, if one fails, and between two checks
-	// for another leader at startup.
-	campaignPause = 50 * time.Millisecond
+	// campaignInterval is the time between two attempts to lead, if one fails, and between two
+	// checks for another leader at startup.
+	campaignInterval = 50 * time.Millisecond
 	// warningInterval is the time between two log lines about failed campaigns.
 	warningInterval = 10 * time.Second
-	// drainLimit bounds how long Close waits for calls in flight. Some, such as etcd's watches,
+	// drainTimeout bounds how long Close waits for calls in flight. Some, such as etcd's watches,
 	// never end by themselves.
-	drainLimit = time.Second
+	drainTimeout = time.Second
 )
 
 // GRPCOptions returns the options that the gRPC server of a scheduler needs.
@@ -167,7 +167,7 @@ func (s *Server) AwaitLeader(ctx context.Context) error {
 			return s.failure
 		case <-ctx.Done():
 			return s.noLeader(context.Cause(ctx))
-		case <-time.After(campaignPause):
+		case <-time.After(campaignInterval):
 		}
 
 		// This server doesn't lead. Unless it is to recover the cluster, any other leader will do.
@@ -203,7 +203,7 @@ func (s *Server) campaign() {
 			lastWarning = time.Now()
 			s.log.Warn("scheduler cannot lead", "err", err)
 		}
-		sleep(s.ctx, campaignPause)
+		sleep(s.ctx, campaignInterval)
 	}
 	opts := s.opts
 	for s.ctx.Err() == nil {
@@ -299,7 +299,7 @@ func (s *Server) Close(ctx context.Context) error {
 	s.closeOnce.Do(func() {
 		s.cancel()
 		s.campaigner.Wait()
-		ctx, cancel := context.WithTimeout(ctx, drainLimit)
+		ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 		defer cancel()
 		stopped := make(chan struct{})
 		go func() {

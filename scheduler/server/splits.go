@@ -25,9 +25,9 @@ import (
 
 const (
 	// defaultSplitRetries applies to a SplitRegions without a limit. The pause before a retry
-	// doubles from firstSplitPause.
+	// doubles from minSplitBackoff.
 	defaultSplitRetries = 5
-	firstSplitPause     = 50 * time.Millisecond
+	minSplitBackoff     = 50 * time.Millisecond
 	// storeTimeout bounds a call to a store.
 	storeTimeout = 2 * time.Second
 )
@@ -122,7 +122,7 @@ func (s *Server) SplitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest
 	}
 
 	total := len(left)
-	pause := firstSplitPause
+	backoff := minSplitBackoff
 	retries := cmp.Or(req.GetRetryLimit(), defaultSplitRetries)
 	var lastErr error
 	for len(left) > 0 {
@@ -136,10 +136,10 @@ func (s *Server) SplitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest
 		if status.Code(lastErr) == codes.Unimplemented || retries == 0 {
 			break
 		}
-		if !sleep(ctx, pause) {
+		if !sleep(ctx, backoff) {
 			break // ctx has ended
 		}
-		pause *= 2
+		backoff *= 2
 		retries--
 	}
 

@@ -23,8 +23,8 @@ import (
 	"tinykv/kv/tools/play"
 )
 
-// Patience bounds every wait of a test. Only a failing test waits that long.
-const Patience = 2 * time.Minute
+// Timeout bounds every wait of a test. Only a failing test waits that long.
+const Timeout = 2 * time.Minute
 
 // build compiles the server once for all tests of a package, and returns its path. A test runs in
 // examples/NAME, so "../.." is the root of the tree.
@@ -57,7 +57,7 @@ func Start(t testing.TB, stores int) Cluster {
 		Standalone: stores == 1,
 		Program:    launcher.Program{Command: []string{Program(t)}},
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	cluster, err := play.Start(ctx, cfg)
 	require.NoError(t, err)
@@ -123,6 +123,6 @@ func StartOriginal(t testing.TB, program, dirFlag string, args ...string) string
 	require.Eventually(t, func() bool {
 		conn, err := net.Dial("tcp", addr.String())
 		return err == nil && conn.Close() == nil
-	}, Patience, 20*time.Millisecond, "%s doesn't listen on %s", program, addr)
+	}, Timeout, 20*time.Millisecond, "%s doesn't listen on %s", program, addr)
 	return addr.String()
 }

@@ -152,7 +152,8 @@ func (c *Cluster) URL(addr string) string {
 
 // Shell runs a command of "tinykv shell", such as "merge 7 1". An error has the shell's output.
 func (c *Cluster) Shell(ctx context.Context, command ...any) error {
-	args := []string{"shell", "--scheduler", strings.Join(c.SchedulerAddrs(), ","), "--timeout", requestLimit.String()}
+	schedulers := strings.Join(c.SchedulerAddrs(), ",")
+	args := []string{"shell", "--scheduler", schedulers, "--timeout", requestTimeout.String()}
 	args = append(args, c.cfg.TLS.flags()...)
 	for _, word := range command {
 		args = append(args, fmt.Sprint(word))

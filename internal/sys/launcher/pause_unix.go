@@ -19,9 +19,9 @@ func (p *Process) Pause() error {
 	}
 	// On Linux one thread takes the signal, and stops the others. Until it gets a CPU, they go on
 	// serving requests.
-	for deadline := time.Now().Add(waitLimit); p.hasActiveThread(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); p.hasActiveThread(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			return fmt.Errorf("the process has not paused after %v", waitLimit)
+			return fmt.Errorf("the process has not paused after %v", waitTimeout)
 		}
 	}
 	return nil

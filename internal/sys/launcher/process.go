@@ -23,9 +23,9 @@ import (
 )
 
 const (
-	// waitLimit bounds the start and the stop of a server. Each takes less than a second on an idle
-	// machine.
-	waitLimit = 3 * time.Minute
+	// waitTimeout bounds the start and the stop of a server. Each takes less than a second on an
+	// idle machine.
+	waitTimeout = 3 * time.Minute
 	// childVariable is an environment variable that Start sets for a server. It turns
 	// ExitWithParent on.
 	childVariable = "TINYKV_EXIT_WITH_PARENT"
@@ -190,8 +190,8 @@ func (p *Process) wait(out io.Reader, log io.WriteCloser) {
 // AwaitReady waits until the process serves, and returns the name=value fields of its "ready" line.
 // If the process has exited, the error is its LastLine.
 func (p *Process) AwaitReady(ctx context.Context) (map[string]string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, waitLimit,
-		fmt.Errorf("the process does not serve after %v", waitLimit))
+	ctx, cancel := context.WithTimeoutCause(ctx, waitTimeout,
+		fmt.Errorf("the process does not serve after %v", waitTimeout))
 	defer cancel()
 	select {
 	case line := <-p.ready:
@@ -230,8 +230,8 @@ func (p *Process) Kill() {
 // Stop sends SIGTERM and waits for the end of the process. It is an error if the exit status is not
 // 0, or if the process had to be killed because it did not end in time.
 func (p *Process) Stop(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, waitLimit,
-		fmt.Errorf("the process has not stopped after %v", waitLimit))
+	ctx, cancel := context.WithTimeoutCause(ctx, waitTimeout,
+		fmt.Errorf("the process has not stopped after %v", waitTimeout))
 	defer cancel()
 	defer p.Kill()
 	p.Signal(syscall.SIGTERM)

@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// statusLimit bounds a request for the status of a store, which may hang.
-	statusLimit = time.Second
-	// requestLimit bounds other requests. They take less than a second on an idle machine.
-	requestLimit = 30 * time.Second
+	// statusTimeout bounds a request for the status of a store, which may hang.
+	statusTimeout = time.Second
+	// requestTimeout bounds other requests. They take less than a second on an idle machine.
+	requestTimeout = 30 * time.Second
 	// pollInterval is the time between two attempts of Poll.
 	pollInterval = 20 * time.Millisecond
 	// fullReplicas is the number of replicas of a region, if there are enough stores.
@@ -82,7 +82,7 @@ func (c *Cluster) stateOf(ctx context.Context, s *store) StoreState {
 
 // askStatus adds the status page of a store to its state.
 func (c *Cluster) askStatus(ctx context.Context, s *store, state *StoreState) error {
-	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	page, err := c.request(ctx, s, http.MethodGet, "/status")
 	if err != nil {
@@ -99,7 +99,7 @@ func (c *Cluster) askStatus(ctx context.Context, s *store, state *StoreState) er
 
 // request sends a request to the status address of a store, and returns the body of the response.
 func (c *Cluster) request(ctx context.Context, s *store, method, path string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestLimit)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, c.URL(s.status.String())+path, nil)
 	if err != nil {
@@ -160,7 +160,7 @@ func (c *Cluster) Leader(ctx context.Context) (leader uint64, err error) {
 // AwaitReplicas waits until the first region has its full number of replicas, and all of them have
 // its data.
 func (c *Cluster) AwaitReplicas(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, waitLimit)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	return Poll(ctx, func() error { return checkReplicas(c.States(ctx)) })
 }

@@ -92,7 +92,7 @@ func (f *failPoints) fire(t *testing.T, name, task string) {
 	if task == "crash" {
 		hasEnded := func(s play.Store) bool { return strings.HasPrefix(s.State, "ended") }
 		anyHasEnded := func() bool { return slices.ContainsFunc(f.cluster.List(limit), hasEnded) }
-		assert.Eventually(t, anyHasEnded, stepLimit, chaosPause, "no store has crashed at %s", name)
+		assert.Eventually(t, anyHasEnded, stepTimeout, chaosInterval, "no store has crashed at %s", name)
 	}
 
 	// Let the fault last. The loop above has already slept for chaosFault.

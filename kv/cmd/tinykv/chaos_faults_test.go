@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	changePause   = 50 * time.Millisecond // between two changes of regions
-	changeTimeout = 3 * time.Second       // bounds one change, which may need a store that has failed
+	changeInterval = 50 * time.Millisecond // between two changes of regions
+	changeTimeout  = 3 * time.Second       // bounds one change, which may need a store that has failed
 )
 
 // injectFault kills, pauses or cuts off one or two random stores, and undoes that after a while. It
@@ -97,7 +97,7 @@ func (c *regionChanges) runUntil(ctx context.Context) {
 			c.done[kind]++
 		}
 		cancel()
-		time.Sleep(changePause)
+		time.Sleep(changeInterval)
 	}
 }
 

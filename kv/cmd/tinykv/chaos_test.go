@@ -35,11 +35,11 @@ import (
 var rounds = flag.Int("rounds", 6, "number of faults in TestChaos")
 
 const (
-	rawClients   = 16
-	txnClients   = 2
-	chaosTimeout = client.DefaultTimeout  // bounds one call
-	chaosPause   = 5 * time.Millisecond   // between a client's calls, so that the history is short enough to check
-	chaosFault   = 300 * time.Millisecond // least duration of a fault, and of the time without faults
+	rawClients    = 16
+	txnClients    = 2
+	chaosTimeout  = client.DefaultTimeout  // bounds one call
+	chaosInterval = 5 * time.Millisecond   // between a client's calls, so that the history is short enough to check
+	chaosFault    = 300 * time.Millisecond // least duration of a fault, and of the time without faults
 )
 
 func TestChaosLeavesALinearizableHistory(t *testing.T) {
@@ -152,6 +152,6 @@ func repeat(ctx context.Context, t *testing.T, call func(context.Context) error)
 			assert.NoError(t, err)
 		}
 		cancel()
-		time.Sleep(chaosPause)
+		time.Sleep(chaosInterval)
 	}
 }

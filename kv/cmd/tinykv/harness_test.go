@@ -22,9 +22,9 @@ import (
 const (
 	asProgram = "TINYKV_TEST_AS_PROGRAM"
 	anyPort   = "127.0.0.1:0"
-	// stepLimit bounds a step of a test, which takes less than a second on an idle machine. It only
-	// catches deadlocks.
-	stepLimit = 5 * time.Minute
+	// stepTimeout bounds a step of a test, which takes less than a second on an idle machine. It
+	// only catches deadlocks.
+	stepTimeout = 5 * time.Minute
 )
 
 // program starts this test binary as tinykv.
@@ -41,8 +41,8 @@ func TestMain(m *testing.M) {
 // step returns the context for one step of a test.
 func step(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeoutCause(t.Context(), stepLimit,
-		fmt.Errorf("the step took longer than %v", stepLimit))
+	ctx, cancel := context.WithTimeoutCause(t.Context(), stepTimeout,
+		fmt.Errorf("the step took longer than %v", stepTimeout))
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -60,7 +60,7 @@ func newPatient(t *testing.T, flags ...string) *patient {
 
 func (p *patient) await(check func(c *assert.CollectT)) {
 	p.t.Helper()
-	require.EventuallyWithT(p.t, check, stepLimit, 250*time.Millisecond)
+	require.EventuallyWithT(p.t, check, stepTimeout, 250*time.Millisecond)
 }
 
 // awaitPage waits until the response to a GET contains the wanted text. The response is taken as
@@ -96,14 +96,14 @@ func awaitRemedy(t *testing.T, tls *security.TLS, addr, kind, says string) {
 			return p.Kind.String() == kind && strings.Contains(p.String(), says)
 		}
 		assert.True(c, slices.ContainsFunc(health, matches), health)
-	}, stepLimit, 250*time.Millisecond)
+	}, stepTimeout, 250*time.Millisecond)
 }
 
 func awaitHealthy(t *testing.T, tls *security.TLS, addr string) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		assert.Empty(c, problemsAt(c, tls, addr))
-	}, stepLimit, 250*time.Millisecond)
+	}, stepTimeout, 250*time.Millisecond)
 }
 
 func (p *patient) regions(c require.TestingT) []scheduler.RegionInfo {

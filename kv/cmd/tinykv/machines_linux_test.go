@@ -137,7 +137,7 @@ func (l *lan) lose(n int) {
 // run types commands, and returns their output. All of them must succeed.
 func (m *machine) run(commands string) string {
 	m.t.Helper()
-	timeout := time.AfterFunc(stepLimit, m.powerOff)
+	timeout := time.AfterFunc(stepTimeout, m.powerOff)
 	defer timeout.Stop()
 	// The final echo marks the end of the output, and says whether a command has failed.
 	fmt.Fprintf(m.input, "failed=0\n%s\necho \"failed=$failed\"\n", commands)
@@ -153,7 +153,7 @@ func (m *machine) run(commands string) string {
 // await repeats a command until its output matches a pattern, and returns the pattern's group.
 func (m *machine) await(command, pattern string) string {
 	m.t.Helper()
-	end := time.Now().Add(stepLimit)
+	end := time.Now().Add(stepTimeout)
 	for {
 		out := m.run(command + " || true")
 		if found := regexp.MustCompile(pattern).FindStringSubmatch(out); found != nil {
@@ -303,7 +303,7 @@ func TestMachinesWithFullDisksServeAndStartAgain(t *testing.T) {
 	require.NoError(t, kv.DeleteRange(step(t), region.Range{Start: []byte("key")}))
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		assert.NoError(c, kv.Put(t.Context(), []byte("k"), value))
-	}, stepLimit, time.Second)
+	}, stepTimeout, time.Second)
 }
 
 // fillAndRestart kills the stores, lets another program take the rest of their disks, and starts
@@ -376,7 +376,7 @@ func TestMachinesWithFullDisksSurviveTheDeletionOfData(t *testing.T) {
 			oldest++
 		}
 		require.NoError(t, kv.BatchDelete(step(t), keys))
-		deadline := time.Now().Add(stepLimit)
+		deadline := time.Now().Add(stepTimeout)
 		for putSpread(t, kv, next) != nil {
 			requireAllRun(t, c)
 			require.True(t, time.Now().Before(deadline), "the space has not returned")
@@ -437,7 +437,7 @@ func overwriteWhileAStoreIsDown(t *testing.T, sizesMiB ...int) {
 	require.NoError(t, c.Kill(stores[0]))
 	for i := range 97 {
 		require.Eventually(t, func() bool { return kv.Delete(t.Context(), spreadKey(i)) == nil },
-			stepLimit, time.Millisecond)
+			stepTimeout, time.Millisecond)
 	}
 }
 
@@ -452,7 +452,7 @@ func deleteMostAndRestart(t *testing.T, c *play.Cluster, kv client.Raw, disk str
 	before := sizeMiB(disk, "engine")
 	require.NoError(t, kv.DeleteRange(step(t), region.Range{Start: []byte("01")}))
 	require.NoError(t, c.Restart(step(t), c.Stores()[2]))
-	deadline := time.Now().Add(stepLimit)
+	deadline := time.Now().Add(stepTimeout)
 	for sizeMiB(disk, "engine") > before/4 {
 		require.True(t, time.Now().Before(deadline), "the space has not returned")
 		time.Sleep(time.Second)

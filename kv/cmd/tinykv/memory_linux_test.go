@@ -31,14 +31,14 @@ const (
 	// maxReadMiB bounds the store's peak memory. It leaves room for the engine's caches, and for
 	// garbage: Go's collector lets the heap double.
 	maxReadMiB = 900
-	// largeReadLimit catches a request that never ends. A slow machine needs a long time to read
+	// largeReadTimeout catches a request that never ends. A slow machine needs a long time to read
 	// all large values.
-	largeReadLimit = 5 * time.Minute
+	largeReadTimeout = 5 * time.Minute
 )
 
 // patiently returns a context for a request that waits for large reads.
 func patiently(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), largeReadLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), largeReadTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -88,7 +88,7 @@ func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 	awaitHealth := func(want string) {
 		for _, addr := range []string{ready["status"], ready["scheduler"]} {
 			require.EventuallyWithT(t, func(c *assert.CollectT) { assert.Regexp(c, want, get(addr+"/healthz")) },
-				stepLimit, 100*time.Millisecond)
+				stepTimeout, 100*time.Millisecond)
 		}
 	}
 	assert.Contains(t, get(ready["status"]+"/metrics"), "tinykv_certificate_expiry_timestamp_seconds ")

@@ -61,10 +61,10 @@ Tab completes, help lists all commands, and quit or ctrl-D leaves.
 
 const (
 	maxPlayStores = 9
-	// playStartLimit bounds the start of the stores, which takes about a second.
-	playStartLimit = time.Minute
-	// playReplicasLimit bounds the wait for replicas, which takes about a second, too.
-	playReplicasLimit = 10 * time.Second
+	// playStartTimeout bounds the start of the stores, which takes about a second.
+	playStartTimeout = time.Minute
+	// playReplicasTimeout bounds the wait for replicas, which takes about a second, too.
+	playReplicasTimeout = 10 * time.Second
 	// playLogEntries makes logs so short that people see them compacted.
 	playLogEntries = "100"
 )
@@ -266,19 +266,19 @@ func (f playFlags) clusterConfig(dir string, serveFlags []string) play.Config {
 
 // launchCluster starts a cluster, and waits for the replicas of its first region.
 func launchCluster(ctx context.Context, cfg play.Config, t terminal) (*play.Cluster, error) {
-	starting, cancelStart := context.WithTimeout(ctx, playStartLimit)
+	starting, cancelStart := context.WithTimeout(ctx, playStartTimeout)
 	defer cancelStart()
 	cluster, err := play.Launch(starting, cfg)
 	if err != nil {
 		return nil, err
 	}
 
-	awaiting, cancelWait := context.WithTimeout(ctx, playReplicasLimit)
+	awaiting, cancelWait := context.WithTimeout(ctx, playReplicasTimeout)
 	defer cancelWait()
 	// If the replicas don't appear, only warn. A learner whose Raft is unfinished still wants to
 	// see what the stores do.
 	if err := cluster.AwaitReplicas(awaiting); err != nil && ctx.Err() == nil {
-		fmt.Fprintf(t.err, "warning: %v (waited %v; status shows the stores)\n", err, playReplicasLimit)
+		fmt.Fprintf(t.err, "warning: %v (waited %v; status shows the stores)\n", err, playReplicasTimeout)
 	}
 	return cluster, nil
 }

@@ -124,7 +124,7 @@ var failedLine = regexp.MustCompile(`(?m)^line \d+: .*\n`)
 func (c *command) await(pattern string) []string {
 	c.t.Helper()
 	match := regexp.MustCompile(pattern)
-	deadline := time.Now().Add(stepLimit)
+	deadline := time.Now().Add(stepTimeout)
 	for {
 		text := c.out.String()[c.read:]
 		if found := match.FindStringSubmatchIndex(text); found != nil {
@@ -134,7 +134,7 @@ func (c *command) await(pattern string) []string {
 		}
 		require.Empty(c.t, failedLine.FindString(c.err.String()), "a line has failed instead of printing %q", pattern)
 		require.True(c.t, time.Now().Before(deadline), "no %s in %q after %v\n%s",
-			pattern, text, stepLimit, c.err.String())
+			pattern, text, stepTimeout, c.err.String())
 		time.Sleep(5 * time.Millisecond)
 	}
 }
@@ -391,7 +391,7 @@ func TestStoresEndWithAKilledPlay(t *testing.T) {
 	for _, m := range pids {
 		pid, err := strconv.Atoi(m[1])
 		require.NoError(t, err)
-		assert.Eventually(t, func() bool { return hasEnded(pid) }, stepLimit, 10*time.Millisecond,
+		assert.Eventually(t, func() bool { return hasEnded(pid) }, stepTimeout, 10*time.Millisecond,
 			"process %d is alive", pid)
 	}
 }

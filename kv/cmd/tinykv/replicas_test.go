@@ -28,9 +28,9 @@ var regionCount = flag.Int("regions", 30, "number of regions in TestReplicasFoll
 
 var timed = flag.Bool("timed", false, "check latencies while stores join and die; it needs an idle machine")
 
-// placementLimit bounds the wait for replicas that move. 30 regions take a few seconds on an idle
+// placementTimeout bounds the wait for replicas that move. 30 regions take a few seconds on an idle
 // machine.
-const placementLimit = 5 * time.Minute
+const placementTimeout = 5 * time.Minute
 
 // While clients write and read, a fourth store joins, store 2 is killed for good, and store 1 is
 // drained onto a fifth store. After each step the replicas must be spread evenly over the stores
@@ -157,7 +157,7 @@ func startLoad(t *testing.T, c *play.Cluster, regions int) *load {
 			for n := 0; ctx.Err() == nil; n++ {
 				key := fmt.Appendf(loadKey(n%regions), "-%d-%d", id, n)
 				l.call(t, kv, key, fmt.Append(nil, n))
-				time.Sleep(chaosPause)
+				time.Sleep(chaosInterval)
 			}
 		})
 	}
@@ -187,7 +187,7 @@ func (l *load) call(t *testing.T, kv client.Raw, key, value []byte) {
 // number of replicas by store. The argument what names the goal in the message of a failure.
 func (l *load) await(t *testing.T, what string, isDone func(r region.Region) bool) (replicas map[uint64]int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), placementLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), placementTimeout)
 	defer cancel()
 	for {
 		infos, err := l.scheduler.ScanRegions(ctx, region.Range{}, 2*l.regions)
@@ -215,7 +215,7 @@ func (l *load) awaitReplicas(t *testing.T, stores ...uint64) {
 	t.Helper()
 	isElsewhere := func(p region.Peer) bool { return !slices.Contains(stores, p.StoreID) }
 	isPlaced := func(r region.Region) bool { return len(r.Peers) == 3 && !slices.ContainsFunc(r.Peers, isElsewhere) }
-	deadline := time.Now().Add(placementLimit)
+	deadline := time.Now().Add(placementTimeout)
 	for {
 		replicas := l.await(t, "three replicas", isPlaced)
 		counts := slices.Collect(maps.Values(replicas))
@@ -237,7 +237,7 @@ func (l *load) report(t *testing.T, what string) (p99 time.Duration) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return len(l.took) >= l.regions
-	}, stepLimit, 10*time.Millisecond)
+	}, stepTimeout, 10*time.Millisecond)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	slices.Sort(l.took)

@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	// schedulerStopLimit is how long calls in flight may take after SIGTERM.
-	schedulerStopLimit = 5 * time.Second
-	defaultPeerPort    = "2380"
+	// schedulerStopTimeout is how long calls in flight may take after SIGTERM.
+	schedulerStopTimeout = 5 * time.Second
+	defaultPeerPort      = "2380"
 )
 
 // schedulerFlags are the flags of scheduler.
@@ -157,7 +157,7 @@ func (f *schedulerFlags) run(ctx context.Context, out io.Writer) error {
 	case <-ctx.Done():
 	}
 	stop() // a second signal now ends the process at once
-	limit, cancel := context.WithTimeout(context.Background(), schedulerStopLimit)
+	limit, cancel := context.WithTimeout(context.Background(), schedulerStopTimeout)
 	defer cancel()
 	return errors.Join(err, n.Close(limit))
 }

@@ -268,7 +268,7 @@ func TestClientFollowsSchedulersAtNewAddresses(t *testing.T) {
 		// awaitHealthy would never return, because a cluster without stores has another problem.
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
 			assert.False(c, problemsAt(c, nil, g.addrs[first]).Has(cluster.SchedulerDown))
-		}, stepLimit, 250*time.Millisecond)
+		}, stepTimeout, 250*time.Millisecond)
 	}
 	g.processes[first].Kill()
 	_, err = pd.Timestamp(ctx)

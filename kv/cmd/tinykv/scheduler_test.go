@@ -77,7 +77,7 @@ func TestLostSchedulerIsRecovered(t *testing.T) {
 		require.Eventually(t, func() bool {
 			text, err := os.ReadFile(filepath.Join(dir, log))
 			return err == nil && strings.Contains(string(text), advice)
-		}, stepLimit, 50*time.Millisecond, log)
+		}, stepTimeout, 50*time.Millisecond, log)
 	}
 	require.NoError(t, c.StopScheduler())
 	lost := server.Recovery{ClusterID: old.Scheduler().ClusterID()}

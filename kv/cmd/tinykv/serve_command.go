@@ -23,9 +23,9 @@ import (
 	"tinykv/raft"
 )
 
-// stopLimit is how long requests in flight may take after SIGTERM. All acknowledged writes are
+// stopTimeout is how long requests in flight may take after SIGTERM. All acknowledged writes are
 // durable already.
-const stopLimit = 15 * time.Second
+const stopTimeout = 15 * time.Second
 
 // Flags that this file names more than once.
 const (
@@ -206,7 +206,7 @@ func serve(ctx context.Context, cfg node.Config, out io.Writer) error {
 		cfg.Logger.Info("stopping; a second signal stops immediately")
 	}
 	stop() // a second signal now ends the process at once
-	limit, cancel := context.WithTimeout(context.Background(), stopLimit)
+	limit, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	if closeErr := n.Close(limit); closeErr != nil {
 		return closeErr

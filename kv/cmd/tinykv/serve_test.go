@@ -60,7 +60,7 @@ func TestSIGTERMWhileAStoreWaitsForTheScheduler(t *testing.T) {
 	p := run(t, program, "serve", "--data-dir", dir, "--scheduler", lis.Addr().String(), "--addr", anyPort,
 		"--status-addr", anyPort)
 	// Once the store has logged something, it has installed its signal handler.
-	require.Eventually(t, func() bool { return len(p.Log()) > 0 }, stepLimit, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return len(p.Log()) > 0 }, stepTimeout, 10*time.Millisecond)
 	p.Signal(syscall.SIGTERM)
 	assert.Zero(t, awaitExit(t, p), p.Log())
 	assert.NoDirExists(t, dir)

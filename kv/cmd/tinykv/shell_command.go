@@ -78,10 +78,10 @@ status 1. A failure in a transaction rolls it back, and skips the rest of it.`,
 	return cmd
 }
 
-// checkScheduler returns an error if no scheduler answers within limit. Commands call it first, so
-// that the user learns of a wrong address at once.
-func checkScheduler(ctx context.Context, c *client.Client, limit time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+// checkScheduler returns an error if no scheduler answers within timeout. Commands call it first,
+// so that the user learns of a wrong address at once.
+func checkScheduler(ctx context.Context, c *client.Client, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	_, err := c.Scheduler().Members(ctx)
 	return err

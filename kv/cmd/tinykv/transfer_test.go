@@ -169,7 +169,7 @@ func (c *bankClient) runUntil(ctx context.Context, t *testing.T) {
 		limit, cancel = context.WithTimeout(t.Context(), chaosTimeout)
 		assert.NoError(t, c.assertTotal(limit, t))
 		cancel()
-		time.Sleep(chaosPause)
+		time.Sleep(chaosInterval)
 	}
 }
 

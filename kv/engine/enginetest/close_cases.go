@@ -113,7 +113,7 @@ func (suite Suite) TestCloseWaitsForOpenSnapshots(t *testing.T) {
 // awaitRefusal waits until e refuses a snapshot. Nothing else shows that Close has begun.
 func (h *Harness) awaitRefusal(e engine.Engine) {
 	h.t.Helper()
-	deadline := time.Now().Add(h.suite.patience())
+	deadline := time.Now().Add(h.suite.waitTimeout())
 	for {
 		s, err := e.Snapshot()
 		if errors.Is(err, engine.ErrClosed) {

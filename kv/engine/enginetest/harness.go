@@ -88,10 +88,10 @@ func (h *Harness) awaitClose(result <-chan error) {
 	select {
 	case err := <-result:
 		h.wantNoError(err)
-	case <-time.After(h.suite.patience()):
+	case <-time.After(h.suite.waitTimeout()):
 		h.Rule = SnapshotHoldsEngine
 		h.Fail("Close returns: every snapshot is closed",
-			fmt.Sprintf("Close still waits after %v", h.suite.patience()))
+			fmt.Sprintf("Close still waits after %v", h.suite.waitTimeout()))
 	}
 }
 
@@ -106,8 +106,8 @@ func (h *Harness) closeAtEnd(step string, closeIt func() error) {
 		if err != nil {
 			h.t.Error(h.Rule.Message(h.lastSteps(), "no error", explain.Error(err)))
 		}
-	case <-time.After(h.suite.patience()):
-		got := fmt.Sprintf("it still waits after %v", h.suite.patience())
+	case <-time.After(h.suite.waitTimeout()):
+		got := fmt.Sprintf("it still waits after %v", h.suite.waitTimeout())
 		h.t.Error(SnapshotHoldsEngine.Message(h.lastSteps(), "it returns", got))
 	}
 }

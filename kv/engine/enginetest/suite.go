@@ -28,16 +28,16 @@ type Suite struct {
 	// InMemory puts the directories into memory if there is room (MemoryDir).
 	InMemory bool
 
-	// WaitLimit bounds the wait for a call of Close. Zero means longWait.
-	WaitLimit time.Duration
+	// WaitTimeout bounds the wait for a call of Close. Zero means longWait.
+	WaitTimeout time.Duration
 }
 
 // longWait is enough on a busy machine. It is also longer than the limit of the course's grader,
 // which can name the line at which a goroutine loops.
 const longWait = 2 * time.Minute
 
-// patience returns WaitLimit, or its default.
-func (suite Suite) patience() time.Duration { return cmp.Or(suite.WaitLimit, longWait) }
+// waitTimeout returns WaitTimeout, or its default.
+func (suite Suite) waitTimeout() time.Duration { return cmp.Or(suite.WaitTimeout, longWait) }
 
 // Run runs every case as a subtest. It finds the cases by reflection.
 func (suite Suite) Run(t *testing.T) {

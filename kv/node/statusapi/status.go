@@ -56,8 +56,8 @@ type Checksum struct {
 	Error string `json:"error,omitempty"` // why the data could not be read
 }
 
-// getLimit bounds Get, because the store may be paused or busy.
-const getLimit = 10 * time.Second
+// getTimeout bounds Get, because the store may be paused or busy.
+const getTimeout = 10 * time.Second
 
 // Get requests the status of a store from its status address, host:port. tls is nil for a plain
 // connection. After any error the caller may try again.
@@ -71,7 +71,7 @@ func GetVia(ctx context.Context, transport http.RoundTripper, scheme, addr strin
 	if err != nil {
 		return Status{}, err
 	}
-	client := http.Client{Transport: transport, Timeout: getLimit}
+	client := http.Client{Transport: transport, Timeout: getTimeout}
 	response, err := client.Do(request)
 	if err != nil {
 		return Status{}, err

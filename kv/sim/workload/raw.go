@@ -145,20 +145,20 @@ var register = porcupine.Model{
 	DescribeState: func(state any) string { return fmt.Sprintf("%q", state) },
 }
 
-// checkLimit bounds the check of a key, which usually takes milliseconds.
-const checkLimit = 5 * time.Minute
+// checkTimeout bounds the check of a key, which usually takes milliseconds.
+const checkTimeout = 5 * time.Minute
 
 // checkCalls checks that the raw calls on each key are linearizable. For the first key that fails,
 // it draws the calls in dir/history.html.
 func (h *History) checkCalls(dir string) error {
 	for key := range Keys {
 		ops := h.relevant(key)
-		switch porcupine.CheckOperationsTimeout(register, ops, checkLimit) {
+		switch porcupine.CheckOperationsTimeout(register, ops, checkTimeout) {
 		case porcupine.Unknown:
 			return fmt.Errorf("porcupine could not check the %d calls on %s within %v",
-				len(ops), rawKey(key), checkLimit)
+				len(ops), rawKey(key), checkTimeout)
 		case porcupine.Illegal:
-			_, info := porcupine.CheckOperationsVerbose(register, ops, checkLimit)
+			_, info := porcupine.CheckOperationsVerbose(register, ops, checkTimeout)
 			page := filepath.Join(dir, "history.html")
 			illegal := fmt.Errorf("the calls on %s are not linearizable: see %s", rawKey(key), page)
 			dirErr := os.MkdirAll(dir, 0o755)

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	connections = 4      // between the clients and each server, for both systems
-	clusterKeys = 10_000 // number of keys that are read and written at random
-	benchLimit  = 30 * time.Minute
+	connections  = 4      // between the clients and each server, for both systems
+	clusterKeys  = 10_000 // number of keys that are read and written at random
+	benchTimeout = 30 * time.Minute
 )
 
 // system is a cluster of three replicas: our stores, or etcd. In its functions, c is the number of
@@ -107,7 +107,7 @@ func newClient(b *testing.B, cluster *play.Cluster, batched bool) (context.Conte
 	c, err := client.New(client.Options{Scheduler: []string{cluster.SchedulerAddr()}, Unary: !batched})
 	require.NoError(b, err)
 	b.Cleanup(func() { c.Close() })
-	ctx, cancel := context.WithTimeout(context.Background(), benchLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), benchTimeout)
 	b.Cleanup(cancel)
 	return ctx, c
 }

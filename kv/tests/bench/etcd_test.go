@@ -125,7 +125,7 @@ func startEtcdOf(b *testing.B, size int) *system {
 		clients[i] = dialEtcd(b, leader)
 	}
 
-	ctx, cancel := context.WithTimeout(context.Background(), benchLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), benchTimeout)
 	b.Cleanup(cancel)
 	sys.put = func(c int, key, value []byte) error {
 		_, err := clients[c%connections].Put(ctx, string(key), string(value))

@@ -29,15 +29,15 @@ import (
 var regionCounts = flag.String("regions", "1000,10000,30000", "the sizes of the clusters of BenchmarkIdleRegions")
 
 const (
-	putInterval  = 50 * time.Millisecond
-	shownErrors  = 10
-	keysPerSplit = 250
-	missedSplit  = 1000             // the regions of the split that a store misses
-	outage       = 30 * time.Second // how long a killed store stays down
-	quietTime    = 10 * time.Second // how long the CPU time of settled stores is measured
-	healthyTime  = 4 * time.Second  // health must stay ok for this long, because reports take seconds
-	healthLimit  = 5 * time.Minute
-	loopsPerCore = 16 // the busy loops that starve the cluster
+	putInterval   = 50 * time.Millisecond
+	shownErrors   = 10
+	keysPerSplit  = 250
+	missedSplit   = 1000             // the regions of the split that a store misses
+	outage        = 30 * time.Second // how long a killed store stays down
+	quietTime     = 10 * time.Second // how long the CPU time of settled stores is measured
+	healthyTime   = 4 * time.Second  // health must stay ok for this long, because reports take seconds
+	healthTimeout = 5 * time.Minute
+	loopsPerCore  = 16 // the busy loops that starve the cluster
 )
 
 // largeCluster is three stores with default flags, and a client.
@@ -111,7 +111,7 @@ func (c *largeCluster) measure(b *testing.B, name string, event func(b *testing.
 		b.ReportMetric(peak, "peak-MiB")
 		b.ReportMetric(0, "ns/op")
 
-		ctx, cancel := context.WithTimeout(b.Context(), healthLimit) // busy loops may still run
+		ctx, cancel := context.WithTimeout(b.Context(), healthTimeout) // busy loops may still run
 		defer cancel()
 		values, err := c.kv.Raw().BatchGet(ctx, c.acknowledged)
 		require.NoError(b, err)
@@ -168,7 +168,7 @@ func (c *largeCluster) awaitHealth(b *testing.B) (took time.Duration) {
 		health, err := admin.Regions{Scheduler: c.kv.Scheduler()}.Health(b.Context())
 		if err != nil || len(health) > 0 {
 			took = time.Since(begun)
-			require.Less(b, took, healthLimit, "health: %v; error: %v", health, err)
+			require.Less(b, took, healthTimeout, "health: %v; error: %v", health, err)
 		}
 	}
 	return took
@@ -190,7 +190,7 @@ func (c *largeCluster) awaitLeaders(b *testing.B, storeID uint64, isReached func
 		if isReached(leaders, len(regions)) {
 			return
 		}
-		require.Less(b, time.Since(begun), healthLimit, "store %d leads %d regions", storeID, leaders)
+		require.Less(b, time.Since(begun), healthTimeout, "store %d leads %d regions", storeID, leaders)
 	}
 }
 
@@ -272,7 +272,7 @@ func (c *largeCluster) countRegions(b *testing.B) int {
 // collectGarbage advances the GC safe point, which visits each region twice: the client looks for
 // old locks, and a few seconds later each leader looks for old versions.
 func (c *largeCluster) collectGarbage(b *testing.B) {
-	ctx, cancel := context.WithTimeout(b.Context(), healthLimit)
+	ctx, cancel := context.WithTimeout(b.Context(), healthTimeout)
 	defer cancel()
 	_, err := c.kv.CollectGarbage(ctx, math.MaxInt64)
 	require.NoError(b, err)

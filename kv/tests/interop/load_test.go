@@ -50,9 +50,9 @@ const (
 	loadKeys      = 4
 	writersPerKey = 3
 	loadReaders   = 8
-	readPause     = time.Millisecond // leaves CPU time to the writers
-	// requestLimit bounds one request, including the client's own retries.
-	requestLimit = 2 * recovery
+	readInterval  = time.Millisecond // leaves CPU time to the writers
+	// requestTimeout bounds one request, including the client's own retries.
+	requestTimeout = 2 * recovery
 )
 
 // startLoad starts the load, which ends with the test or with finish.
@@ -110,7 +110,7 @@ func (l *load) write(c *counter, writer int) {
 	for n := int64(1); !l.stop.Load(); n++ {
 		l.pause.RLock()
 		p.begun.Store(n)
-		ctx, cancel := context.WithTimeout(context.Background(), requestLimit)
+		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 		err := l.client.Put(ctx, c.key, fmt.Append(nil, writer, " ", n))
 		cancel()
 		l.pause.RUnlock()
@@ -129,7 +129,7 @@ func (l *load) read(random *rand.Rand) {
 	for !l.stop.Load() {
 		l.check(l.counters[random.IntN(len(l.counters))])
 		l.reads.Add(1)
-		time.Sleep(readPause)
+		time.Sleep(readInterval)
 	}
 }
 
@@ -141,7 +141,7 @@ func (l *load) check(c *counter) {
 	for writer := range c.writers {
 		least[writer] = c.writers[writer].acknowledged.Load()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), requestLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	value, err := l.client.Get(ctx, c.key)
 	cancel()
 	if err != nil {
@@ -169,7 +169,7 @@ func (l *load) check(c *counter) {
 
 // awaitProgress waits until each writer has further acknowledged writes, and returns the time that
 // this took.
-func (l *load) awaitProgress(t *testing.T, limit time.Duration) time.Duration {
+func (l *load) awaitProgress(t *testing.T, timeout time.Duration) time.Duration {
 	t.Helper()
 	const more = 20
 	begun := time.Now()
@@ -181,7 +181,7 @@ func (l *load) awaitProgress(t *testing.T, limit time.Duration) time.Duration {
 	}
 	for p, n := range wanted {
 		for p.acknowledged.Load() < n {
-			require.LessOrEqual(t, time.Since(begun), limit, "a writer makes no progress")
+			require.LessOrEqual(t, time.Since(begun), timeout, "a writer makes no progress")
 			if l.stop.Load() {
 				l.report(t)
 				t.FailNow()

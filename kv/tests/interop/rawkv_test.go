@@ -561,11 +561,11 @@ func check(t *testing.T, err error) {
 
 // eventually polls the function done until it reports true, or fails the test at the time limit. It
 // is for changes that the servers make in their own time, because a test can't set their clocks.
-func eventually(t *testing.T, limit time.Duration, what string, done func() bool) {
+func eventually(t *testing.T, timeout time.Duration, what string, done func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(limit)
+	deadline := time.Now().Add(timeout)
 	for !done() {
-		require.False(t, time.Now().After(deadline), "not within %v, %s", limit, what)
+		require.False(t, time.Now().After(deadline), "not within %v, %s", timeout, what)
 		time.Sleep(50 * time.Millisecond)
 	}
 }

@@ -115,7 +115,7 @@ type answer struct {
 // ask runs a statement. An error from TiDB becomes part of the answer. Only other errors, such as a
 // lost connection, are returned.
 func ask(ctx context.Context, conn *sql.Conn, statement string) (a answer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, waitLimit)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	a.Rows, err = rowsOf(ctx, conn, statement)
 	var failure *mysql.MySQLError

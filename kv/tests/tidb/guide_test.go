@@ -40,7 +40,7 @@ func followPage(t *testing.T, c *cluster, page string) {
 			got := c.enter(t, input)
 			if strings.Contains(input, "-- wait") {
 				start := time.Now()
-				for !want.MatchString(got) && time.Since(start) < waitLimit/5 {
+				for !want.MatchString(got) && time.Since(start) < waitTimeout/5 {
 					time.Sleep(100 * time.Millisecond)
 					got = c.enter(t, input)
 				}

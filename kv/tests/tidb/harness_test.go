@@ -30,8 +30,8 @@ import (
 
 const (
 	root = "../../.." // the root of the repository
-	// waitLimit bounds every wait. It is long, so that a busy machine doesn't fail a test.
-	waitLimit = 10 * time.Minute
+	// waitTimeout bounds every wait. It is long, so that a busy machine doesn't fail a test.
+	waitTimeout = 10 * time.Minute
 )
 
 var sharedCluster *cluster
@@ -147,7 +147,7 @@ func (c *cluster) enter(t testing.TB, lines string) string {
 	// The command \echo prints this marker after the output of the lines.
 	const end = "end of the output\n"
 	_, _ = io.WriteString(c.input, lines+"\n\\echo "+end) // if the prompt has ended, its output says why
-	require.NoError(t, c.output.SetReadDeadline(time.Now().Add(waitLimit)))
+	require.NoError(t, c.output.SetReadDeadline(time.Now().Add(waitTimeout)))
 	var seen string
 	for {
 		line, err := c.lines.ReadString('\n')
@@ -165,7 +165,7 @@ func (c *cluster) command(t testing.TB, format string, args ...any) {
 	require.NotContains(t, c.enter(t, `\`+fmt.Sprintf(format, args...)), "error: ")
 }
 
-var httpClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitLimit}
+var httpClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitTimeout}
 
 // ask decodes an answer of the scheduler's HTTP API.
 func (c *cluster) ask(t testing.TB, path string, answer any) {
@@ -232,7 +232,7 @@ type connection interface {
 func execute(t testing.TB, db connection, statements ...string) {
 	t.Helper()
 	for _, s := range statements {
-		ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		_, err := db.ExecContext(ctx, s)
 		cancel()
 		require.NoError(t, err, "%.200s", s)
@@ -242,7 +242,7 @@ func execute(t testing.TB, db connection, statements ...string) {
 // queryOne returns the only value of a query.
 func queryOne[T any](t testing.TB, db connection, query string, args ...any) (value T) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	require.NoError(t, db.QueryRowContext(ctx, query, args...).Scan(&value), query)
 	return value
@@ -254,7 +254,7 @@ func await(t testing.TB, what string, holds func() bool) {
 	start := time.Now()
 	for !holds() {
 		waited := time.Since(start)
-		require.Less(t, waited, waitLimit, "waited in vain until %s", what)
+		require.Less(t, waited, waitTimeout, "waited in vain until %s", what)
 		// The pause grows with the time waited, from 50 ms to a second.
 		time.Sleep(min(time.Second, 50*time.Millisecond+waited/20))
 	}

@@ -162,7 +162,7 @@ func TestBRStopsWhenTheStoresRefuseItsBackup(t *testing.T) {
 	case err := <-startTool(t, "br", "backup", "db", "--db=refused", "--pd="+c.scheduler,
 		"--storage=local://"+t.TempDir(), "--ratelimit=1"):
 		require.ErrorContains(t, err, "error happen in store")
-	case <-time.After(waitLimit):
+	case <-time.After(waitTimeout):
 		require.FailNow(t, "BR still repeats the backup")
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"tinykv/kv/security"
 )
 
-// callLimit bounds a request to a store or a scheduler, which may be paused or busy.
-const callLimit = 10 * time.Second
+// callTimeout bounds a request to a store or a scheduler, which may be paused or busy.
+const callTimeout = 10 * time.Second
 
 // ErrRetry means that the store or the scheduler does not respond, or can't serve the request at
 // present.
@@ -46,7 +46,7 @@ func call(
 func callVia(
 	ctx context.Context, transport http.RoundTripper, method, url string, body io.Reader, read func(io.Reader) error,
 ) error {
-	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, url, body)
 	if err != nil {

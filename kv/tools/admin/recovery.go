@@ -32,9 +32,9 @@ import (
 	scheduler "tinykv/scheduler/client"
 )
 
-// recoveryStepLimit bounds one step of one store. In the longest steps, the store applies the
+// recoveryStepTimeout bounds one step of one store. In the longest steps, the store applies the
 // remaining entries of all its raft logs.
-const recoveryStepLimit = 10 * time.Minute
+const recoveryStepTimeout = 10 * time.Minute
 
 // silentAfter is how long a store must send no heartbeat to count as silent. It is two intervals
 // between heartbeats.
@@ -389,9 +389,9 @@ func (r Recovery) awaitLeaders(ctx context.Context, failed []uint64) error {
 	})
 }
 
-// retryStep is the function retry with the time limit recoveryStepLimit.
+// retryStep is the function retry with the time limit recoveryStepTimeout.
 func retryStep(ctx context.Context, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, recoveryStepLimit)
+	ctx, cancel := context.WithTimeout(ctx, recoveryStepTimeout)
 	defer cancel()
 	return retry(ctx, func() error { return try(ctx) })
 }

@@ -37,8 +37,8 @@ type Regions struct {
 	TLS       *security.TLS // nil: plain connections
 }
 
-// retryPause is the time between two attempts. Most operators take a few milliseconds.
-const retryPause = 25 * time.Millisecond
+// retryInterval is the time between two attempts. Most operators take a few milliseconds.
+const retryInterval = 25 * time.Millisecond
 
 // operator is the body of a request for an operator: see doc/operations/pd-api.md.
 type operator map[string]any
@@ -258,7 +258,7 @@ func retry(ctx context.Context, try func() error) error {
 			last = err
 		}
 		select {
-		case <-time.After(retryPause):
+		case <-time.After(retryInterval):
 		case <-ctx.Done():
 			reason := strings.TrimPrefix(last.Error(), ErrRetry.Error()+": ")
 			return fmt.Errorf("%s (%w)", reason, ctx.Err())
@@ -266,9 +266,9 @@ func retry(ctx context.Context, try func() error) error {
 	}
 }
 
-// statusLimit is how long Status waits for the stores. A store that hangs must not use up the
+// statusTimeout is how long Status waits for the stores. A store that hangs must not use up the
 // caller's time.
-const statusLimit = time.Second
+const statusTimeout = time.Second
 
 // Status returns the status that each region's leader reports, by region id. Stores that don't
 // answer soon are left out.
@@ -277,7 +277,7 @@ func (r Regions) Status(ctx context.Context) (map[uint64]statusapi.RegionStatus,
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	answers := make(chan statusapi.Status)
 	for _, info := range stores {

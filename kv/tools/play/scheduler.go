@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	schedulerStartLimit = 30 * time.Second // it takes less than a second on an idle machine
-	schedulerStopLimit  = 5 * time.Second
+	schedulerStartTimeout = 30 * time.Second // it takes less than a second on an idle machine
+	schedulerStopTimeout  = 5 * time.Second
 )
 
 // runningScheduler is one run of the scheduler, from its start to its stop.
@@ -42,7 +42,7 @@ func (c *Cluster) RecoverScheduler(lost server.Recovery) error { return c.startS
 func (c *Cluster) startScheduler(lost *server.Recovery) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.Background(), schedulerStartLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), schedulerStartTimeout)
 	defer cancel()
 	file, err := os.OpenFile(c.LogFile("scheduler"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -120,7 +120,7 @@ func (c *Cluster) StopScheduler() error {
 }
 
 func (s *runningScheduler) stop() error {
-	ctx, cancel := context.WithTimeout(context.Background(), schedulerStopLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), schedulerStopTimeout)
 	defer cancel()
 	close(s.stopped)
 	return errors.Join(s.Close(ctx), s.log.Close())

@@ -103,9 +103,9 @@ func (t tableResult) textWithin(columns int) string {
 // other errors it comes with a result, which Shell.Run prints.
 var errCritical = errors.New("the cluster has a critical problem")
 
-// timestampLimit is how long the command status waits for a timestamp. A scheduler grants no
+// timestampTimeout is how long the command status waits for a timestamp. A scheduler grants no
 // timestamps during its recovery.
-const timestampLimit = time.Second
+const timestampTimeout = time.Second
 
 func runStatus(ctx context.Context, s *Shell, _ input) (result, error) {
 	members, err := s.opts.Cluster.Members(ctx)
@@ -167,7 +167,7 @@ func runStatus(ctx context.Context, s *Shell, _ input) (result, error) {
 
 // tryTimestamp returns a new timestamp, or "?" if the scheduler grants none in time.
 func (s *Shell) tryTimestamp(ctx context.Context) report {
-	ctx, cancel := context.WithTimeout(ctx, timestampLimit)
+	ctx, cancel := context.WithTimeout(ctx, timestampTimeout)
 	defer cancel()
 	ts, err := s.opts.Cluster.Timestamp(ctx)
 	if err != nil {

@@ -174,14 +174,14 @@ func processCommands(p Processes) []command {
 	)
 }
 
-// healthLimit bounds a request for the cluster's problems. The scheduler may be down: it runs in
+// healthTimeout bounds a request for the cluster's problems. The scheduler may be down: it runs in
 // the process of a standalone store, so it dies when that store is killed.
-const healthLimit = time.Second
+const healthTimeout = time.Second
 
 // HealthOf calls ask for the problems that the scheduler sees. If ask fails or takes too long,
 // HealthOf returns a single problem, which says that the scheduler doesn't respond.
 func HealthOf(ctx context.Context, ask func(context.Context) (scheduler.Health, error)) scheduler.Health {
-	ctx, cancel := context.WithTimeout(ctx, healthLimit)
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	health, err := ask(ctx)
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 	"tinykv/internal/sys/launcher"
 )
 
-// startLimit bounds the start of a server. A bootstrap takes some seconds on an idle machine.
-const startLimit = 10 * time.Minute
+// startTimeout bounds the start of a server. A bootstrap takes some seconds on an idle machine.
+const startTimeout = 10 * time.Minute
 
 // Config says what Start starts.
 type Config struct {
@@ -134,7 +134,7 @@ func prefer(addr string) (*launcher.Address, error) {
 
 // await waits until the server answers a ping.
 func (s *Server) await(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for s.DB.PingContext(ctx) != nil {
 		if !s.Running() || ctx.Err() == context.DeadlineExceeded {

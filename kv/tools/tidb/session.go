@@ -15,8 +15,8 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-// stopLimit is how long a statement may take to stop before its connection is closed.
-const stopLimit = 5 * time.Second
+// stopTimeout is how long a statement may take to stop before its connection is closed.
+const stopTimeout = 5 * time.Second
 
 // changesRows matches the statements whose result is a count of changed rows. Package sql has one
 // call that returns rows and another that returns the count, so execute must choose in advance.
@@ -79,11 +79,11 @@ func (s *session) wait(ctx context.Context, out io.Writer) error {
 }
 
 // kill asks TiDB to stop the running statement. In case that fails, it calls abandon after
-// stopLimit.
+// stopTimeout.
 func (s *session) kill(abandon context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(context.Background(), stopLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
-	time.AfterFunc(stopLimit, abandon)
+	time.AfterFunc(stopTimeout, abandon)
 	_, _ = s.db.ExecContext(ctx, fmt.Sprint("KILL QUERY ", s.id.Load()))
 }
 

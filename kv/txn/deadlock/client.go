@@ -15,16 +15,16 @@ import (
 	"tinykv/proto/storepb"
 )
 
-// The pause between two attempts to find the detector doubles from firstPause to lastPause. It can
+// The pause between two attempts to find the detector doubles from minBackoff to maxBackoff. It can
 // begin so short because the scheduler learns of a new leader within a few milliseconds.
 const (
-	firstPause = 4 * time.Millisecond
-	lastPause  = 256 * time.Millisecond
+	minBackoff = 4 * time.Millisecond
+	maxBackoff = 256 * time.Millisecond
 )
 
-// addressLife is how long the client uses the detector's address before it looks it up again. An
+// addressTTL is how long the client uses the detector's address before it looks it up again. An
 // error triggers a lookup too, but that alone would not do: a store that hangs sends no error.
-const addressLife = time.Second
+const addressTTL = time.Second
 
 // Client reports waits to the detector. Its methods may be called from any goroutine.
 type Client struct {
@@ -47,7 +47,7 @@ func NewClient(find func(context.Context) (addr string, err error), options ...g
 // for itself. Any other error means that ctx has ended, or that no detector is reachable at
 // present.
 func (c *Client) Detect(ctx context.Context, w lockwait.Wait) error {
-	for pause := firstPause; ; pause *= 2 {
+	for backoff := minBackoff; ; backoff *= 2 {
 		begun := time.Now()
 		err := c.report(ctx, w)
 		if ctx.Err() != nil || errors.As(err, new(*lockwait.DeadlockError)) {
@@ -56,14 +56,14 @@ func (c *Client) Detect(ctx context.Context, w lockwait.Wait) error {
 		c.mu.Lock()
 		c.found = time.Time{} // the next attempt asks for the address again
 		c.mu.Unlock()
-		if time.Since(begun) > lastPause { // the detector worked for a while, so this is a new failure
-			pause = firstPause
+		if time.Since(begun) > maxBackoff { // the detector worked for a while, so this is a new failure
+			backoff = minBackoff
 		}
-		if pause > lastPause { // all pauses are used up
+		if backoff > maxBackoff { // all pauses are used up
 			return err
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(backoff):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -100,13 +100,13 @@ func toWait(w *storepb.LockWait) lockwait.Wait {
 	return lockwait.Wait{StartTS: w.GetStartTs(), Key: w.GetKey(), LockedBy: w.GetLockedBy(), Tag: w.GetTag()}
 }
 
-// connect returns a connection to the detector. It looks the address up again after addressLife,
+// connect returns a connection to the detector. It looks the address up again after addressTTL,
 // and replaces the connection if the address has changed.
 func (c *Client) connect(ctx context.Context) (*grpc.ClientConn, error) {
 	c.mu.Lock()
 	conn, foundAt := c.conn, c.found
 	c.mu.Unlock()
-	if time.Since(foundAt) < addressLife {
+	if time.Since(foundAt) < addressTTL {
 		return conn, nil
 	}
 	addr, err := c.find(ctx)

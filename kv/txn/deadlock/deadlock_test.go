@@ -16,8 +16,8 @@ import (
 	"tinykv/kv/txn/lockwait"
 )
 
-// stepLimit ends a test that hangs.
-const stepLimit = 3 * time.Minute
+// stepTimeout ends a test that hangs.
+const stepTimeout = 3 * time.Minute
 
 // startDetector runs a detector, and returns its address.
 func startDetector(t *testing.T) (addr string, d *Detector) {
@@ -45,7 +45,7 @@ func store(t *testing.T, find func() string) *Client {
 // locked. The wait lasts until leave is called. result gets the error of Detect.
 func wait(t *testing.T, c *Client, startTS uint64, key string, lockedBy uint64) (result <-chan error, leave func()) {
 	t.Helper()
-	ctx, leave := context.WithTimeout(t.Context(), stepLimit)
+	ctx, leave := context.WithTimeout(t.Context(), stepTimeout)
 	ended := make(chan error, 1)
 	go func() { ended <- c.Detect(ctx, lockwait.Wait{StartTS: startTS, Key: []byte(key), LockedBy: lockedBy}) }()
 	t.Cleanup(leave)
@@ -59,7 +59,7 @@ func awaitWaits(t *testing.T, d *Detector, n int) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		return len(d.waits.Waits()) == n
-	}, stepLimit, time.Millisecond)
+	}, stepTimeout, time.Millisecond)
 }
 
 // Three stores report that 10 waits for 20, 20 for 30, and 30 for 10. The wait for the lowest key,

@@ -56,7 +56,9 @@ them.`,
 
 // searchBugs searches for each bug and prints the result. It returns errSilent if a search fails to
 // find its bug. It skips a bug whose entry says why no search can find it.
-func searchBugs(cmd *cobra.Command, root string, bugs []mutant.Bug, limit time.Duration, verbose bool) (missed error) {
+func searchBugs(
+	cmd *cobra.Command, root string, bugs []mutant.Bug, timeout time.Duration, verbose bool,
+) (missed error) {
 	out := cmd.OutOrStdout()
 	for _, b := range bugs {
 		fmt.Fprintf(out, "%-44s ", b.Name)
@@ -64,7 +66,7 @@ func searchBugs(cmd *cobra.Command, root string, bugs []mutant.Bug, limit time.D
 			fmt.Fprintln(out, "no search finds it:", b.Survives)
 			continue
 		}
-		result, err := b.Search(cmd.Context(), root, limit)
+		result, err := b.Search(cmd.Context(), root, timeout)
 		switch {
 		case err != nil:
 			fmt.Fprintln(out)

@@ -79,13 +79,13 @@ doc/reference/grading.md says what the grader prevents, and when you need a cont
 	f.add(command)
 	command.Flags().StringSliceVar(&words, "stages", nil, "stages or projects to grade (default all)")
 	command.Flags().StringSliceVar(&packs, "hidden", nil, "directory of a hidden `pack`")
-	command.Flags().DurationVar(&limit, "time-limit", defaultTimeLimit,
+	command.Flags().DurationVar(&limit, "time-limit", defaultTimeout,
 		"end the run after this `time`, and write the results so far; 0: no limit")
 	register(command)
 }
 
-// defaultTimeLimit is enough to compile and grade the whole course on a slow machine.
-const defaultTimeLimit = 30 * time.Minute
+// defaultTimeout is enough to compile and grade the whole course on a slow machine.
+const defaultTimeout = 30 * time.Minute
 
 // gradeJob says what gradeTree grades.
 type gradeJob struct {

@@ -28,12 +28,12 @@ type execution struct {
 	delayed    time.Duration // how long it waited for a processor or the disk
 	used       time.Duration // CPU time
 
-	startLimit time.Duration // the time within which the test must begin
-	memory     int64         // bytes it held if it was killed at the memory limit, otherwise 0
-	memoryMax  int64         // the memory limit in bytes
-	processes  int           // number of its processes if it was killed at the process limit, otherwise 0
-	duration   time.Duration
-	traces     []string // names of the files with failed runs
+	startTimeout time.Duration // the time within which the test must begin
+	memory       int64         // bytes it held if it was killed at the memory limit, otherwise 0
+	memoryMax    int64         // the memory limit in bytes
+	processes    int           // number of its processes if it was killed at the process limit, otherwise 0
+	duration     time.Duration
+	traces       []string // names of the files with failed runs
 }
 
 // evaluation is the result of evaluate.
@@ -212,7 +212,7 @@ func starvedMessage(e execution, p place) string {
 }
 
 func neverBeganMessage(e execution, p place) string {
-	message := fmt.Sprintf("the program hangs before any test begins: none had begun after %v", e.startLimit)
+	message := fmt.Sprintf("the program hangs before any test begins: none had begun after %v", e.startTimeout)
 	if _, dump, found := strings.Cut(e.output, quitHeader); found {
 		message += p.wasAt(dump)
 	}

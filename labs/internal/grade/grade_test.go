@@ -234,7 +234,7 @@ func TestHangBeforeTheFirstTestStopsTheStage(t *testing.T) {
 
 	var started, hung []string
 	report, err := grade.Run(t.Context(), grade.Options{
-		Root: shared.root, Stages: []course.Stage{asleep, again}, Jobs: 1, StartLimit: time.Second,
+		Root: shared.root, Stages: []course.Stage{asleep, again}, Jobs: 1, StartTimeout: time.Second,
 		Observe: func(e grade.Event) {
 			if e.Started != "" {
 				started = append(started, e.Stage+" "+e.Started)

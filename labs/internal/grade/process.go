@@ -51,14 +51,14 @@ const (
 
 // execute runs a test in a process of its own. It returns when the process and all its children
 // have ended.
-func execute(ctx context.Context, b *binary, t course.Test, startLimit time.Duration, opts Options) execution {
+func execute(ctx context.Context, b *binary, t course.Test, startTimeout time.Duration, opts Options) execution {
 	begun := make(chan struct{})
 	e := execution{
 		transcript: transcript{test: t.Name, nonce: rand.Text(), passWord: rand.Text(), headMax: opts.HeadBytes,
 			onBegin: sync.OnceFunc(func() { close(begun) })},
 		limit: t.Timeout(), memoryMax: opts.MemoryBytes, exit: -1,
 	}
-	e.startLimit = min(startLimit, e.limit)
+	e.startTimeout = min(startTimeout, e.limit)
 	temp, err := os.MkdirTemp(filepath.Dir(b.path), "run-")
 	if err != nil {
 		e.startErr = err
@@ -257,7 +257,7 @@ const growthGrace = 250 * time.Millisecond
 // channel begun is closed when the test begins. The channel dead delivers the result of Cmd.Wait.
 func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct{}, dead <-chan error) error {
 	start := time.Now()
-	limit := e.startLimit // until the test begins
+	limit := e.startTimeout // until the test begins
 	var took ownTime
 	poll := time.NewTicker(memoryPoll)
 	defer poll.Stop()

@@ -12,15 +12,15 @@ import (
 	"time"
 )
 
-// psLimit bounds a call of ps, which takes some milliseconds.
-const psLimit = 10 * time.Second
+// psTimeout bounds a call of ps, which takes some milliseconds.
+const psTimeout = 10 * time.Second
 
 // byPS is the observer for systems without /proc. A call of ps is too slow for every poll, so it
 // sees memory only together with the whole group.
 var byPS = observer{memory: func(int) int64 { return 0 }, group: groupByPS}
 
 func groupByPS(group int) (groupState, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), psLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), psTimeout)
 	defer cancel()
 	ps := exec.CommandContext(ctx, "ps", "-A", "-o", "pgid=", "-o", "rss=", "-o", "time=", "-o", "state=")
 	ps.Env = append(ps.Environ(), "LC_ALL=C") // other locales have a decimal comma

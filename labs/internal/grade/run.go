@@ -23,11 +23,11 @@ import (
 const (
 	DefaultMemoryBytes = 3 << 29 // 1.5 GiB, for the processes of a test together
 	DefaultJobs        = 2       // more would make slow tests time out on a small machine
-	// DefaultStartLimit is generous because the machine may be busy.
-	DefaultStartLimit = 10 * time.Second
-	// startLimitAgain applies once a test binary has hung at startup: the other binaries probably
+	// DefaultStartTimeout is generous because the machine may be busy.
+	DefaultStartTimeout = 10 * time.Second
+	// retryStartTimeout applies once a test binary has hung at startup: the other binaries probably
 	// import the same hanging package.
-	startLimitAgain = 3 * time.Second
+	retryStartTimeout = 3 * time.Second
 )
 
 // Options describe a run. Root and Stages are required.
@@ -45,13 +45,13 @@ type Options struct {
 	Reference overlay.Files
 	// Failed reports whether a stage has failed its last run. That search tries such stages first.
 	// It may be nil.
-	Failed      func(stage string) bool
-	Race        bool                    // build with the race detector, which needs a C compiler
-	MemoryBytes int64                   // 0: DefaultMemoryBytes
-	HeadBytes   int                     // bytes to keep from the start of a test's output; 0: 192 KiB
-	StartLimit  time.Duration           // a test must begin within this time; 0: DefaultStartLimit
-	Hidden      func(stage string) bool // reports whether the stage is from a hidden pack; nil: none is
-	Env         []string                // added to the environment of go build and of the tests
+	Failed       func(stage string) bool
+	Race         bool                    // build with the race detector, which needs a C compiler
+	MemoryBytes  int64                   // 0: DefaultMemoryBytes
+	HeadBytes    int                     // bytes to keep from the start of a test's output; 0: 192 KiB
+	StartTimeout time.Duration           // a test must begin within this time; 0: DefaultStartTimeout
+	Hidden       func(stage string) bool // reports whether the stage is from a hidden pack; nil: none is
+	Env          []string                // added to the environment of go build and of the tests
 	// Untrusted hides the environment from the tests, except PATH, LANG and TZ: it may contain
 	// secrets. If CanConfine, it also hides other processes, and all files but the test's own.
 	Untrusted bool
@@ -117,8 +117,8 @@ func (o Options) withDefaults() Options {
 	if o.HeadBytes <= 0 {
 		o.HeadBytes = outputHeadBytes
 	}
-	if o.StartLimit <= 0 {
-		o.StartLimit = DefaultStartLimit
+	if o.StartTimeout <= 0 {
+		o.StartTimeout = DefaultStartTimeout
 	}
 	if o.Overlay == nil {
 		o.Overlay = func(string) overlay.Files { return nil }
@@ -320,7 +320,7 @@ func (r *runner) runOnce(ctx context.Context, s *stageRun, t course.Test) TestRe
 	}
 
 	r.observe(Event{Stage: s.ID, Started: t.Name})
-	exec := execute(ctx, s.binary, t, r.startLimit(), r.opts)
+	exec := execute(ctx, s.binary, t, r.startTimeout(), r.opts)
 	if len(s.changes) > 0 {
 		exec.rewrite(func(text string) string { return useMakeCommand(text, s.Stage) })
 	}
@@ -343,14 +343,14 @@ func (r *runner) runOnce(ctx context.Context, s *stageRun, t course.Test) TestRe
 	return r.result(s, t, v, exec)
 }
 
-// startLimit returns the time within which the next test must begin.
-func (r *runner) startLimit() time.Duration {
+// startTimeout returns the time within which the next test must begin.
+func (r *runner) startTimeout() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.hung {
-		return min(startLimitAgain, r.opts.StartLimit)
+		return min(retryStartTimeout, r.opts.StartTimeout)
 	}
-	return r.opts.StartLimit
+	return r.opts.StartTimeout
 }
 
 // hangs reports whether the stage's program hangs before its first test.

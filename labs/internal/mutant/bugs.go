@@ -76,8 +76,8 @@ var (
 )
 
 // Search builds the bug's test with the bug, and runs it until it fails or passes, for the time
-// limit at most. It is an error if the edits don't fit or don't compile.
-func (b *Bug) Search(ctx context.Context, root string, limit time.Duration) (Finding, error) {
+// timeout at most. It is an error if the edits don't fit or don't compile.
+func (b *Bug) Search(ctx context.Context, root string, timeout time.Duration) (Finding, error) {
 	dir, err := os.MkdirTemp("", "bug")
 	if err != nil {
 		return Finding{}, err
@@ -88,7 +88,7 @@ func (b *Bug) Search(ctx context.Context, root string, limit time.Duration) (Fin
 		return Finding{}, fmt.Errorf("bug %s: %w", b.Name, err)
 	}
 
-	limited, cancel := context.WithTimeout(ctx, limit)
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	args := append([]string{"-test.run", b.Test, "-test.failfast"}, b.Flags...)
 	test := exec.CommandContext(limited, program, args...)

@@ -22,8 +22,8 @@ const (
 	spanTime           = 3 * time.Second
 	firstSpan          = 8                // seeds in a span, while the speed is not known
 	maxSpan            = 5000             // the most seeds in a span
-	minLimit           = 30 * time.Second // minimum time limit of a process
-	firstLimit         = 2 * time.Minute  // minimum while the speed is not known
+	minTimeout         = 30 * time.Second // minimum time limit of a process
+	firstTimeout       = 2 * time.Minute  // minimum while the speed is not known
 	slowness           = 10               // time limit, as a multiple of the expected time
 	defaultMaxFailures = 5
 	defaultJobs        = 2
@@ -234,10 +234,10 @@ func (p *progress) take() Span {
 	}
 
 	span.Test = p.test
-	limit := firstLimit
+	limit := firstTimeout
 	if p.rate > 0 {
 		limitSeconds := slowness * float64(span.Seeds) / p.rate
-		limit = max(minLimit, time.Duration(limitSeconds*float64(time.Second)))
+		limit = max(minTimeout, time.Duration(limitSeconds*float64(time.Second)))
 	}
 	span.Test.TimeoutSeconds = int(limit / time.Second)
 	return span

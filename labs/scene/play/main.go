@@ -17,8 +17,8 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// timeLimit ends a scene in which a learner's code loops forever. A scene takes milliseconds.
-const timeLimit = 20 * time.Second
+// sceneTimeout ends a scene in which a learner's code loops forever. A scene takes milliseconds.
+const sceneTimeout = 20 * time.Second
 
 // players has a constructor for each name that the line "player:" of a script may have.
 var players = map[string]func() scene.Player{
@@ -49,7 +49,7 @@ func main() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		timer := time.AfterFunc(timeLimit, func() { log.Fatalf("%s does not end: your code seems to loop", file) })
+		timer := time.AfterFunc(sceneTimeout, func() { log.Fatalf("%s does not end: your code seems to loop", file) })
 		// Only figures_test.go passes -wrong. It has built this program with mutants, and reads the
 		// steps of the wrong branch as JSON.
 		if page == "-wrong" {

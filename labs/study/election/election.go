@@ -11,8 +11,8 @@ import (
 	"tinykv/raft"
 )
 
-// Limit is the downtime at which a trial ends without a leader.
-const Limit = 10 * time.Second
+// Timeout is the downtime at which a trial ends without a leader.
+const Timeout = 10 * time.Second
 
 const (
 	tick      = 250 * time.Microsecond
@@ -44,7 +44,7 @@ type trial struct {
 	arrivals map[time.Duration][]raft.Message
 }
 
-// Downtime runs one trial, and returns at most Limit. Errors come from package raft.
+// Downtime runs one trial, and returns at most Timeout. Errors come from package raft.
 func Downtime(s Setting, seed uint64) (downtime time.Duration, err error) {
 	t := &trial{Setting: s, rnd: rand.New(rand.NewPCG(seed, 0)), arrivals: map[time.Duration][]raft.Message{}}
 	if panicked := simkit.Catch(func() { downtime, err = t.run() }); panicked != nil {
@@ -60,7 +60,7 @@ func (t *trial) run() (time.Duration, error) {
 		}
 	}
 	crash := time.Duration(t.rnd.Int64N(int64(t.Min / 2)))
-	for t.now = tick; t.now-crash < Limit; t.now += tick {
+	for t.now = tick; t.now-crash < Timeout; t.now += tick {
 		for _, m := range t.arrivals[t.now] {
 			if err := t.nodes[m.To-1].Step(m); err != nil {
 				return 0, err
@@ -78,7 +78,7 @@ func (t *trial) run() (time.Duration, error) {
 			}
 		}
 	}
-	return Limit, nil
+	return Timeout, nil
 }
 
 // tick advances the election timer of the i-th node.

@@ -20,7 +20,7 @@ func downtime(t *testing.T, longest time.Duration, paperTimer bool) time.Duratio
 }
 
 func TestEqualTimeoutsSplitEveryVote(t *testing.T) {
-	assert.Equal(t, Limit, downtime(t, 150*time.Millisecond, true))
+	assert.Equal(t, Timeout, downtime(t, 150*time.Millisecond, true))
 }
 
 func TestRandomTimeoutsElectALeader(t *testing.T) {
@@ -28,7 +28,7 @@ func TestRandomTimeoutsElectALeader(t *testing.T) {
 }
 
 func TestLostElectionsMoveOurEqualTimeoutsApart(t *testing.T) {
-	assert.Less(t, downtime(t, 150*time.Millisecond, false), Limit)
+	assert.Less(t, downtime(t, 150*time.Millisecond, false), Timeout)
 }
 
 func TestLowChoicesAreExactlyTheFirstOnes(t *testing.T) {

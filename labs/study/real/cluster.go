@@ -28,13 +28,13 @@ const (
 	minLength    = time.Second
 	delaysInARun = 50
 
-	idleTime  = 5 * time.Second // long enough for idle regions to hibernate
-	timeLimit = 5 * time.Minute // for one call of measureClusters
+	idleTime       = 5 * time.Second // long enough for idle regions to hibernate
+	measureTimeout = 5 * time.Minute // for one call of measureClusters
 )
 
 // measureClusters starts a cluster for each variant, and then measures one after the other.
 func measureClusters(ctx context.Context, server, dir string, variants []study.Variant) ([]study.Figures, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeLimit)
+	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
 	clusters := make([]cluster, len(variants))
 	defer func() {
@@ -115,7 +115,7 @@ func (c *cluster) start(ctx context.Context, server, dir string, v *study.Varian
 // pauseBalancer keeps the scheduler from moving a leader during a measurement.
 func (c *cluster) pauseBalancer(ctx context.Context) error {
 	url := c.processes.URL(c.processes.SchedulerAddr()) + "/pd/api/v1/schedulers/all"
-	body := fmt.Sprintf(`{"delay": %.0f}`, timeLimit.Seconds())
+	body := fmt.Sprintf(`{"delay": %.0f}`, measureTimeout.Seconds())
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(body))
 	if err != nil {
 		return err

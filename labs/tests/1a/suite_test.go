@@ -14,9 +14,9 @@ import (
 	"tinykv/kv/engine/enginetest"
 )
 
-// WaitLimit is shorter than the grader's time limit. So if Close blocks, the suite fails the
+// WaitTimeout is shorter than the grader's time limit. So if Close blocks, the suite fails the
 // test first, with a message that says more than the grader's timeout.
-var suite = enginetest.Suite{Stage: "1a", Open: openBadger, WaitLimit: 8 * time.Second}
+var suite = enginetest.Suite{Stage: "1a", Open: openBadger, WaitTimeout: 8 * time.Second}
 
 func openBadger(_ testing.TB, dir string) (engine.Engine, error) {
 	return badger.Open(dir, badger.Options{NoCompaction: true})

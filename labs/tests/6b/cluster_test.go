@@ -29,13 +29,13 @@ const (
 	// key that it reads or writes. No correct transaction of these tests needs more.
 	maxCalls    = 300
 	callsPerKey = 10
-	// patience is how often a client's Wait succeeds. After that it returns errPatience.
-	patience = 3
+	// maxWaits is how often a client's Wait succeeds. After that it returns errTooManyWaits.
+	maxWaits = 3
 )
 
 var (
-	errNoReply  = errors.New("there is no reply")
-	errPatience = errors.New("the client has waited long enough")
+	errNoReply      = errors.New("there is no reply")
+	errTooManyWaits = errors.New("the client has waited long enough")
 )
 
 // run runs a test with n seeds, and shrinks a failure.
@@ -180,8 +180,8 @@ func (k *client) Wait() error {
 	k.count()
 	k.c.Logf("  %s waits", k.name)
 	k.waits++
-	if k.waits > patience {
-		return errPatience
+	if k.waits > maxWaits {
+		return errTooManyWaits
 	}
 	return nil
 }

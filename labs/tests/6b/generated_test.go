@@ -192,7 +192,7 @@ func (h *history) transact(k *client, reads, writes int) {
 
 	for _, key := range keysOf(reads) {
 		got, err := k.get(key)
-		mayFail := k.unanswered || k.waits > patience
+		mayFail := k.unanswered || k.waits > maxWaits
 		k.c.require(progress, err == nil || mayFail, "Get succeeds", "%s", explain.Error(err))
 		if err != nil {
 			return

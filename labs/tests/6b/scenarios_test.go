@@ -162,7 +162,7 @@ func TestReaderDoesNotEndALiveTransaction(t *testing.T) {
 		c.Logf("time passes, but less than LockTTL")
 		reader := c.begin()
 		got, err := reader.get(transferKey(key))
-		c.require(progress, err == nil || reader.waits > patience, "Get succeeds, or waits until Wait fails", "%s",
+		c.require(progress, err == nil || reader.waits > maxWaits, "Get succeeds, or waits until Wait fails", "%s",
 			explain.Error(err))
 		w.finish()
 		c.require(alive, w.err == nil, w.name+" commits", "%s", explain.Error(w.err))

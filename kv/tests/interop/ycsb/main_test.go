@@ -16,8 +16,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// limit is many times the duration of a run, so that a busy machine doesn't exceed it.
-const limit = 6 * time.Minute
+// runTimeout is many times the duration of a run, so that a busy machine doesn't exceed it.
+const runTimeout = 6 * time.Minute
 
 var operations = flag.Int("operations", 10_000, "operations of each workload on pebble; a tenth of it for E")
 
@@ -79,7 +79,7 @@ func TestRawAndTransactionalWorkloadsShareACluster(t *testing.T) {
 func runWorkloads(t *testing.T, s settings) {
 	t.Helper()
 	log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{Level: zap.NewAtomicLevel()}) // discards the client's log
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), runTimeout)
 	defer cancel()
 	require.NoError(t, run(ctx, s, os.Stdout))
 }

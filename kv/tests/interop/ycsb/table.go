@@ -124,14 +124,14 @@ func (t *table) verify(ctx context.Context) error {
 }
 
 const (
-	splitLimit = 10 * time.Minute // for reading the whole table, and for the last splits
-	splitPause = time.Second      // between two looks at the regions
+	splitTimeout      = 10 * time.Minute // for reading the whole table, and for the last splits
+	splitPollInterval = time.Second      // between two looks at the regions
 )
 
 // awaitSplits waits until no region is larger than its limit, and prints the sizes. Nothing may be
 // written meanwhile.
 func (t *table) awaitSplits(ctx context.Context, s settings, out io.Writer) error {
-	ctx, cancel := context.WithTimeout(ctx, splitLimit)
+	ctx, cancel := context.WithTimeout(ctx, splitTimeout)
 	defer cancel()
 	pd, err := tikv.NewPDClient([]string{s.scheduler})
 	if err != nil {
@@ -167,7 +167,7 @@ func (t *table) awaitSplits(ctx context.Context, s settings, out io.Writer) erro
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("regions of %v bytes exceed the limit of %d: %w", sizes, limit, ctx.Err())
-		case <-time.After(splitPause):
+		case <-time.After(splitPollInterval):
 		}
 	}
 }

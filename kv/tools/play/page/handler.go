@@ -27,9 +27,9 @@ const (
 	// pollInterval is the time between two polls of the cluster: short compared with an election,
 	// which takes half a second.
 	pollInterval = 200 * time.Millisecond
-	// schedulerLimit bounds a request to the scheduler. The scheduler is down if a standalone store
-	// was killed.
-	schedulerLimit = time.Second
+	// schedulerTimeout bounds a request to the scheduler. The scheduler is down if a standalone
+	// store was killed.
+	schedulerTimeout = time.Second
 	// maxRegions is how many regions the page shows.
 	maxRegions = 1000
 	// maxCommandBytes bounds a request to run a command.
@@ -149,7 +149,7 @@ func (w *watcher) poll(ctx context.Context) (m message, changed bool) {
 
 // askScheduler updates api, regions and stores. A field whose request fails keeps its value.
 func (w *watcher) askScheduler(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, schedulerLimit)
+	ctx, cancel := context.WithTimeout(ctx, schedulerTimeout)
 	defer cancel()
 	if w.api == "" {
 		w.api, _ = w.cfg.Scheduler.API(ctx) // after an error it is still ""
