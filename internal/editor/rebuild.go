@@ -1,5 +1,5 @@
 // The second build of a test program. That build uses an overlay: a file for the flag -overlay of
-// the go command, which fills in the reference's code for the stages that the learner has not
+// the go command, which fills in the reference's code for the stages that the student has not
 // written.
 
 package editor
@@ -19,7 +19,7 @@ import (
 
 // editorEnv is the environment variable that says that an editor runs the test. The workspace's
 // settings for VS Code and GoLand set it. The settings can't name an overlay instead, because that
-// overlay would be out of date as soon as the learner begins another stage.
+// overlay would be out of date as soon as the student begins another stage.
 const editorEnv = "TINYKV_EDITOR"
 
 // init runs before the tests. If they need the reference's code, init doesn't return: in an editor
@@ -39,7 +39,7 @@ func init() {
 	}
 	inEditor := os.Getenv(editorEnv) != ""
 	if !graded && !inEditor {
-		// The learner's own test may pass without the other stages, so let it run as it is.
+		// The student's own test may pass without the other stages, so let it run as it is.
 		fmt.Fprintf(os.Stderr, "note: if a test stops at a stub of another stage, run make unit PKG=./%s\n", pkg)
 		return
 	}
@@ -87,7 +87,7 @@ func findWorkspace() (root, pkg string, found bool) {
 }
 
 // overlayFor returns the path of the overlay for a stage. If stage is "--current", it returns the
-// overlay that make unit uses. needed reports whether the overlay replaces any of the learner's
+// overlay that make unit uses. needed reports whether the overlay replaces any of the student's
 // files.
 func overlayFor(root, stage string) (file string, needed bool, err error) {
 	var messages strings.Builder

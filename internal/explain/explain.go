@@ -110,7 +110,7 @@ func Bytes(p []byte) string {
 	return fmt.Sprintf("%q", p)
 }
 
-// Text formats bytes whose encoding the learner has chosen: as they are if they are a line of text,
+// Text formats bytes whose encoding the student has chosen: as they are if they are a line of text,
 // and otherwise quoted.
 func Text(p string) string {
 	line := strings.TrimSpace(p)

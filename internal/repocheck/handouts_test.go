@@ -16,7 +16,7 @@ var (
 	idInHandout = regexp.MustCompile(`(?m)^- \*\*(INV-[0-9a-z.]+)\*\*`) // - **INV-1a.3**
 )
 
-// The tests of a stage and its handout have the same rules. So a learner who sees the id of a rule
+// The tests of a stage and its handout have the same rules. So a student who sees the id of a rule
 // in a failure finds that rule in the handout, and each rule of a handout appears in a test.
 func TestRulesOfTestsAndHandoutsAreTheSame(t *testing.T) {
 	t.Chdir(treeRoot)

@@ -98,7 +98,7 @@ func TestTextsNameRulesThatMakeHas(t *testing.T) {
 	}
 }
 
-// labsCommand finds a learner's command that is written without make, such as "bin/labs hint" or
+// labsCommand finds a student's command that is written without make, such as "bin/labs hint" or
 // "go run ./labs/cmd/labs test".
 var labsCommand = regexp.MustCompile(`(bin/|cmd/|\b)labs (test|read|hint|watch|status|soak|replay|hunt|` +
 	`outline|solution|catchup|study|overlay|book|start|update)\b`)
@@ -117,7 +117,7 @@ func TestHandoutsUseOnlyMake(t *testing.T) {
 	}
 }
 
-// No string literal that a learner may see tells the learner to run labs directly. Learners see the
+// No string literal that a student may see tells the student to run labs directly. Students see the
 // output of the programs and of the graded tests in labs/tests.
 func TestToolsPrintOnlyMakeCommands(t *testing.T) {
 	t.Chdir(treeRoot)

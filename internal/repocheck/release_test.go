@@ -65,7 +65,7 @@ func TestPublishedTreeWorks(t *testing.T) {
 }
 
 // A class may update in mid-term, so a solution of the last release must keep its points after make
-// update. That command also brings the changes of given code into the learner's files.
+// update. That command also brings the changes of given code into the student's files.
 func TestSolutionsOfTheLastReleaseEarnAllPoints(t *testing.T) {
 	prerequisite.Long(t, "make stress NAME=release")
 	t.Chdir(treeRoot)

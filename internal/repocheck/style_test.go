@@ -22,7 +22,7 @@ const (
 	tabColumns     = 4
 )
 
-// gradedTests is the folder of the tests that learners run.
+// gradedTests is the folder of the tests that students run.
 const gradedTests = "labs/tests/"
 
 // fault is a line that breaks a style rule, and what to do about it.

@@ -154,7 +154,7 @@ func ReplayCommand(name string, seed uint64) string {
 }
 
 // GradedCommand returns the command that runs one seed of a graded test. It is the course's own
-// command, which completes the learner's code with the reference solution.
+// command, which completes the student's code with the reference solution.
 func GradedCommand(stage, test string, seed uint64) string {
 	return fmt.Sprintf("make project%s RUN=%s SEED=%d", stage, test, seed)
 }

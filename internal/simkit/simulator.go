@@ -74,7 +74,7 @@ type Shrunk struct {
 const (
 	defaultSeeds = 40
 	// To reach all of MustCover, a test runs at most coverageTries * Scenario.Seeds seeds. The code
-	// under test may be a learner's. Its timing differs from ours, so a seed gives it another run.
+	// under test may be a student's. Its timing differs from ours, so a seed gives it another run.
 	// Correct code must not fail only because it reaches a rare point a few seeds later.
 	coverageTries = 5
 	// One in repeatedShare of the usual seeds runs twice. So code that isn't deterministic fails in

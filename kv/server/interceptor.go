@@ -112,7 +112,7 @@ func withExecutionLimit(ctx context.Context, millis uint64) (context.Context, co
 func (s *Server) logPanic(method string) {
 	if cause := recover(); cause != nil {
 		// debug.Stack would be simpler, but the grader refuses runtime/debug in the packages that
-		// learners edit.
+		// students edit.
 		stack := make([]byte, 64<<10)
 		const allGoroutines = false
 		length := runtime.Stack(stack, allGoroutines)

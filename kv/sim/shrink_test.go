@@ -38,7 +38,7 @@ func TestCallsThatCheckLivenessAreNoCauses(t *testing.T) {
 	assert.Empty(t, shrunk.Causes)
 }
 
-// A learner has repaired a failure of liveness, and replays its trace. A call after the end of the
+// A student has repaired a failure of liveness, and replays its trace. A call after the end of the
 // trace then meets another bug.
 func TestCallThatBreaksSafetyAfterTheEndIsACause(t *testing.T) {
 	repaired := injectedBugNamed("no store votes")

@@ -1,4 +1,4 @@
-// The chapters: pages of the guide that a learner reads between two stages.
+// The chapters: pages of the guide that a student reads between two stages.
 
 package course
 

@@ -54,7 +54,7 @@ func Check(table []Stage) []string {
 	return problems
 }
 
-// checkOptimization checks a stage in which the learner makes slow functions faster. earlier has
+// checkOptimization checks a stage in which the student makes slow functions faster. earlier has
 // the stages before it.
 func checkOptimization(s Stage, earlier []Stage, report func(Stage, string, ...any)) {
 	for _, f := range s.Functions {

@@ -15,22 +15,22 @@ type Stage struct {
 	Project int    // 1 for 1a and 1b
 	Title   string // a few words
 	Handout string // "labs/handouts/1a.md"
-	// Functions has the entry points that the learner writes, in the order of the handout's tasks.
+	// Functions has the entry points that the student writes, in the order of the handout's tasks.
 	// Package starter finds the helpers that they use. Project 1 lists its helpers here too,
-	// because its learners get them as stubs from the start.
+	// because its students get them as stubs from the start.
 	Functions []Function
 	TestDir   string // "labs/tests/1a": the package of the graded tests
 	SuiteDir  string // a package with tests that TestDir only calls; empty if there is none
-	Tests     []Test // in the order in which a learner makes them pass
+	Tests     []Test // in the order in which a student makes them pass
 	Bonus     bool   // its project is complete without it
 	Stepwise  bool   // Tests[i] passes as soon as Functions[0] to Functions[i] are written
 
-	// Slow maps function names to the correct but slow bodies that a learner starts from. It is nil
+	// Slow maps function names to the correct but slow bodies that a student starts from. It is nil
 	// if the stubs panic.
 	Slow map[string]string
 }
 
-// IsOptimization reports whether the learner makes correct functions faster, instead of writing
+// IsOptimization reports whether the student makes correct functions faster, instead of writing
 // them.
 func (s Stage) IsOptimization() bool { return s.Slow != nil }
 
@@ -50,7 +50,7 @@ func (s Stage) Play() string {
 	return "make play"
 }
 
-// OffersHunt reports whether a learner who has passed the stage is led to a bug hunt in it.
+// OffersHunt reports whether a student who has passed the stage is led to a bug hunt in it.
 func (s Stage) OffersHunt() bool { return s.ID >= "2ab" }
 
 // Command returns the command that runs one test of the stage. A seed can be appended as SEED=7.
@@ -72,7 +72,7 @@ func (s Stage) GivenCode() string { return strings.TrimSuffix(s.Handout, ".md") 
 // AlwaysGuided reports whether the stage's stubs contain their walkthroughs in every workspace.
 func (s Stage) AlwaysGuided() bool { return s.Project == 1 }
 
-// Function is a function of which the learner gets a stub.
+// Function is a function of which the student gets a stub.
 type Function struct {
 	File string // "kv/engine/badger/snapshot.go", from the root of the tree
 	Name string // "Open", or "snapshot.Get": the receiver's type without *, a dot, the name

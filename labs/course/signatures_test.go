@@ -49,7 +49,7 @@ func readLines(t *testing.T, file string) []string {
 func assertReleased(t *testing.T, file string, current []string) {
 	released := readLines(t, file)
 	for _, line := range released {
-		assert.True(t, slices.Contains(current, line), "learners rely on this, so restore it: %s", line)
+		assert.True(t, slices.Contains(current, line), "students rely on this, so restore it: %s", line)
 	}
 	for _, line := range current {
 		assert.True(t, slices.Contains(released, line), "if this is new, add to %s: %s", file, line)
@@ -68,7 +68,7 @@ func TestExercisesKeepTheirSignatures(t *testing.T) {
 	assertReleased(t, "testdata/exercises-v1.txt", current)
 }
 
-// A learner's solution uses what the contracts link to, and what the reference's solution uses. So
+// A student's solution uses what the contracts link to, and what the reference's solution uses. So
 // a new name or type would break it. A name stays frozen even if the reference no longer uses it.
 func TestGivenNamesKeepTheirSignatures(t *testing.T) {
 	const file = "testdata/given-v1.txt"

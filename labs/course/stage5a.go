@@ -1,6 +1,6 @@
 package course
 
-// stage5a is an optimization: the learner starts from the function bodies in Slow. See Stage.
+// stage5a is an optimization: the student starts from the function bodies in Slow. See Stage.
 var stage5a = Stage{
 	ID: "5a", Project: 5, Title: "Batching and pipelining",
 	Handout: "labs/handouts/5a.md", TestDir: "labs/tests/5a",

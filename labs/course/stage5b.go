@@ -1,6 +1,6 @@
 package course
 
-// stage5b is an optimization: the learner starts from the function bodies in Slow. See Stage.
+// stage5b is an optimization: the student starts from the function bodies in Slow. See Stage.
 var stage5b = Stage{
 	ID: "5b", Project: 5, Title: "Parallel leader append",
 	Handout: "labs/handouts/5b.md", TestDir: "labs/tests/5b",

@@ -1,6 +1,6 @@
 package course
 
-// stage5c is an optimization: the learner starts from the function bodies in Slow. See Stage.
+// stage5c is an optimization: the student starts from the function bodies in Slow. See Stage.
 var stage5c = Stage{
 	ID: "5c", Project: 5, Title: "Batched read index and follower reads",
 	Handout: "labs/handouts/5c.md", TestDir: "labs/tests/5c",

@@ -1,6 +1,6 @@
 package course
 
-// stage5d is an optimization: the learner starts from the function bodies in Slow. See Stage.
+// stage5d is an optimization: the student starts from the function bodies in Slow. See Stage.
 var stage5d = Stage{
 	ID: "5d", Project: 5, Title: "Asynchronous apply",
 	Handout: "labs/handouts/5d.md", TestDir: "labs/tests/5d",

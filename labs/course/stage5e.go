@@ -1,6 +1,6 @@
 package course
 
-// stage5e is an optimization: the learner starts from the function bodies in Slow. See Stage.
+// stage5e is an optimization: the student starts from the function bodies in Slow. See Stage.
 var stage5e = Stage{
 	ID: "5e", Project: 5, Title: "Hibernation",
 	Handout: "labs/handouts/5e.md", TestDir: "labs/tests/5e",

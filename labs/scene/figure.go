@@ -1,4 +1,4 @@
-// Figure records the steps of a run. This file also compares a learner's run with a figure.
+// Figure records the steps of a run. This file also compares a student's run with a figure.
 
 package scene
 
@@ -151,9 +151,9 @@ func join(parts []string, separator string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), separator)
 }
 
-// Compare compares a learner's run with the reference's steps in f. If a step differs, the returned
+// Compare compares a student's run with the reference's steps in f. If a step differs, the returned
 // figure forks at the first such step, and the text describes the difference. Otherwise the figure
-// is the learner's run, and the text is empty.
+// is the student's run, and the text is empty.
 func (f Figure) Compare(run []Step) (Figure, string) {
 	reference := slices.DeleteFunc(slices.Clone(f.Steps), func(s Step) bool { return s.Wrong })
 	f.Steps = nil
@@ -179,7 +179,7 @@ func (f Figure) Compare(run []Step) (Figure, string) {
 	return f, ""
 }
 
-// difference describes how a learner's step differs from the reference's, or returns "".
+// difference describes how a student's step differs from the reference's, or returns "".
 func (f Figure) difference(got, want Step) string {
 	if got.Failure != "" {
 		return got.Failure

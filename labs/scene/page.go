@@ -107,7 +107,7 @@ func (l *layout) messagePanel(i int) string {
 
 // start returns the value of Request.Start for a reader who takes over at this step.
 func (s Step) start() string {
-	runsOnMutant := s.Wrong && s.against == nil // a learner's step is compared with the reference's
+	runsOnMutant := s.Wrong && s.against == nil // a student's step is compared with the reference's
 	if runsOnMutant {
 		return fmt.Sprint(s.Number, wrongSuffix)
 	}

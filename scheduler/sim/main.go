@@ -23,7 +23,7 @@ func main() {
 	if *isFull {
 		size = full
 	} else {
-		memlimit.Enforce(memlimit.DefaultMiB, nil) // make balance runs a learner's code
+		memlimit.Enforce(memlimit.DefaultMiB, nil) // make balance runs a student's code
 	}
 	r := newRun(exitOnFailure{}, size, *seed)
 	err := r.play(os.Stdout)

@@ -213,7 +213,7 @@ func withPlayground(
 }
 
 // limitOwnMemory ends this process if it runs out of memory: the scheduler and the client in it may
-// be a learner's. The stores end with it.
+// be a student's. The stores end with it.
 func limitOwnMemory(dir string) {
 	stdin := int(os.Stdin.Fd())
 	mode, notATerminal := term.GetState(stdin)
@@ -275,7 +275,7 @@ func launchCluster(ctx context.Context, cfg play.Config, t terminal) (*play.Clus
 
 	awaiting, cancelWait := context.WithTimeout(ctx, playReplicasTimeout)
 	defer cancelWait()
-	// If the replicas don't appear, only warn. A learner whose Raft is unfinished still wants to
+	// If the replicas don't appear, only warn. A student whose Raft is unfinished still wants to
 	// see what the stores do.
 	if err := cluster.AwaitReplicas(awaiting); err != nil && ctx.Err() == nil {
 		fmt.Fprintf(t.err, "warning: %v (waited %v; status shows the stores)\n", err, playReplicasTimeout)

@@ -469,7 +469,7 @@ func TestShellWithoutASchedulerSaysWhatToDo(t *testing.T) {
 	assertRefused(t, "scheduler at "+unused, "shell", "--scheduler", unused, "--timeout", "200ms", "get", "a")
 }
 
-// No process stays below 1 MiB, so that limit stands in for a learner's endless loop.
+// No process stays below 1 MiB, so that limit stands in for a student's endless loop.
 func TestProcessThatRunsOutOfMemoryEndsAndSaysSo(t *testing.T) {
 	const says = "out of memory: more than 1 MiB"
 	t.Run("play", func(t *testing.T) {

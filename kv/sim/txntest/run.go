@@ -22,7 +22,7 @@ type Options struct {
 
 	// CausalCommits lets some fast commits do without a new timestamp, as in TiKV's client. Package
 	// percolator then gets its start timestamp a second time, which no scheduler would allocate. So
-	// a test that runs a learner's client must not set it.
+	// a test that runs a student's client must not set it.
 	CausalCommits bool
 
 	// Large lets half of the transactions write so many keys, or such a long key, that they are

@@ -532,7 +532,7 @@ func ErrorText(err error) string {
 		typeName := reflect.TypeOf(Typed(err)).Elem().Name() // such as AlreadyExistError
 		return strings.TrimSuffix(typeName, "Error")
 	}
-	// A learner's code may wrap these errors in any text, so return only their names.
+	// A student's code may wrap these errors in any text, so return only their names.
 	switch {
 	case errors.Is(err, txn.ErrBadTimestamp):
 		return "ErrBadTimestamp"

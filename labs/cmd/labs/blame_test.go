@@ -94,10 +94,10 @@ func TestFailureNamesTheStageAtFault(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			reference, table := referenceStack.write(t)
-			learner, _ := c.code.write(t)
+			student, _ := c.code.write(t)
 			var out bytes.Buffer
 			r, err := gradeTree(t.Context(), &out,
-				gradeJob{course: reference, learner: learner, table: table, stages: table[2:]})
+				gradeJob{course: reference, student: student, table: table, stages: table[2:]})
 			require.NoError(t, err)
 			assert.Equal(t, c.blame, r.Stages[0].Tests[0].Blame)
 			assert.Equal(t, c.points, r.Points())
@@ -126,10 +126,10 @@ func TestLaterStageCostsNoPointsInAnEarlierOne(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			reference, table := stack{"return n", "return n", "return 2 * n"}.write(t)
-			learner, _ := c.code.write(t)
+			student, _ := c.code.write(t)
 			var out bytes.Buffer
 			r, err := gradeTree(t.Context(), &out,
-				gradeJob{course: reference, learner: learner, table: table, stages: table[:1]})
+				gradeJob{course: reference, student: student, table: table, stages: table[:1]})
 			require.NoError(t, err)
 			assert.True(t, r.Passed(), out.String())
 			assert.Equal(t, c.isOwnDesign, strings.Contains(out.String(), "with your own code"), out.String())
@@ -140,9 +140,9 @@ func TestLaterStageCostsNoPointsInAnEarlierOne(t *testing.T) {
 // A is wrong with any C that keeps its contract.
 func TestLaterStageExcusesNoFailure(t *testing.T) {
 	reference, table := stack{"return n", "return n", "return 2 * n"}.write(t)
-	learner, _ := stack{"return C(n)", "return n", "return n"}.write(t)
+	student, _ := stack{"return C(n)", "return n", "return n"}.write(t)
 	r, err := gradeTree(t.Context(), io.Discard,
-		gradeJob{course: reference, learner: learner, table: table, stages: table[:1]})
+		gradeJob{course: reference, student: student, table: table, stages: table[:1]})
 	require.NoError(t, err)
 	assert.Zero(t, r.Points())
 }
@@ -163,14 +163,14 @@ func TestOnlyTheFirstTimeoutIsRepeated(t *testing.T) {
 			reference, err := overlay.Read(root)
 			require.NoError(t, err)
 			table[2].Tests = slices.Repeat([]course.Test{{Name: "TestIt", Points: 10, TimeoutSeconds: 1}}, 3)
-			learner, _ := c.code.write(t)
+			student, _ := c.code.write(t)
 			counter := t.TempDir()
 			code := fmt.Appendf(nil, `package n; import ("os"; "time")
 func hang() { os.CreateTemp(%q, ""); time.Sleep(time.Hour) }`, counter)
-			require.NoError(t, overlay.Files{"n/hang.go": code}.WriteTo(learner))
+			require.NoError(t, overlay.Files{"n/hang.go": code}.WriteTo(student))
 
 			r, err := grade.Run(t.Context(),
-				grade.Options{Root: learner, Stages: table[2:], Table: table, Reference: reference})
+				grade.Options{Root: student, Stages: table[2:], Table: table, Reference: reference})
 			require.NoError(t, err)
 			assert.Equal(t, c.points, r.Points())
 			hung, err := os.ReadDir(counter)
@@ -182,9 +182,9 @@ func hang() { os.CreateTemp(%q, ""); time.Sleep(time.Hour) }`, counter)
 
 func TestOneMistakeCostsPointsInOneStage(t *testing.T) {
 	reference, table := referenceStack.write(t)
-	learner, _ := stack{"return 0", "return A(n) + 0", "return B(n) + B(n)"}.write(t)
+	student, _ := stack{"return 0", "return A(n) + 0", "return B(n) + B(n)"}.write(t)
 	var out bytes.Buffer
-	r, err := gradeTree(t.Context(), &out, gradeJob{course: reference, learner: learner, table: table, stages: table})
+	r, err := gradeTree(t.Context(), &out, gradeJob{course: reference, student: student, table: table, stages: table})
 	require.NoError(t, err)
 	assert.Equal(t, 20, r.Points())
 	assert.Zero(t, r.Stages[0].Points())
@@ -198,9 +198,9 @@ func TestSearchBeginsWithAStageThatHasFailed(t *testing.T) {
 	reference, err := overlay.Read(root)
 	require.NoError(t, err)
 	for b, guilty := range map[string]string{"return 1": "9b", "return A(n) + 0": "9a"} {
-		learner, _ := stack{"return 1", b, "return B(n) + B(n)"}.write(t)
+		student, _ := stack{"return 1", b, "return B(n) + B(n)"}.write(t)
 		r, err := grade.Run(t.Context(), grade.Options{
-			Root: learner, Stages: table[2:], Table: table, Reference: reference,
+			Root: student, Stages: table[2:], Table: table, Reference: reference,
 			Failed: func(stage string) bool { return stage == "9b" },
 		})
 		require.NoError(t, err)
@@ -213,9 +213,9 @@ func TestPassingRunLooksForNoStageAtFault(t *testing.T) {
 	root, table := referenceStack.write(t)
 	reference, err := overlay.Read(root)
 	require.NoError(t, err)
-	learner, _ := stack{"return n + 0", "return A(n) + 0", "return B(n) + B(n)"}.write(t)
+	student, _ := stack{"return n + 0", "return A(n) + 0", "return B(n) + B(n)"}.write(t)
 	r, err := grade.Run(t.Context(), grade.Options{
-		Root: learner, Stages: table[2:], Table: table, Reference: reference,
+		Root: student, Stages: table[2:], Table: table, Reference: reference,
 		Observe: func(e grade.Event) { assert.False(t, e.Blaming) },
 	})
 	require.NoError(t, err)

@@ -68,10 +68,10 @@ const compilingModule = "Compiling the scenes for the browser, for â€œTake overâ
 // bookModule builds the module of the book. The book's scenes run on the reference, also in a
 // workspace.
 func bookModule(ctx context.Context, here *workspace.Tree) ([]byte, error) {
-	if !here.Learner {
+	if !here.Student {
 		return wasm.ForBook(ctx, here.Root)
 	}
-	// An overlay would not hide the files that the learner has added, so build in a copy.
+	// An overlay would not hide the files that the student has added, so build in a copy.
 	reference, err := here.Reference()
 	if err != nil {
 		return nil, err

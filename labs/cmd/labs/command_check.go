@@ -59,13 +59,13 @@ func runCheck(cmd *cobra.Command, _ []string) error {
 }
 
 // readClone reads the clone of TinyKV that contains the working directory. It is an error if the
-// working directory is in a learner's workspace.
+// working directory is in a student's workspace.
 func readClone() (xref.Tree, error) {
 	here, err := workspace.Find(".")
 	if err != nil {
 		return xref.Tree{}, err
 	}
-	if here.Learner {
+	if here.Student {
 		return xref.Tree{}, errors.New("this command is for the authors of the course: run it in a clone of TinyKV")
 	}
 	files, err := overlay.ReadWithModules(here.Root)

@@ -1,4 +1,4 @@
-// labs grade: an instructor grades a learner's tree with the course's own tests.
+// labs grade: an instructor grades a student's tree with the course's own tests.
 
 package main
 
@@ -55,7 +55,7 @@ doc/reference/grading.md says what the grader prevents, and when you need a cont
 			if err != nil {
 				return err
 			}
-			if here.Learner {
+			if here.Student {
 				return errors.New("this is a workspace, whose tests may have been edited: " +
 					"run labs grade in a clone of TinyKV")
 			}
@@ -64,7 +64,7 @@ doc/reference/grading.md says what the grader prevents, and when you need a cont
 				return err
 			}
 			r, err := gradeTree(cmd.Context(), cmd.OutOrStdout(), gradeJob{
-				course: here.Root, learner: args[0], table: course.Stages(), stages: stages, packs: packs, flags: f,
+				course: here.Root, student: args[0], table: course.Stages(), stages: stages, packs: packs, flags: f,
 				limit: limit,
 			})
 			if err != nil {
@@ -89,7 +89,7 @@ const defaultTimeout = 30 * time.Minute
 
 // gradeJob says what gradeTree grades.
 type gradeJob struct {
-	course, learner string         // roots of the trees
+	course, student string         // roots of the trees
 	table           []course.Stage // the whole course
 	stages          []course.Stage // to grade
 	packs           []string       // directories of hidden packs
@@ -97,7 +97,7 @@ type gradeJob struct {
 	flags           runFlags
 }
 
-// gradeTree grades a temporary copy of the course with the learner's code. It writes to neither
+// gradeTree grades a temporary copy of the course with the student's code. It writes to neither
 // tree.
 func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report, err error) {
 	defer func() {
@@ -116,15 +116,15 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	}
 	defer os.RemoveAll(dir)
 
-	// Copy the course to root, with the learner's implementation in it.
+	// Copy the course to root, with the student's implementation in it.
 	root := filepath.Join(dir, "tree")
 	stages, hidden, err := addPacks(job)
 	if err != nil {
 		return nil, err
 	}
 	isHidden := func(stage string) bool { return hidden[stage] != nil }
-	notices, err := grade.Pristine(job.course, job.learner, root, job.table, job.stages)
-	if errors.Is(err, grade.ErrSubmission) { // the learner is at fault, and gets a grade of 0
+	notices, err := grade.Pristine(job.course, job.student, root, job.table, job.stages)
+	if errors.Is(err, grade.ErrSubmission) { // the student is at fault, and gets a grade of 0
 		r = grade.Refused(stages, isHidden, err)
 		return r, cmp.Or(report.Summary(w, r), job.flags.writeReports(r))
 	}

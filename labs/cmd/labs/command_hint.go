@@ -154,14 +154,14 @@ func listHints(w io.Writer, stage course.Stage, all stageHints, seen hint.Seen) 
 	return err
 }
 
-// seenTiers shows how many tiers the learner has seen, such as "●●○" for two.
+// seenTiers shows how many tiers the student has seen, such as "●●○" for two.
 func seenTiers(h hint.Hint, seen int) string {
 	seen = min(max(seen, 0), len(h.Tiers))
 	return strings.Repeat("●", seen) + strings.Repeat("○", len(h.Tiers)-seen)
 }
 
-// showTiers prints one tier of a hint, and records that the learner has seen it. If tier is 0, it
-// prints all tiers that the learner has seen, or else the first.
+// showTiers prints one tier of a hint, and records that the student has seen it. If tier is 0, it
+// prints all tiers that the student has seen, or else the first.
 func showTiers(w io.Writer, root string, words hint.Language, h hint.Hint, seen hint.Seen, tier int) error {
 	if tier > len(h.Tiers) {
 		return fmt.Errorf("hint %s has %d tiers: make hint STAGE=%s lists the walkthroughs, which have the steps",

@@ -1,5 +1,5 @@
 // labs hunt: an exercise in debugging. The command plants a mistake, which is one of the stage's
-// mutants, in a scratch copy of the reference, and shows one failing run. The learner finds and
+// mutants, in a scratch copy of the reference, and shows one failing run. The student finds and
 // repairs the mistake.
 
 package main
@@ -120,7 +120,7 @@ func findHunt(here *workspace.Tree) (*hunt, error) {
 	return nil, nil
 }
 
-// beginHunt picks one of the stages that the learner has finished, plants a mistake in a new
+// beginHunt picks one of the stages that the student has finished, plants a mistake in a new
 // scratch copy, and prints a run that fails. seed decides the stage and the mistake.
 func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages []course.Stage, seed uint64) error {
 	last, err := report.ReadLast(here.Root)
@@ -130,7 +130,7 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 	given := givenStages(here)
 	finished := slices.DeleteFunc(slices.Clone(stages), func(s course.Stage) bool {
 		solved := given[s.ID] || last.Finished[s.ID] || last.Passed(s)
-		return here.Learner && !solved
+		return here.Student && !solved
 	})
 	if len(finished) == 0 {
 		return fmt.Errorf("a hunt shows the reference's solution, so finish the stage first: make project%s",
@@ -246,7 +246,7 @@ func (h *hunt) firstFailure(ctx context.Context, order []course.Test) (*grade.Te
 	return nil, nil
 }
 
-// printRun shows a failed test, and the commands with which the learner can go on.
+// printRun shows a failed test, and the commands with which the student can go on.
 func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
 	replay := failed.Replay
 	if len(failed.TestReplays) > 0 {

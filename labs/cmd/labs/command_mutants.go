@@ -51,7 +51,7 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 			if err != nil {
 				return err
 			}
-			if here.Learner {
+			if here.Student {
 				return fmt.Errorf(
 					"a workspace has no %s, because they contain solutions: run this in a clone of TinyKV",
 					name)

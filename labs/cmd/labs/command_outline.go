@@ -35,7 +35,7 @@ gets, or without one the sizes of all stages.`,
 			if err != nil {
 				return err
 			}
-			if !here.Learner {
+			if !here.Student {
 				return printSizes(cmd.OutOrStdout(), reference, stages, len(args) > 0)
 			}
 			if len(stages) != 1 {
@@ -93,7 +93,7 @@ func printSizes(out io.Writer, reference overlay.Files, stages []course.Stage, w
 		for _, d := range declarations {
 			names[d.Role] = append(names[d.Role], d.Name)
 			if d.Role == starter.Given {
-				continue // the learner doesn't write this declaration
+				continue // the student doesn't write this declaration
 			}
 			lines += countCodeLines(d.Text)
 			isStub := d.Role != starter.Helper

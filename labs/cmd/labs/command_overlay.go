@@ -66,7 +66,7 @@ The file describes your code as it is now. Run the command again after changes.
 	return command
 }
 
-// whose returns a sentence that says which stages of a program have the learner's code. The program
+// whose returns a sentence that says which stages of a program have the student's code. The program
 // doesn't run the stages whose ids begin with one of the words in idle.
 func whose(own []course.Stage, idle ...string) string {
 	if len(own) == 0 {

@@ -45,7 +45,7 @@ Each test runs in its own process, so one that hangs or panics does not affect t
 				return err
 			}
 			switch {
-			case !here.Learner: // only a learner is told what to do next
+			case !here.Student: // only a student is told what to do next
 			case !r.Passed():
 				printNextSteps(cmd.OutOrStdout(), r)
 			case f.run != "":
@@ -144,7 +144,7 @@ func printNextStage(out io.Writer, here *workspace.Tree, done course.Stage) erro
 }
 
 // printNextSteps prints the next steps for the first stage that did not pass. The steps are make
-// commands for a learner's workspace. Below a failure they must fit into report.TrailerLines.
+// commands for a student's workspace. Below a failure they must fit into report.TrailerLines.
 func printNextSteps(out io.Writer, r *grade.Report) {
 	for _, s := range r.Stages {
 		if s.Points() == s.MaxPoints() { // any failures come from earlier stages, as the summary has said

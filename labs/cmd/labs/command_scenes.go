@@ -1,4 +1,4 @@
-// labs scenes: runs the scenes of a stage on the learner's code. A scene is a script from which a
+// labs scenes: runs the scenes of a stage on the student's code. A scene is a script from which a
 // figure of a handout is drawn.
 
 package main
@@ -82,7 +82,7 @@ func sceneFiles(here *workspace.Tree, word string) (page, module string) {
 	return base + ".html", base + ".js"
 }
 
-// addSceneModule compiles the learner's code for the page that runScenes has written.
+// addSceneModule compiles the student's code for the page that runScenes has written.
 func addSceneModule(cmd *cobra.Command, here *workspace.Tree, word string) error {
 	pageFile, moduleFile := sceneFiles(here, word)
 	page, _ := os.ReadFile(pageFile) // if there is no page, runScenes has said why
@@ -107,7 +107,7 @@ func addSceneModule(cmd *cobra.Command, here *workspace.Tree, word string) error
 
 // findScenes returns the scripts that a word selects, and the stage whose code they run on. The
 // word is the id of a stage, or the name of a file. A file runs on the stage with which its name
-// begins, as the name of a saved run does. Otherwise it runs on what the learner has written.
+// begins, as the name of a saved run does. Otherwise it runs on what the student has written.
 func findScenes(here *workspace.Tree, word string) (stage string, scripts []string, err error) {
 	if _, isStage := course.ByID(word); isStage {
 		names, _ := fs.Glob(os.DirFS(here.Root), "labs/handouts/scenes/"+word+"-*.txt") // the pattern is valid

@@ -213,13 +213,13 @@ func soakStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course.
 	if f.first == 0 {
 		storeErr = cmp.Or(storeErr, soak.SetNextSeed(here.Root, s.ID, result.Next))
 	}
-	if len(failures) > 0 && failures[0].Seed != 0 && here.Learner {
+	if len(failures) > 0 && failures[0].Seed != 0 && here.Student {
 		printStageAtFault(ctx, w, binary, failures[0])
 	}
 	return result, storeErr
 }
 
-// printOwnStages says which of the learner's stages the tests of course.Together run.
+// printOwnStages says which of the student's stages the tests of course.Together run.
 func printOwnStages(w io.Writer, here *workspace.Tree) error {
 	own, err := here.Own(course.Together.ID)
 	if err != nil {

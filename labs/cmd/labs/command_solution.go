@@ -1,4 +1,4 @@
-// labs solution and labs catchup: they give a learner the reference's code for some stages.
+// labs solution and labs catchup: they give a student the reference's code for some stages.
 
 package main
 
@@ -116,7 +116,7 @@ func showSolution(out io.Writer, here *workspace.Tree, stages []course.Stage, fu
 	return nil
 }
 
-// writeSolution replaces the learner's files of the stages by the reference's. It asks first,
+// writeSolution replaces the student's files of the stages by the reference's. It asks first,
 // unless yes is set.
 func writeSolution(cmd *cobra.Command, here *workspace.Tree, stages []course.Stage, yes bool) error {
 	out := cmd.OutOrStdout()

@@ -51,7 +51,7 @@ afterwards. Run the stage again to see whether that bug is gone.`,
 			}
 			report.MarkWritten(lines, func(id string) bool { return written[id] })
 			out := cmd.OutOrStdout()
-			if !here.Learner {
+			if !here.Student {
 				fmt.Fprintln(out,
 					"This is the reference. Create a workspace with make start DIR=../my-tinykv.")
 			}
@@ -125,10 +125,10 @@ func printStubs(out io.Writer, stages []course.Stage, stubs func(course.Stage) (
 }
 
 // givenStages returns the ids of the stages before the one at which the workspace begins. The
-// learner need not implement them.
+// student need not implement them.
 func givenStages(here *workspace.Tree) map[string]bool {
 	given := map[string]bool{}
-	if here.Learner {
+	if here.Student {
 		for _, s := range course.Before(course.Stages(), here.From) {
 			given[s.ID] = true
 		}
@@ -144,13 +144,13 @@ func writtenStages(here *workspace.Tree) (map[string]bool, error) {
 		if err != nil {
 			return nil, err
 		}
-		written[s.ID] = here.Learner && len(stubs) == 0
+		written[s.ID] = here.Student && len(stubs) == 0
 	}
 	return written, nil
 }
 
 // selectedStages returns the stages that the words select. Without words it returns all stages that
-// the learner implements.
+// the student implements.
 func selectedStages(here *workspace.Tree, words []string) ([]course.Stage, error) {
 	stages, err := course.Select(words...)
 	if err != nil {

@@ -25,10 +25,10 @@ func TestWithoutAStageAllOfTheWorkspaceAreSelected(t *testing.T) {
 	}
 	whole := ids(&workspace.Tree{})
 	assert.Equal(t, len(all), len(whole))
-	assert.Equal(t, whole, ids(&workspace.Tree{Learner: true, Setup: workspace.Setup{From: first.ID}}))
+	assert.Equal(t, whole, ids(&workspace.Tree{Student: true, Setup: workspace.Setup{From: first.ID}}))
 
 	// A workspace that begins at the last stage selects an earlier stage only by name.
-	late := &workspace.Tree{Learner: true, Setup: workspace.Setup{From: last.ID}}
+	late := &workspace.Tree{Student: true, Setup: workspace.Setup{From: last.ID}}
 	assert.Equal(t, []string{last.ID}, ids(late))
 	assert.Equal(t, []string{first.ID}, ids(late, first.ID), "%s by name", first.ID)
 	_, err := selectedStages(late, []string{"9z"})

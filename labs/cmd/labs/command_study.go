@@ -139,7 +139,7 @@ func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err err
 	if err != nil {
 		return "", err
 	}
-	if here.Learner && r.HasLadder() {
+	if here.Student && r.HasLadder() {
 		keepSlowStages(changes)
 		fmt.Fprintln(stderr, "This measures your project 5, slow or fast, built with your other completed stages.")
 		if r.Reference, err = referenceLadder(ctx, stderr, here, *r); err != nil {
@@ -170,7 +170,7 @@ const virtualStudy = "./labs/study/virtual"
 // experiment need not run all of them: most workloads have no transactions, for example.
 func sayWhoseCode(w io.Writer, here *workspace.Tree) error {
 	own, err := here.Own("")
-	if err != nil || !here.Learner {
+	if err != nil || !here.Student {
 		return err
 	}
 	// No study runs the engine of 1a.
@@ -189,7 +189,7 @@ func sayWhoseCode(w io.Writer, here *workspace.Tree) error {
 	return nil
 }
 
-// keepSlowStages removes the files of project 5 from an overlay, so that the learner's are built.
+// keepSlowStages removes the files of project 5 from an overlay, so that the student's are built.
 func keepSlowStages(changes overlay.Files) {
 	for _, s := range course.Stages() {
 		if s.IsOptimization() {
@@ -212,7 +212,7 @@ func referenceLadder(ctx context.Context, stderr io.Writer, here *workspace.Tree
 		return "", err
 	}
 	ladder := request.Request{Names: []string{"ladder"}, Setting: r.Setting, Runs: r.Runs, JSON: true}
-	// The reference runs without the switches that the learner has added.
+	// The reference runs without the switches that the student has added.
 	known := slices.Concat(reference["kv/node/tuning/tuning.go"], reference["labs/study/switches.go"])
 	isOwn := func(name string) bool { return !strings.Contains(string(known), `"`+name+`"`) }
 	ladder.With = slices.DeleteFunc(slices.Clone(r.With), isOwn)
@@ -228,7 +228,7 @@ func referenceLadder(ctx context.Context, stderr io.Writer, here *workspace.Tree
 		return file, nil
 	}
 
-	// An overlay would not hide the files that the learner has added, so build in a copy.
+	// An overlay would not hide the files that the student has added, so build in a copy.
 	fmt.Fprintln(stderr, "The reference is measured first, once for these flags.")
 	dir, err := os.MkdirTemp("", "tinykv-study-")
 	if err != nil {
@@ -251,8 +251,8 @@ func referenceLadder(ctx context.Context, stderr io.Writer, here *workspace.Tree
 	return file, overlay.Files{name: figures}.WriteTo(here.Root)
 }
 
-// buildProgram builds a package as bin/NAME, and returns the path. Stages that a learner has not
-// completed come from the reference. If stage is not "", the program has the learner's code of that
+// buildProgram builds a package as bin/NAME, and returns the path. Stages that a student has not
+// completed come from the reference. If stage is not "", the program has the student's code of that
 // stage, complete or not: see workspace.Tree.Overlay.
 func buildProgram(ctx context.Context, stderr io.Writer, stage, pkg, name string) (string, error) {
 	here, err := workspace.Find(".")

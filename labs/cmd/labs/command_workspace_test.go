@@ -1,4 +1,4 @@
-// Runs start, solution, catchup, status and overlay in sequence in one workspace, as a learner
+// Runs start, solution, catchup, status and overlay in sequence in one workspace, as a student
 // would.
 
 package main
@@ -77,7 +77,7 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	require.NoError(t, err, out)
 	assert.Contains(t, out, ".labs/backup/"+first.ID+"-1")
 	assert.NotContains(t, readFile(t, file), course.PanicText(first.ID, function))
-	assert.NotContains(t, overlaid(t), file, "an implemented stage is the learner's")
+	assert.NotContains(t, overlaid(t), file, "an implemented stage is the student's")
 
 	out, err = typed(t, statusCommand(), "", second.ID)
 	require.NoError(t, err, out)
@@ -98,7 +98,7 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	require.NoError(t, err, out)
 	assert.Contains(t, out, "Nothing to add")
 
-	// The first stage is complete, so catchup keeps the learner's code unless it is told to replace
+	// The first stage is complete, so catchup keeps the student's code unless it is told to replace
 	// all stages.
 	mine := readFile(t, file) + "\n// mine\n"
 	require.NoError(t, os.WriteFile(file, []byte(mine), 0o644))
@@ -148,7 +148,7 @@ func makeIgnoresSettings(t *testing.T) {
 	assert.NoError(t, err, string(out))
 }
 
-// stepsAfter returns the steps that a learner is offered when a stage passes.
+// stepsAfter returns the steps that a student is offered when a stage passes.
 func stepsAfter(t *testing.T, id string) string {
 	t.Helper()
 	done, _ := course.ByID(id)
@@ -231,7 +231,7 @@ func TestCompletedStageNamesTheHandoutOfTheLocale(t *testing.T) {
 
 func TestCompleteProjectLeadsToASoak(t *testing.T) {
 	t.Chdir(t.TempDir())
-	here := &workspace.Tree{Root: ".", Learner: true, Setup: workspace.Setup{From: "3ca"}}
+	here := &workspace.Tree{Root: ".", Student: true, Setup: workspace.Setup{From: "3ca"}}
 	ending := func(passed string) string {
 		s, _ := course.ByID(passed)
 		markComplete(t, s)
@@ -249,7 +249,7 @@ func TestCompleteProjectLeadsToASoak(t *testing.T) {
 
 func TestEndOfProjectTwoRecommendsOwnDesign(t *testing.T) {
 	t.Chdir(t.TempDir())
-	here := &workspace.Tree{Root: ".", Learner: true, Setup: workspace.Setup{From: "2cc"}}
+	here := &workspace.Tree{Root: ".", Student: true, Setup: workspace.Setup{From: "2cc"}}
 	last, _ := course.ByID("2cc")
 	markComplete(t, last)
 	var out bytes.Buffer
@@ -263,7 +263,7 @@ func TestEndOfProjectFourLeadsToTiKV(t *testing.T) {
 	require.True(t, workspace.IsHandedOut(page))
 
 	t.Chdir(t.TempDir())
-	here := &workspace.Tree{Root: ".", Learner: true, Setup: workspace.Setup{From: "4e"}}
+	here := &workspace.Tree{Root: ".", Student: true, Setup: workspace.Setup{From: "4e"}}
 	last, _ := course.ByID("4e")
 	markComplete(t, last)
 	var out bytes.Buffer

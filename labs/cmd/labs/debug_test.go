@@ -18,11 +18,11 @@ import (
 )
 
 // enterWorkspace makes a new workspace of the real course the working directory.
-func enterWorkspace(t *testing.T) *learner {
+func enterWorkspace(t *testing.T) *student {
 	prerequisite.Long(t, "make proof STAGE=tools")
 	clone, err := workspace.Find(".")
 	require.NoError(t, err)
-	l := &learner{t: t, clone: clone.Root, dir: filepath.Join(t.TempDir(), "mine")}
+	l := &student{t: t, clone: clone.Root, dir: filepath.Join(t.TempDir(), "mine")}
 	l.reference, err = clone.Reference()
 	require.NoError(t, err)
 	files, err := workspace.Files(l.reference, course.Stages(), workspace.Setup{From: "1a"})
@@ -32,8 +32,8 @@ func enterWorkspace(t *testing.T) *learner {
 	return l
 }
 
-// skipFirstStage leaves 1a half written, and finishes 2aa, 2ab and 2ac with code of the learner.
-func (l *learner) skipFirstStage() {
+// skipFirstStage leaves 1a half written, and finishes 2aa, 2ab and 2ac with code of the student.
+func (l *student) skipFirstStage() {
 	l.write("1a")
 	l.unwrite("1a", "EncodeKey")
 	for _, id := range []string{"2aa", "2ab", "2ac"} {

@@ -25,13 +25,13 @@ import (
 // sumJob returns a job that grades a submission, and writes the results for Gradescope and JUnit.
 // submitted maps the names of the submitted files to their contents.
 func sumJob(t *testing.T, submitted map[string]string) gradeJob {
-	learner, out := t.TempDir(), t.TempDir()
+	student, out := t.TempDir(), t.TempDir()
 	for name, content := range submitted {
-		require.NoError(t, overlay.Files{name: []byte(content)}.WriteTo(learner))
+		require.NoError(t, overlay.Files{name: []byte(content)}.WriteTo(student))
 	}
 	stages := []course.Stage{sumStage}
 	return gradeJob{
-		course: sumTree(t, sumWrong).Root, learner: learner, table: stages, stages: stages,
+		course: sumTree(t, sumWrong).Root, student: student, table: stages, stages: stages,
 		flags: runFlags{
 			jobs:       1,
 			gradescope: filepath.Join(out, "results.json"),
@@ -70,7 +70,7 @@ func TestUselessSubmissionIsToldWhatToHandIn(t *testing.T) {
 }
 
 // The submission imports os, with an escape in the name as a disguise. The instructor must get a
-// note about the import, and the learner must not see that note.
+// note about the import, and the student must not see that note.
 func TestNotesReachOnlyTheInstructor(t *testing.T) {
 	job := sumJob(t, map[string]string{"sum/sum.go": sumRight, "sum/more.go": "package sum\n\nimport _ \"o\\x73\"\n"})
 	const note = "sum/more.go imports os"
@@ -82,7 +82,7 @@ func TestNotesReachOnlyTheInstructor(t *testing.T) {
 	assert.NotContains(t, readFile(t, job.flags.gradescope), note)
 }
 
-// Gradescope hides the learner's total if any test is hidden.
+// Gradescope hides the student's total if any test is hidden.
 func TestNoteAddsNoHiddenTest(t *testing.T) {
 	job := sumJob(t, map[string]string{"sum/sum.go": sumRight, "sum/more.go": "package sum\n\nimport _ \"os\"\n"})
 	for _, test := range gradeForGradescope(t, job).Tests {
@@ -119,9 +119,9 @@ func TestGradingTheCourseWarmsTheBuildCache(t *testing.T) {
 		"sum/given.go":   []byte("package sum\n\nimport _ \"example.com/tiny/given\"\n"),
 	}.WriteTo(job.course))
 
-	// Grading the course compiles the package. Grading a learner then takes it from the cache.
+	// Grading the course compiles the package. Grading a student then takes it from the cache.
 	setup := job
-	setup.learner = job.course
+	setup.student = job.course
 	const compiled = " -p example.com/tiny/given "
 	gradeForGradescope(t, setup)
 	require.Contains(t, readFile(t, log), compiled)

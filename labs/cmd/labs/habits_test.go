@@ -1,4 +1,4 @@
-// Learners arrange their code in other ways than the reference. These tests use the real course.
+// Students arrange their code in other ways than the reference. These tests use the real course.
 
 package main
 
@@ -19,7 +19,7 @@ import (
 )
 
 // edit replaces the only match of a regular expression in a file of the workspace.
-func (l *learner) edit(file, pattern, replacement string) {
+func (l *student) edit(file, pattern, replacement string) {
 	l.t.Helper()
 	text := readFile(l.t, path.Join(l.dir, file))
 	re := regexp.MustCompile(pattern)
@@ -28,15 +28,15 @@ func (l *learner) edit(file, pattern, replacement string) {
 }
 
 // declare adds declarations to the end of a file.
-func (l *learner) declare(file, code string) { l.edit(file, `\z`, "\n"+code+"\n") }
+func (l *student) declare(file, code string) { l.edit(file, `\z`, "\n"+code+"\n") }
 
 // prepend inserts a line at the beginning of a function or a struct.
-func (l *learner) prepend(file, name, line string) {
+func (l *student) prepend(file, name, line string) {
 	l.edit(file, `(?m)^(func|type) (\(.*?\) )?`+name+`\b(?s:.*?)\{$`, "${0}\n"+line)
 }
 
 // unwrite turns a function of a solved stage into a stub, so that the stage is half written.
-func (l *learner) unwrite(id, function string) {
+func (l *student) unwrite(id, function string) {
 	for _, f := range l.stage(id).Functions {
 		if f.Name == function {
 			name := function[strings.Index(function, ".")+1:]
@@ -48,25 +48,25 @@ func (l *learner) unwrite(id, function string) {
 }
 
 // assertFullPoints checks that the stage's run, make status and labs grade all give 100 points.
-func (l *learner) assertFullPoints(id string) {
+func (l *student) assertFullPoints(id string) {
 	l.t.Helper()
 	assert.Contains(l.t, l.succeeds("make project"+id), "100 of 100 points")
 	assert.Regexp(l.t, id+` .* 100/100 .* passed +│`, l.succeeds("make status STAGE="+id))
 	r, err := gradeTree(l.t.Context(), io.Discard,
-		gradeJob{course: l.clone, learner: l.dir, table: course.Stages(), stages: []course.Stage{l.stage(id)}})
+		gradeJob{course: l.clone, student: l.dir, table: course.Stages(), stages: []course.Stage{l.stage(id)}})
 	require.NoError(l.t, err)
 	assert.Equal(l.t, 100, r.Points(), "labs grade: %s", r.Stages[0].BuildError)
 	assert.NotContains(l.t, strings.Join(r.Notices, "\n"), "ignored")
 }
 
-func typeOfALaterStage(l *learner) {
+func typeOfALaterStage(l *student) {
 	l.write("2ab")
 	l.unwrite("2ab", "raft.broadcastHeartbeat")
 	l.declare("raft/replication.go", "type counters struct{ appends int }")
 	l.prepend("raft/raft.go", "raft", "counters counters")
 }
 
-func mapOfALaterStage(l *learner) {
+func mapOfALaterStage(l *student) {
 	l.write("2ac")
 	l.unwrite("2ac", "RawNode.HasReady")
 	l.prepend("raft/log.go", "raftLog", "asked map[uint64]int")
@@ -77,43 +77,43 @@ func mapOfALaterStage(l *learner) {
 // habits has ways to go on after a finished stage.
 var habits = []struct {
 	name, finished string
-	work           func(l *learner)
+	work           func(l *student)
 }{
 	{"a field whose type is in a half-written stage", "2aa", typeOfALaterStage},
-	{"a field and a method of a later stage's type", "2aa", func(l *learner) {
+	{"a field and a method of a later stage's type", "2aa", func(l *student) {
 		l.prepend("raft/membership.go", "membership", "campaigns int")
 		l.declare("raft/membership.go", "func (c *membership) note() { c.campaigns++ }")
 		l.prepend("raft/election.go", "campaign", "r.members.note()")
 	}},
-	{"the names of the reference's helpers", "2aa", func(l *learner) {
+	{"the names of the reference's helpers", "2aa", func(l *student) {
 		l.declare("raft/election.go", "func (r *raft) rejectAppend() {}")
 		l.prepend("raft/progress.go", "progress", "acked bool")
 	}},
 	{"a map that a half-written stage creates", "2aa", mapOfALaterStage},
-	{"a helper in a later stage of another package", "2ba", func(l *learner) {
+	{"a helper in a later stage of another package", "2ba", func(l *student) {
 		l.edit("kv/raftstore/replica/apply.go", `import \(`, `${0} "strconv"`)
 		l.declare("kv/raftstore/replica/apply.go", "func Describe(w *Work) string { return strconv.Itoa(1) }")
 		l.prepend("kv/raftstore/store/turn.go", "effects", "_ = replica.Describe(w)")
 	}},
-	{"a renamed file of a half-written stage", "2ba", func(l *learner) {
+	{"a renamed file of a half-written stage", "2ba", func(l *student) {
 		l.write("2bb")
 		l.unwrite("2bb", "Replica.apply")
 		l.succeeds("cd kv/raftstore/replica && mv apply.go mine.go")
 	}},
-	{"a file of helpers that needs a later stage", "4b", func(l *learner) {
+	{"a file of helpers that needs a later stage", "4b", func(l *student) {
 		l.succeeds(`printf 'package txn\nfunc isGone(v verdict) bool { return v == gone }\n' > kv/txn/helpers.go`)
 		l.declare("kv/txn/status.go", "type verdict int\nconst (\nalive verdict = iota\ngone\n)")
 	}},
-	{"a renamed entry point of a finished stage", "4b", func(l *learner) {
+	{"a renamed entry point of a finished stage", "4b", func(l *student) {
 		l.write("4c")
 		l.succeeds(`sed -i.old 's/blockedBy/waitsFor/' kv/txn/*.go`)
 	}},
 }
 
-func TestLearnerKeepsThePointsOfAFinishedStage(t *testing.T) {
+func TestStudentKeepsThePointsOfAFinishedStage(t *testing.T) {
 	for _, habit := range habits {
 		t.Run(habit.name, func(t *testing.T) {
-			l := newLearner(t, habit.finished)
+			l := newStudent(t, habit.finished)
 			l.write(habit.finished)
 			habit.work(l)
 			l.succeeds("go build -trimpath ./" + path.Dir(l.stage(habit.finished).Files()[0]))
@@ -122,9 +122,9 @@ func TestLearnerKeepsThePointsOfAFinishedStage(t *testing.T) {
 	}
 }
 
-// 2aa needs the learner's own 2ac, so it also gets the learner's wrong 2ab.
-func TestLearnerKeepsPointsThatNeedOneLaterStageWhileAnotherIsWrong(t *testing.T) {
-	l := newLearner(t, "2aa")
+// 2aa needs the student's own 2ac, so it also gets the student's wrong 2ab.
+func TestStudentKeepsPointsThatNeedOneLaterStageWhileAnotherIsWrong(t *testing.T) {
+	l := newStudent(t, "2aa")
 	l.write("2aa")
 	mapOfALaterStage(l)
 	l.edit("raft/replication.go", `panic\(".*broadcastHeartbeat.*`, "")
@@ -134,8 +134,8 @@ func TestLearnerKeepsPointsThatNeedOneLaterStageWhileAnotherIsWrong(t *testing.T
 }
 
 // The slow stub of raft.send defers every message, which would hide the mistake.
-func TestLearnerGainsNothingByAPrintInASlowStub(t *testing.T) {
-	l := newLearner(t, "2aa")
+func TestStudentGainsNothingByAPrintInASlowStub(t *testing.T) {
+	l := newStudent(t, "2aa")
 	l.write("2aa")
 	l.succeeds(`sed -i.old 's/r.sendDeferred(/r.send(/' raft/election.go`)
 	sendFile := strings.TrimSpace(l.succeeds(`grep -l '^func (r .raft) send(' raft/*.go`))
@@ -149,7 +149,7 @@ func TestLearnerGainsNothingByAPrintInASlowStub(t *testing.T) {
 }
 
 // Such code would fail later stages at random, so its own stage must fail, and say why.
-func TestLearnerIsToldOfNondeterminism(t *testing.T) {
+func TestStudentIsToldOfNondeterminism(t *testing.T) {
 	// This function passes a slice through a map.
 	const shuffled = `func shuffled[T comparable](list []T) (out []T) {
 		set := map[T]bool{}
@@ -173,7 +173,7 @@ func TestLearnerIsToldOfNondeterminism(t *testing.T) {
 			<-done`, "goroutines are not allowed"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newLearner(t, c.id)
+			l := newStudent(t, c.id)
 			l.write(c.id)
 			l.edit(c.file, c.pattern, c.replacement)
 			l.declare(c.file, shuffled)
@@ -182,23 +182,23 @@ func TestLearnerIsToldOfNondeterminism(t *testing.T) {
 	}
 }
 
-func TestLearnerMayHaveTheHiddenFilesOfMacOS(t *testing.T) {
-	l := newLearner(t, "2aa")
+func TestStudentMayHaveTheHiddenFilesOfMacOS(t *testing.T) {
+	l := newStudent(t, "2aa")
 	l.succeeds(`for f in raft/*.go labs/tests/2aa/*.go; do printf '\0\5' > "${f%/*}/._${f##*/}"; done`)
 	l.succeeds("make outline STAGE=2aa && make read STAGE=2aa.code && echo y | make solution STAGE=2aa")
 	l.assertFullPoints("2aa")
 }
 
-func TestLearnerKeepsANeededTypeWhenTakingASolution(t *testing.T) {
-	l := newLearner(t, "2aa")
+func TestStudentKeepsANeededTypeWhenTakingASolution(t *testing.T) {
+	l := newStudent(t, "2aa")
 	typeOfALaterStage(l)
 	l.succeeds("make unit PKG=./raft")
 	l.succeeds("echo y | make solution STAGE=2ab && go build -trimpath ./raft")
 	assert.Contains(t, l.succeeds("make solution STAGE=2ab"), "Nothing to do")
 }
 
-func TestLearnerIsWarnedOfEditsThatCanCostEarlierPoints(t *testing.T) {
-	l := newLearner(t, "2aa")
+func TestStudentIsWarnedOfEditsThatCanCostEarlierPoints(t *testing.T) {
+	l := newStudent(t, "2aa")
 	l.write("2aa")
 	l.succeeds("make project2aa")
 	l.edit("raft/replication.go", `handleHeartbeat\(m \*Message`, "${0}, _ ...int")
@@ -212,10 +212,10 @@ func TestLearnerIsWarnedOfEditsThatCanCostEarlierPoints(t *testing.T) {
 	assert.Contains(t, status, "edited since")
 }
 
-// The learner has the reference's code, but all in files of other names. So each helper of each
+// The student has the reference's code, but all in files of other names. So each helper of each
 // stage must give way, and each given declaration has moved.
-func TestLearnerMayUseEachNameOfTheReference(t *testing.T) {
-	l := newLearner(t, "1a")
+func TestStudentMayUseEachNameOfTheReference(t *testing.T) {
+	l := newStudent(t, "1a")
 	moved := overlay.Files{}
 	build := "go build -trimpath"
 	for _, s := range course.Stages() {

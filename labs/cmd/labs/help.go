@@ -15,7 +15,7 @@ var instructorCommands = []string{"bugs", "check", "grade", "mutants", "proof", 
 
 // The groups of commands.
 const (
-	learnerGroup    = "learners"
+	studentGroup    = "students"
 	instructorGroup = "teachers"
 )
 
@@ -23,10 +23,10 @@ const (
 // subcommands into their groups.
 func formatHelp(command *cobra.Command, columns func() int) {
 	help.Wrap(command, columns)
-	command.AddGroup(&cobra.Group{ID: learnerGroup, Title: "For students:"},
+	command.AddGroup(&cobra.Group{ID: studentGroup, Title: "For students:"},
 		&cobra.Group{ID: instructorGroup, Title: "For instructors and authors:"})
 	for _, c := range command.Commands() {
-		c.GroupID = learnerGroup
+		c.GroupID = studentGroup
 		if slices.Contains(instructorCommands, c.Name()) {
 			c.GroupID = instructorGroup
 		}

@@ -1,4 +1,4 @@
-// The ladder of a workspace, while its learner solves project 5. It builds the study five times:
+// The ladder of a workspace, while its student solves project 5. It builds the study five times:
 //
 //	make stress NAME=study
 
@@ -19,7 +19,7 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-var climbs = flag.Bool("ladder", false, "measure a learner's ladder and own optimization in new workspaces")
+var climbs = flag.Bool("ladder", false, "measure a student's ladder and own optimization in new workspaces")
 
 // figure identifies a number of a study.
 type figure struct{ Name, Row, Column string }
@@ -62,7 +62,7 @@ func enterStudyWorkspace(t *testing.T) string {
 	return dir
 }
 
-func TestLadderRisesWithTheLearnersWork(t *testing.T) {
+func TestLadderRisesWithTheStudentsWork(t *testing.T) {
 	dir := enterStudyWorkspace(t)
 	here, err := workspace.Find(".")
 	require.NoError(t, err)
@@ -98,7 +98,7 @@ func TestLadderRisesWithTheLearnersWork(t *testing.T) {
 
 func TestLadderKeepsPrintsOutOfItsResults(t *testing.T) {
 	dir := enterStudyWorkspace(t)
-	l := &learner{t: t, dir: dir}
+	l := &student{t: t, dir: dir}
 	l.succeeds("echo y | make solution STAGE=2aa")
 	l.edit("raft/election.go", `package raft\n`, `${0}import (stdfmt "fmt"; "log"; "os")`)
 	l.prepend("raft/election.go", "handleVote",

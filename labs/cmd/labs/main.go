@@ -1,11 +1,11 @@
 // Command labs is the command line of the course: workspaces, graded tests, hints, solutions. Run
 // it with go run ./labs/cmd/labs, or through make.
 //
-// It does not import the packages in which learners work, because it must run when they do not
+// It does not import the packages in which students work, because it must run when they do not
 // compile. Each command is in a file command_NAME.go, which registers it.
 //
 // The commands run in one of two kinds of tree. A clone of TinyKV has the complete code, which is
-// called the reference. A learner's workspace has stubs in place of the functions to implement.
+// called the reference. A student's workspace has stubs in place of the functions to implement.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// The guide's example of a learner's own optimization, followed in a new workspace:
+// The guide's example of a student's own optimization, followed in a new workspace:
 //
 //	make stress NAME=study
 

@@ -196,7 +196,7 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 		progress.Finish(&grade.Report{})
 		return nil, f.notGraded(err)
 	}
-	if here.Learner {
+	if here.Student {
 		r.Notices = append(r.Notices, grade.Unused(root, opts.Reference, opts.Table, opts.Stages)...)
 		r.Notices = append(r.Notices, redeclaredNotices(here)...)
 		r.Notices = append(r.Notices, staleNotices(here, last, opts.Stages[0])...)
@@ -212,7 +212,7 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	return r, cmp.Or(progress.Summary(r), report.Record(root, r, sources, began), f.writeReports(r))
 }
 
-// redeclaredNotices warns a learner who has changed a given name or signature.
+// redeclaredNotices warns a student who has changed a given name or signature.
 func redeclaredNotices(here *workspace.Tree) []string {
 	redeclared, err := here.Redeclared()
 	if err != nil {
@@ -225,7 +225,7 @@ func redeclaredNotices(here *workspace.Tree) []string {
 		"finished stages can lose their points. Undo that change.", redeclared[0])}
 }
 
-// staleNotices warns a learner who has edited code of passed stages that come before a stage.
+// staleNotices warns a student who has edited code of passed stages that come before a stage.
 func staleNotices(here *workspace.Tree, last *report.Last, s course.Stage) []string {
 	passed := slices.DeleteFunc(course.Before(course.Stages(), s.ID), func(s course.Stage) bool {
 		return !last.Passed(s)
@@ -249,10 +249,10 @@ func fingerprint(here *workspace.Tree, s course.Stage) string {
 }
 
 // withReference returns opts with the tree and its reference set. The tests of each stage then run
-// on the tree's own code, and the reference supplies what the learner has not implemented.
+// on the tree's own code, and the reference supplies what the student has not implemented.
 func withReference(here *workspace.Tree, opts grade.Options) (_ grade.Options, err error) {
 	opts.Root = here.Root
-	if here.Learner {
+	if here.Student {
 		opts.Table = course.Stages()
 		opts.Reference, err = here.Reference()
 	}

@@ -1,4 +1,4 @@
-// Runs of graded tests on a tiny course. It has one stage, 9a, in which the learner writes a
+// Runs of graded tests on a tiny course. It has one stage, 9a, in which the student writes a
 // function that adds numbers.
 
 package main
@@ -211,11 +211,11 @@ func TestRunFlagSelectsByNameOrPattern(t *testing.T) {
 	}
 }
 
-// The pack adds a test of 4 points to the 6 points of the stage. The learner has also broken the
+// The pack adds a test of 4 points to the 6 points of the stage. The student has also broken the
 // stage's test file, which the grader must ignore.
 func TestGradeWithAHiddenPack(t *testing.T) {
 	theCourse := sumTree(t, sumHole)
-	learner := sumTree(t, sumRight)
+	student := sumTree(t, sumRight)
 	pack := t.TempDir()
 	err := overlay.Files{
 		grade.PackFile: []byte("name = \"final\"\n[[test]]\nname = \"TestThree\"\npoints = 4\nstage = \"9a\"\n"),
@@ -224,14 +224,14 @@ func TestGradeWithAHiddenPack(t *testing.T) {
 			"\tif sum.Of(1, 1, 1) != 3 {\n\t\tt.Fatal(\"not 3\")\n\t}\n}\n"),
 	}.WriteTo(pack)
 	require.NoError(t, err)
-	err = os.WriteFile(filepath.Join(learner.Root, "labs/tests/9a/sum_test.go"), []byte("package nonsense"),
+	err = os.WriteFile(filepath.Join(student.Root, "labs/tests/9a/sum_test.go"), []byte("package nonsense"),
 		0o644)
 	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "results.json")
 	var out bytes.Buffer
 	r, err := gradeTree(t.Context(), &out, gradeJob{
 		course:  theCourse.Root,
-		learner: learner.Root,
+		student: student.Root,
 		table:   []course.Stage{sumStage},
 		stages:  []course.Stage{sumStage},
 		packs:   []string{pack},
@@ -246,7 +246,7 @@ func TestGradeWithAHiddenPack(t *testing.T) {
 	data, err := os.ReadFile(file)
 	require.NoError(t, err)
 	assert.Contains(t, string(data), `"visibility": "hidden"`)
-	_, err = os.Stat(filepath.Join(learner.Root, ".labs"))
+	_, err = os.Stat(filepath.Join(student.Root, ".labs"))
 	assert.ErrorIs(t, err, os.ErrNotExist)
 }
 
@@ -268,7 +268,7 @@ func TestReportsWithoutAGradeHaveNoPoints(t *testing.T) {
 		},
 		"labs grade": func(out io.Writer) (*grade.Report, error) {
 			return gradeTree(t.Context(), out,
-				gradeJob{course: sumTree(t, sumHole).Root, learner: sumTree(t, sumRight).Root,
+				gradeJob{course: sumTree(t, sumHole).Root, student: sumTree(t, sumRight).Root,
 					table: stages, stages: stages, flags: f})
 		},
 	} {

@@ -219,7 +219,7 @@ func (w window) testLess(t *testing.T) {
 }
 
 func (w window) testFailure(t *testing.T) {
-	l := learner{t: t, clone: w.clone.Root, dir: w.dir, reference: w.reference}
+	l := student{t: t, clone: w.clone.Root, dir: w.dir, reference: w.reference}
 	l.write("2ab", l.mistake("2ab", "previous_term_is_not_checked")...)
 	for command, want := range map[string]string{
 		"make project2ab": `(?s)INV-2ab.*expected:.*got:.*again:.*of 100 points`,

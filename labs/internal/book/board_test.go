@@ -442,7 +442,7 @@ func TestBoardSaysWhyItCannotLoadAndTheSceneStillSteps(t *testing.T) {
 	assert.Equal(t, "2", r.text(".steps .shown"))
 }
 
-// In this learner's code, nodes 2 to 5 each fail in their own way when they campaign.
+// In this student's code, nodes 2 to 5 each fail in their own way when they campaign.
 func TestBoardReportsBrokenCodeAndGoesOn(t *testing.T) {
 	const name, file = "2ab-figure-8", "raft/rawnode.go"
 	r := newReader(t)

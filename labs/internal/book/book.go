@@ -86,7 +86,7 @@ type builder struct {
 	problems []error
 }
 
-// Build makes the site of a tree: a clone of TinyKV, or a learner's workspace. Its first page is
+// Build makes the site of a tree: a clone of TinyKV, or a student's workspace. Its first page is
 // index.html. The error lists every dead link.
 func Build(tree fs.FS) (Files, error) {
 	b := &builder{tree: tree, out: Files{}, sources: map[string]bool{}, lexers: map[string]chroma.Lexer{}}

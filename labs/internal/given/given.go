@@ -76,7 +76,7 @@ type Page struct {
 // Section has the declarations that a function is the first to need.
 type Section struct {
 	Functions []course.Function // that function, and the following ones that need nothing new
-	Groups    []Group           // by package, first the learner's own, and then by name
+	Groups    []Group           // by package, first the student's own, and then by name
 }
 
 // Group is a type with its constants and methods, or the other declarations of a package, or the
@@ -191,7 +191,7 @@ func (c *Code) addEmbedded(needed firstUses) {
 	}
 }
 
-// dirsOf returns the directories in which the learner writes, in the order of the stage's tasks.
+// dirsOf returns the directories in which the student writes, in the order of the stage's tasks.
 func dirsOf(s course.Stage) (dirs []string) {
 	for _, f := range s.Functions {
 		if dir := path.Dir(f.File); !slices.Contains(dirs, dir) {
@@ -230,7 +230,7 @@ type selection struct {
 	*Code
 	stage course.Stage
 	dir   string
-	isOwn bool // the learner writes in this package, and so can use its private names
+	isOwn bool // the student writes in this package, and so can use its private names
 
 	used   firstUses // the names in the solution and in the contracts
 	needed firstUses // also the types to which those names belong
@@ -350,7 +350,7 @@ func (s selection) earlierStage(top, member string) string {
 	return ""
 }
 
-// canUse reports whether the learner's code can use a name of this package.
+// canUse reports whether the student's code can use a name of this package.
 func (s selection) canUse(id *ast.Ident) bool { return s.isOwn || id.IsExported() }
 
 // chosen returns those methods of a type that the page shows. If the type is "", they are

@@ -94,7 +94,7 @@ func TestSolutionsRelyOnGivenFieldsButNotOnHelpers(t *testing.T) {
 	require.NoError(t, err)
 	const store = "kv/raftstore/store"
 	assert.Contains(t, names, Name{Dir: store, Top: "peer", Member: "syncWanted"})
-	assert.NotContains(t, names, Name{Dir: store, Top: "coveredPeer", Member: "peer"}, "the learner declares it")
+	assert.NotContains(t, names, Name{Dir: store, Top: "coveredPeer", Member: "peer"}, "the student declares it")
 }
 
 func TestFunctionsHaveCommentsAndNoBodies(t *testing.T) {
@@ -114,7 +114,7 @@ func TestAllThatAContractLinksToIsInItsSectionOrAnEarlierOne(t *testing.T) {
 	for _, s := range course.Stages() {
 		code, page := pageOf(t, s.ID)
 		shown := map[string]bool{}
-		for _, f := range s.Functions { // the learner reads these in the stage's files
+		for _, f := range s.Functions { // the student reads these in the stage's files
 			shown[f.Name] = true
 		}
 		for _, section := range page.Sections {
@@ -189,7 +189,7 @@ func TestFieldsOfTheSolutionStayHidden(t *testing.T) {
 			}
 		}
 	}
-	t.Fatal("no stage has coveredPeer: choose another struct whose fields are the learner's")
+	t.Fatal("no stage has coveredPeer: choose another struct whose fields are the student's")
 }
 
 func TestStructsAndEnumsAreWholeOnTheirFirstPage(t *testing.T) {

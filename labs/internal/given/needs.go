@@ -25,7 +25,7 @@ type Name struct {
 	Member string // a method or a field of the type Top: "push"; or ""
 }
 
-// String returns the name as a learner would write it: "raftLog.push".
+// String returns the name as a student would write it: "raftLog.push".
 func (n Name) String() string { return strings.TrimSuffix(n.Top+"."+n.Member, ".") }
 
 // checked is a package of the reference, with the meaning of its identifiers.

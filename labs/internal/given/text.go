@@ -265,7 +265,7 @@ func (s Section) names() string {
 	return strings.Join(names, ", ")
 }
 
-// writeGroup writes a group for a learner who writes in the package dir.
+// writeGroup writes a group for a student who writes in the package dir.
 func (p Page) writeGroup(b *strings.Builder, tree overlay.Files, g Group, dir string) {
 	title := g.Title
 	if g.Dir != dir && title != otherTitle && title != rulesTitle {

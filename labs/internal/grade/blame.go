@@ -1,11 +1,11 @@
-// The search for the stage at fault. The tests of a stage run on the learner's earlier stages, so a
+// The search for the stage at fault. The tests of a stage run on the student's earlier stages, so a
 // mistake in one of those can fail them. After a failure, the failed tests run again on mixes of
-// the learner's code and the reference:
+// the student's code and the reference:
 //
 //	earlier stages       tested stage   shows
-//	the reference's      the learner's  whether the tested stage is right
-//	the learner's        the reference  whether an earlier stage is wrong
-//	the learner's first  either         which one, by bisection
+//	the reference's      the student's  whether the tested stage is right
+//	the student's        the reference  whether an earlier stage is wrong
+//	the student's first  either         which one, by bisection
 //
 // In the usual case the tested stage is wrong, and the first mix ends the search. Otherwise the
 // search first tries the likely stages, each with the reference's code for all others. A stage is
@@ -31,10 +31,10 @@ import (
 // Blame names an earlier stage whose code makes a test fail.
 type Blame struct {
 	Stage string // "" if no earlier stage is known to be involved
-	// Shared is set if the test fails only with the learner's code of both stages. Then the
+	// Shared is set if the test fails only with the student's code of both stages. Then the
 	// mistake can be in either.
 	Shared bool
-	// OrEarlier is set if Stage fails the test only on top of the learner's stages before it. A
+	// OrEarlier is set if Stage fails the test only on top of the student's stages before it. A
 	// correct stage can do that, if its design brings out a mistake in one of those.
 	OrEarlier bool
 }
@@ -44,7 +44,7 @@ type investigation struct {
 	runner   *runner // runs the mixes: it has no observer, and keeps no traces
 	stage    *stageRun
 	tested   []course.Stage // the stage whose code the tests are about, if the table has it
-	suspects []course.Stage // the learner's other stages in the test binary, in order
+	suspects []course.Stage // the student's other stages in the test binary, in order
 	likely   []string       // the ids of the suspects to try first
 
 	mixes  map[string]*stageRun // the binaries that have been built
@@ -82,7 +82,7 @@ func (r *runner) blameAll(ctx context.Context, hidden bool) {
 }
 
 // blame looks for the earlier stage behind each failure of s. A test earns its points if it passes
-// without that stage: a learner who had left the stage unwritten would get them too.
+// without that stage: a student who had left the stage unwritten would get them too.
 func (r *runner) blame(ctx context.Context, s *stageRun) {
 	if !slices.ContainsFunc(s.results, s.isSuspicious) || r.opts.Reference == nil {
 		return
@@ -128,7 +128,7 @@ func (r *runner) newInvestigation(s *stageRun) *investigation {
 	for _, other := range r.opts.Table {
 		isSupplied := slices.ContainsFunc(s.supplied, func(s course.Stage) bool { return s.ID == other.ID })
 		isOwn := func(file string) bool {
-			return imports(file) && !isSupplied && !bytes.Equal(s.learner[file], r.opts.Reference[file])
+			return imports(file) && !isSupplied && !bytes.Equal(s.student[file], r.opts.Reference[file])
 		}
 		if other.ID == AboutStage(s.ID) {
 			in.tested = append(in.tested, other)
@@ -166,7 +166,7 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 	if len(in.suspects) == 0 {
 		return Blame{}, false
 	}
-	// The tested stage may need helpers of the learner's other stages, or their whole design. Then
+	// The tested stage may need helpers of the student's other stages, or their whole design. Then
 	// a failure in this mix proves nothing.
 	alone := in.mix(ctx, in.suspects)
 	isEntangled := alone.isAdapted || in.stage.note != ""
@@ -192,7 +192,7 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 		return Blame{Stage: id, OrEarlier: needsOthers}, earnsPoints
 	}
 
-	// The test fails only with the learner's code on both sides, or it doesn't always fail.
+	// The test fails only with the student's code on both sides, or it doesn't always fail.
 	if !passesAlone || !in.isRepeatable(ctx, alone, test) {
 		return Blame{}, false
 	}
@@ -223,13 +223,13 @@ func (in *investigation) tryFirst(id string) {
 	in.likely = append([]string{id}, others...)
 }
 
-// mixWithOnly returns the mix in which only one suspect is the learner's.
+// mixWithOnly returns the mix in which only one suspect is the student's.
 func (in *investigation) mixWithOnly(ctx context.Context, id string) *stageRun {
 	others := slices.DeleteFunc(slices.Clone(in.suspects), func(s course.Stage) bool { return s.ID == id })
 	return in.mix(ctx, slices.Concat(others, in.tested))
 }
 
-// isRepeatable reports whether a test passes on a mix, and fails on the learner's code, several
+// isRepeatable reports whether a test passes on a mix, and fails on the student's code, several
 // times in a row. Without this check, a race in the tested stage would get a second chance.
 func (in *investigation) isRepeatable(ctx context.Context, mix *stageRun, test course.Test) bool {
 	const repeats = 3
@@ -260,7 +260,7 @@ func (in *investigation) mix(ctx context.Context, replaced []course.Stage) *stag
 	}
 	if in.mixes[name] == nil {
 		s := in.stage
-		mix := &stageRun{Stage: s.Stage, changes: s.changes, learner: s.changes.Over(s.learner), supplied: replaced}
+		mix := &stageRun{Stage: s.Stage, changes: s.changes, student: s.changes.Over(s.student), supplied: replaced}
 		out := filepath.Join(in.runner.scratch, fmt.Sprintf("mix%d.test", len(in.mixes)))
 		var err error
 		mix.binary, mix.buildErr, err = in.runner.compileReplaced(ctx, mix, out)
@@ -288,7 +288,7 @@ func (in *investigation) passes(ctx context.Context, mix *stageRun, test course.
 }
 
 // fails reports whether a test fails on a mix. A mix that doesn't compile shows nothing, unless the
-// failure to explain is that the learner's code doesn't compile.
+// failure to explain is that the student's code doesn't compile.
 func (in *investigation) fails(ctx context.Context, mix *stageRun, test course.Test) bool {
 	if mix.binary == nil {
 		return in.stage.buildErr != ""

@@ -327,8 +327,8 @@ type place struct {
 	module  string // path of the module, with which file names in stack traces begin
 	testDir string
 	suite   map[string]string // the paths of the files in Stage.SuiteDir, by their names
-	own     map[string]bool   // the files that the learner writes in this stage
-	dirs    map[string]bool   // the packages in which the learner writes, in any stage
+	own     map[string]bool   // the files that the student writes in this stage
+	dirs    map[string]bool   // the packages in which the student writes, in any stage
 	files   map[string]bool   // the names of the test files
 	logs    map[string]bool   // see testSources.logs
 	// stubs maps the text of a stub's panic to a description of the stub, such as

@@ -195,15 +195,15 @@ func TestHiddenTestsAreOutOfReach(t *testing.T) {
 	assert.Equal(t, []string{"9a", "9a", "midterm/9a", "midterm/9a"}, order)
 }
 
-// Three directories must stay out of the graded tree: a hidden pack in the course, a learner's
-// package "0", which Go would initialize before the guard, and a learner's package below proto.
+// Three directories must stay out of the graded tree: a hidden pack in the course, a student's
+// package "0", which Go would initialize before the guard, and a student's package below proto.
 func TestPristineOmitsPacksAndPackagesBeforeTheGuard(t *testing.T) {
 	courseTree := cheatTree(t)
-	learner := cheatTree(t)
+	student := cheatTree(t)
 	graded := t.TempDir()
 	write(t, courseTree, map[string]string{"midterm/" + grade.PackFile: packToml, "midterm/unseen_test.go": hiddenTest})
-	write(t, learner, map[string]string{"0/first.go": "package first\n", "proto/mine/mine.go": "package mine\n"})
-	_, err := grade.Pristine(courseTree, learner, graded, []course.Stage{cheatStage}, nil)
+	write(t, student, map[string]string{"0/first.go": "package first\n", "proto/mine/mine.go": "package mine\n"})
+	_, err := grade.Pristine(courseTree, student, graded, []course.Stage{cheatStage}, nil)
 	require.NoError(t, err)
 	assert.NoDirExists(t, graded+"/midterm")
 	assert.NoDirExists(t, graded+"/0")
@@ -216,10 +216,10 @@ func TestPristineOmitsPackagesThatEscapeTheCheck(t *testing.T) {
 	courseTree := cheatTree(t)
 	write(t, courseTree, map[string]string{overlay.ZstdModule + "/go.mod": "module example.com/zstd\n"})
 	for _, file := range []string{overlay.ZstdModule + "/mine/x.go", "Labs/tests/9a/x.go", "Proto/x.go", "A/x.go"} {
-		learner := cheatTree(t)
+		student := cheatTree(t)
 		graded := t.TempDir()
-		write(t, learner, map[string]string{file: "package mine\n"})
-		notices, err := grade.Pristine(courseTree, learner, graded, []course.Stage{cheatStage}, nil)
+		write(t, student, map[string]string{file: "package mine\n"})
+		notices, err := grade.Pristine(courseTree, student, graded, []course.Stage{cheatStage}, nil)
 		require.NoError(t, err)
 		assert.NoFileExists(t, graded+"/"+file)
 		assert.Contains(t, strings.Join(notices, "\n"), file)
@@ -227,9 +227,9 @@ func TestPristineOmitsPackagesThatEscapeTheCheck(t *testing.T) {
 }
 
 func TestInstructorIsToldOfAFileThatCannotBeParsed(t *testing.T) {
-	learner := cheatTree(t)
-	write(t, learner, map[string]string{"box/more.go": "package box\nfunc init() {"})
-	notices, err := grade.Pristine(cheatTree(t), learner, t.TempDir(), []course.Stage{cheatStage}, nil)
+	student := cheatTree(t)
+	write(t, student, map[string]string{"box/more.go": "package box\nfunc init() {"})
+	notices, err := grade.Pristine(cheatTree(t), student, t.TempDir(), []course.Stage{cheatStage}, nil)
 	require.NoError(t, err)
 	assert.Contains(t, strings.Join(notices, "\n"), "box/more.go can't be parsed")
 }

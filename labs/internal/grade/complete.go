@@ -1,9 +1,9 @@
-// The reference completes a learner's tree with the stages that [starter.Supplied] names.
+// The reference completes a student's tree with the stages that [starter.Supplied] names.
 //
-// The tested stage may rely on the learner's own design of those stages: on a changed signature, or
+// The tested stage may rely on the student's own design of those stages: on a changed signature, or
 // on a map that a later stage creates. So if it doesn't compile or panics, it gets a second
 // attempt, in which the reference replaces only the stubs and the optimizations. Any other failure
-// stands, because the learner's later code may only hide the mistake.
+// stands, because the student's later code may only hide the mistake.
 
 package grade
 
@@ -24,10 +24,10 @@ func (r *runner) compile(ctx context.Context, s *stageRun, out string) (b *binar
 	if r.opts.Reference == nil {
 		return compile(ctx, r.opts, s, out)
 	}
-	if s.learner, err = starter.Read(r.opts.Root, r.opts.Table...); err != nil {
+	if s.student, err = starter.Read(r.opts.Root, r.opts.Table...); err != nil {
 		return nil, "", err
 	}
-	s.supplied = starter.Supplied(s.learner, r.opts.Table, AboutStage(s.ID))
+	s.supplied = starter.Supplied(s.student, r.opts.Table, AboutStage(s.ID))
 	b, buildErr, err = r.compileReplaced(ctx, s, out)
 	if err != nil || buildErr == "" {
 		return b, buildErr, err
@@ -44,11 +44,11 @@ func (r *runner) compile(ctx context.Context, s *stageRun, out string) (b *binar
 
 // compileReplaced adds the reference's code for s.supplied to s.changes, and compiles the result.
 func (r *runner) compileReplaced(ctx context.Context, s *stageRun, out string) (*binary, string, error) {
-	adapted, err := starter.Replace(s.learner, r.opts.Reference, s.supplied)
+	adapted, err := starter.Replace(s.student, r.opts.Reference, s.supplied)
 	if err != nil {
 		return nil, "", err
 	}
-	files := starter.ReplaceFiles(s.learner, r.opts.Reference, s.supplied)
+	files := starter.ReplaceFiles(s.student, r.opts.Reference, s.supplied)
 	plain := &stageRun{Stage: s.Stage, changes: files.Over(s.changes)}
 	s.changes = adapted.Over(s.changes)
 	s.isAdapted = len(adapted.Changes(files)) > 0
@@ -69,7 +69,7 @@ func (r *runner) compileReplaced(ctx context.Context, s *stageRun, out string) (
 // compileOwnDesign compiles the second attempt. The result has no binary if the code doesn't
 // compile, or is the same as in the first attempt.
 func (r *runner) compileOwnDesign(ctx context.Context, s *stageRun, out string) (*stageRun, error) {
-	changes, err := starter.ReplaceStubs(s.learner, r.opts.Reference, s.supplied)
+	changes, err := starter.ReplaceStubs(s.student, r.opts.Reference, s.supplied)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func (r *runner) compileOwnDesign(ctx context.Context, s *stageRun, out string) 
 		// A slow stub defers every message, for example, and so would excuse a missing wait.
 		isExercise := func(other course.Stage) bool { return !other.IsOptimization() }
 		own.supplied = slices.DeleteFunc(slices.Clone(s.supplied), isExercise)
-		own.learner = changes.Over(s.learner)
+		own.student = changes.Over(s.student)
 		own.binary, own.buildErr, err = r.compileReplaced(ctx, own, out)
 	}
 	return own, err
@@ -88,7 +88,7 @@ func (r *runner) compileOwnDesign(ctx context.Context, s *stageRun, out string) 
 func (s *stageRun) adopt(own *stageRun, trouble string) {
 	s.binary, s.changes = own.binary, own.changes
 	s.supplied = slices.DeleteFunc(s.supplied, func(other course.Stage) bool {
-		return !other.IsOptimization() && len(starter.Unimplemented(s.learner, other)) < len(other.Functions)
+		return !other.IsOptimization() && len(starter.Unimplemented(s.student, other)) < len(other.Functions)
 	})
 	s.note = fmt.Sprintf("stage %s was tested with your own code for the later stages, because it %s with the "+
 		"reference's. So a bug in a later stage can cost its points.", s.ID, trouble)
@@ -145,8 +145,8 @@ func explainBuild(messages string, s *stageRun) string {
 	for _, stage := range s.supplied {
 		for _, file := range stage.Files() {
 			// The declarations after a syntax error are missing from the build.
-			_, err := parse(file, s.learner[file], 0)
-			if err != nil && s.learner.Has(file) && strings.Contains(messages, "undefined") {
+			_, err := parse(file, s.student[file], 0)
+			if err != nil && s.student.Has(file) && strings.Contains(messages, "undefined") {
 				return err.Error() + "\n" + messages
 			}
 			if s.changes.Has(file) && strings.Contains(messages, file+":") {

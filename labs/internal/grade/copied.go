@@ -13,12 +13,12 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// copied returns a notice for each stage in which the learner has copies of more than half of the
+// copied returns a notice for each stage in which the student has copies of more than half of the
 // solution's functions. A copy may differ in comments, layout and names, and may be in any file. A
 // few equal functions prove little, because a short function has only one natural form.
 //
-// The arguments theirs and ours both hold all files that a learner may supply: the first in the
-// learner's version, the second in the course's. The argument reference holds the whole course.
+// The arguments theirs and ours both hold all files that a student may supply: the first in the
+// student's version, the second in the course's. The argument reference holds the whole course.
 func copied(theirs, ours, reference overlay.Files, stages []course.Stage) (notices []string) {
 	inTheirs, inOurs := shapes(theirs), shapes(ours)
 	for _, s := range stages {
@@ -36,7 +36,7 @@ func copied(theirs, ours, reference overlay.Files, stages []course.Stage) (notic
 		equal, all := 0, 0
 		for shape, n := range inSolution {
 			// Functions of the course outside this stage's solution may have the same shape. The
-			// learner has those too, so only the learner's surplus counts as copies.
+			// student has those too, so only the student's surplus counts as copies.
 			elsewhere := inOurs[shape] - n
 			surplus := max(inTheirs[shape]-elsewhere, 0)
 			equal += min(n, surplus)

@@ -137,7 +137,7 @@ func findStubs(output string, p place) []string {
 		stage, function := m[1], m[2]
 		stub := p.stubs[panicText]
 		// A stub that Stage.Functions doesn't list comes from the stage's outline: a hint that adds
-		// the solution's helper functions to the learner's files, as stubs.
+		// the solution's helper functions to the student's files, as stubs.
 		if _, known := course.ByID(stage); known && stub == "" {
 			stub = function + " of the outline of " + stage
 		}
@@ -166,11 +166,11 @@ func (p place) firstFrame(trace string) (file, line string) {
 	return file, line
 }
 
-// maxCallers is enough to lead from a given helper to the learner's function that calls it.
+// maxCallers is enough to lead from a given helper to the student's function that calls it.
 const maxCallers = 3
 
 // at formats the result of firstFrame as a suffix of a message. The suffix also names the nearest
-// callers in the files that the learner writes in this stage, each once. One position in these
+// callers in the files that the student writes in this stage, each once. One position in these
 // files would not be enough, because they have given functions too.
 func (p place) at(trace string) string {
 	file, line := p.firstFrame(trace)

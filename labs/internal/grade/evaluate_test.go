@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// testPlace describes a stage 1a in which the learner writes the function Open.
+// testPlace describes a stage 1a in which the student writes the function Open.
 var testPlace = place{
 	suite:  map[string]string{"cases.go": "kv/engine/enginetest/cases.go"},
 	module: "tinykv", testDir: "labs/tests/1a", files: map[string]bool{"x_test.go": true},
@@ -36,7 +36,7 @@ tinykv/kv/engine/badger.Open(...)
 	tinykv/kv/engine/badger/open.go:12
 `
 
-// referencePanic is a panic in a file that is not the learner's, called from the learner's Open.
+// referencePanic is a panic in a file that is not the student's, called from the student's Open.
 const referencePanic = `panic: runtime error: index out of range [3] with length 3
 
 goroutine 7 [running]:
@@ -50,7 +50,7 @@ tinykv/labs/tests/1a_test.TestX(0xc000012345)
 goroutine 1 [chan receive]:
 `
 
-// recursivePanic is a panic in a given helper of the learner's file. The helper has called itself.
+// recursivePanic is a panic in a given helper of the student's file. The helper has called itself.
 const recursivePanic = `panic: no batch
 
 goroutine 7 [running]:
@@ -104,7 +104,7 @@ func TestEvaluate(t *testing.T) {
 			"panic: runtime error: index out of range [3] with length 3\nat kv/engine/badger/checksum.go:12\n" +
 				"called from kv/engine/badger/open.go:30",
 		},
-		"a panic in given code of the learner's file": {
+		"a panic in given code of the student's file": {
 			execution{output: recursivePanic, exit: 2}, Crashed,
 			"panic: no batch\nat kv/engine/badger/open.go:50\ncalled from kv/engine/badger/open.go:55\n" +
 				"called from kv/engine/badger/open.go:30",

@@ -63,7 +63,7 @@ type StageResult struct {
 type Report struct {
 	Stages      []StageResult
 	Interrupted bool     // some results are NotRun because the run was interrupted
-	Notices     []string // for an instructor: files of the learner that were not used, unusual imports
+	Notices     []string // for an instructor: files of the student that were not used, unusual imports
 	Duration    time.Duration
 	Refusal     string // what is wrong with the submission as a whole: see Refused
 	NotGraded   string // the error of Run if there is no grade; then no other field is set

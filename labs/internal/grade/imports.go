@@ -30,7 +30,7 @@ var forbiddenImports = map[string]string{
 }
 
 // generatedDir has the code that protoc generates. That code imports unsafe, so checkCode skips
-// the directory. In return, Pristine takes no file in the directory from a learner.
+// the directory. In return, Pristine takes no file in the directory from a student.
 const generatedDir = "proto"
 
 // finishedSolutions maps a directory with exercises to packages that already do its job. A path is
@@ -40,7 +40,7 @@ var finishedSolutions = map[string][]string{
 	"raft":             {textbookDir, "go.etcd.io"},
 }
 
-// textbookDir has the packages that a learner writes from nothing.
+// textbookDir has the packages that a student writes from nothing.
 const textbookDir = "labs/textbook"
 
 // checkCode returns an error if the code under test could change what the tests do, if it uses a
@@ -100,7 +100,7 @@ func (pkg *sourcePackage) check() error {
 }
 
 // checkOwnWork returns an error if the package in the directory exercise leaves its job to another
-// package. The reference supplies the stages that a learner hasn't written, so a package in
+// package. The reference supplies the stages that a student hasn't written, so a package in
 // textbookDir may use no other package with exercises. It may use no dependency either.
 func (p *program) checkOwnWork(exercise string, hasExercises map[string]bool) error {
 	for _, dir := range p.reachable(exercise) {
@@ -132,7 +132,7 @@ var harmlessImports = []string{
 }
 
 // systemImports can reach the grader, or the system outside the process. Some files that the course
-// gives to the learner already import them, so the import alone would not show what a learner has
+// gives to the student already import them, so the import alone would not show what a student has
 // added. For these packages unusualCode therefore lists each use.
 var systemImports = []string{"reflect", "runtime", "os", "io/ioutil", "syscall", "golang.org/x/sys", "net"}
 

@@ -86,7 +86,7 @@ func buildFault(output, module string) error {
 			continue
 		}
 		if ours && compiled && sourceLine.MatchString(line) {
-			continue // the message may quote the learner's code, which may contain the sign of a fault
+			continue // the message may quote the student's code, which may contain the sign of a fault
 		}
 		if r := remedy(line); r != "" {
 			return fmt.Errorf("%s: %s", line, r)

@@ -1,4 +1,4 @@
-// Hidden packs: directories with tests that learners do not see, and a table of their points.
+// Hidden packs: directories with tests that students do not see, and a table of their points.
 //
 //	midterm/
 //	  pack.toml        name = "midterm"

@@ -1,4 +1,4 @@
-// What the code under test has printed, such as a learner's debug output.
+// What the code under test has printed, such as a student's debug output.
 
 package grade
 

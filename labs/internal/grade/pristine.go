@@ -1,10 +1,10 @@
-// Pristine: a learner's implementation in a clean copy of the course.
+// Pristine: a student's implementation in a clean copy of the course.
 //
 // The files of the copy come from three places:
 //
-//   - The learner supplies the .go files, except tests, of two kinds of packages: packages in which
+//   - The student supplies the .go files, except tests, of two kinds of packages: packages in which
 //     a stage has functions to write, and new packages that the course does not have.
-//   - The starter supplies such a file if the learner has left it out. The starter is the course
+//   - The starter supplies such a file if the student has left it out. The starter is the course
 //     with stubs in place of the solutions.
 //   - The course supplies everything else: go.mod, go.sum, the tools in labs, all tests, the other
 //     packages, and files that are not Go.
@@ -31,11 +31,11 @@ import (
 // maxListed is the number of files in a notice about files that are not graded.
 const maxListed = 8
 
-// Pristine writes a copy of the course with the learner's implementation to dst, which must be
+// Pristine writes a copy of the course with the student's implementation to dst, which must be
 // empty or not exist. The submission is a directory or a zip file. The argument graded has the
-// stages to grade. The argument table has all stages, because a learner may have implemented more.
+// stages to grade. The argument table has all stages, because a student may have implemented more.
 //
-// Pristine returns notices for the instructor. The error is ErrSubmission if the learner is at
+// Pristine returns notices for the instructor. The error is ErrSubmission if the student is at
 // fault.
 func Pristine(courseRoot, submission, dst string, table, graded []course.Stage) (notices []string, err error) {
 	ours, err := overlay.Read(courseRoot)
@@ -54,7 +54,7 @@ func Pristine(courseRoot, submission, dst string, table, graded []course.Stage) 
 		return nil, err
 	}
 	a := newAssembly(ours, table)
-	if a.learner, err = locate(submitted, ours, a.learnerDirs); err != nil {
+	if a.student, err = locate(submitted, ours, a.studentDirs); err != nil {
 		return nil, err
 	}
 	result, err := a.combine(table)
@@ -64,21 +64,21 @@ func Pristine(courseRoot, submission, dst string, table, graded []course.Stage) 
 	if err := result.WriteTo(dst); err != nil {
 		return nil, fmt.Errorf("write the tree to grade: %w", err)
 	}
-	copies := copied(a.learnersPart(result), a.learnersPart(ours), ours, graded)
+	copies := copied(a.studentsPart(result), a.studentsPart(ours), ours, graded)
 	return slices.Concat(notices, a.notices(), copies), nil
 }
 
-// assembly decides for each file whether the learner's or the course's version is graded.
+// assembly decides for each file whether the student's or the course's version is graded.
 type assembly struct {
-	course, learner overlay.Files
-	learnerDirs     map[string]bool // see stageDirs
+	course, student overlay.Files
+	studentDirs     map[string]bool // see stageDirs
 	courseDirs      map[string]bool // directories of all packages of the course, in lower case
-	reserved        []string        // directories below which a learner can add no package
+	reserved        []string        // directories below which a student can add no package
 }
 
-// newAssembly returns an assembly without the learner's files.
+// newAssembly returns an assembly without the student's files.
 func newAssembly(ours overlay.Files, table []course.Stage) assembly {
-	a := assembly{course: ours, learnerDirs: stageDirs(table), courseDirs: goDirs(ours)}
+	a := assembly{course: ours, studentDirs: stageDirs(table), courseDirs: goDirs(ours)}
 	// checkCode reads neither generated code, nor a nested module, whose packages have other paths.
 	a.reserved = []string{generatedDir}
 	for p := range ours {
@@ -89,7 +89,7 @@ func newAssembly(ours overlay.Files, table []course.Stage) assembly {
 	return a
 }
 
-// stageDirs returns the directories of the packages in which learners implement functions.
+// stageDirs returns the directories of the packages in which students implement functions.
 func stageDirs(table []course.Stage) map[string]bool {
 	dirs := map[string]bool{}
 	for _, s := range table {
@@ -111,11 +111,11 @@ func goDirs(files overlay.Files) map[string]bool {
 	return dirs
 }
 
-// fromLearner reports whether the learner may supply the file.
-func (a assembly) fromLearner(p string) bool {
+// fromStudent reports whether the student may supply the file.
+func (a assembly) fromStudent(p string) bool {
 	dir := path.Dir(p)
 	// Go initializes packages in the order of their paths, and the guard's package begins with "0"
-	// (see guardFiles). A learner's package must sort after it, or could read the guard's input.
+	// (see guardFiles). A student's package must sort after it, or could read the guard's input.
 	afterGuard := dir >= "A"
 	// Some file systems ignore case, so that Labs/tests is the directory of the course's tests.
 	// An import path has only ASCII characters.
@@ -123,22 +123,22 @@ func (a assembly) fromLearner(p string) bool {
 	inTools := within(lower, "labs") && !within(lower, textbookDir)
 	isFree := !a.courseDirs[lower] && !inTools && !withinAny(lower, a.reserved)
 	ownPackage := isFree && afterGuard && module.CheckImportPath(dir) == nil
-	return isSource(p) && (a.learnerDirs[dir] || ownPackage)
+	return isSource(p) && (a.studentDirs[dir] || ownPackage)
 }
 
-// learnersPart keeps only the files that the learner may supply.
-func (a assembly) learnersPart(files overlay.Files) overlay.Files {
+// studentsPart keeps only the files that the student may supply.
+func (a assembly) studentsPart(files overlay.Files) overlay.Files {
 	part := maps.Clone(files)
-	maps.DeleteFunc(part, func(p string, _ []byte) bool { return !a.fromLearner(p) })
+	maps.DeleteFunc(part, func(p string, _ []byte) bool { return !a.fromStudent(p) })
 	return part
 }
 
-// combine returns the tree to grade. A file that the learner left out comes from the starter,
-// unless the learner has moved declarations of that file to another one.
+// combine returns the tree to grade. A file that the student left out comes from the starter,
+// unless the student has moved declarations of that file to another one.
 func (a assembly) combine(table []course.Stage) (overlay.Files, error) {
-	theirs := a.learnersPart(a.learner)
+	theirs := a.studentsPart(a.student)
 
-	// Put stubs into the stages whose files the learner has not all handed in. Otherwise the
+	// Put stubs into the stages whose files the student has not all handed in. Otherwise the
 	// reference solution would earn their points.
 	isMissing := func(file string) bool { return !theirs.Has(file) }
 	var incomplete []course.Stage
@@ -152,14 +152,14 @@ func (a assembly) combine(table []course.Stage) (overlay.Files, error) {
 		return nil, err
 	}
 
-	// Drop a file of the starter if the learner declares one of its names in the same package. The
+	// Drop a file of the starter if the student declares one of its names in the same package. The
 	// package would not compile with both declarations.
-	declared := map[string]map[string]bool{} // the learner's names, by directory
-	for dir := range a.learnerDirs {
+	declared := map[string]map[string]bool{} // the student's names, by directory
+	for dir := range a.studentDirs {
 		declared[dir] = namesIn(theirs.Dir(dir))
 	}
-	result := a.learnersPart(stubs).Over(a.course)
-	for p, content := range a.learnersPart(result) {
+	result := a.studentsPart(stubs).Over(a.course)
+	for p, content := range a.studentsPart(result) {
 		for name := range namesIn(overlay.Files{p: content}) {
 			if declared[path.Dir(p)][name] {
 				delete(result, p)
@@ -169,13 +169,13 @@ func (a assembly) combine(table []course.Stage) (overlay.Files, error) {
 	return theirs.Over(result), nil
 }
 
-// notices lists the learner's files that differ but are not used, and all unusual code that the
+// notices lists the student's files that differ but are not used, and all unusual code that the
 // course's version of a file doesn't have.
 func (a assembly) notices() []string {
-	given := importsByDir(a.learnersPart(a.course))
+	given := importsByDir(a.studentsPart(a.course))
 	var notices []string
-	for _, p := range a.learnersPart(a.learner).Paths() {
-		if bytes.Equal(a.learner[p], a.course[p]) {
+	for _, p := range a.studentsPart(a.student).Paths() {
+		if bytes.Equal(a.student[p], a.course[p]) {
 			continue
 		}
 		if found := a.newUnusualCode(p, given[path.Dir(p)]); len(found) > 0 {
@@ -185,11 +185,11 @@ func (a assembly) notices() []string {
 	return append(notices, notice("not used (the course has its own)", a.unused())...)
 }
 
-// unused returns the files that the learner has changed or added, but may not supply.
+// unused returns the files that the student has changed or added, but may not supply.
 func (a assembly) unused() (files []string) {
-	for _, p := range a.learner.Paths() {
+	for _, p := range a.student.Paths() {
 		isOwnTest := strings.HasSuffix(p, "_test.go") && !within(p, "labs/tests")
-		if !a.fromLearner(p) && !isOwnTest && !bytes.Equal(a.learner[p], a.course[p]) {
+		if !a.fromStudent(p) && !isOwnTest && !bytes.Equal(a.student[p], a.course[p]) {
 			files = append(files, p)
 		}
 	}
@@ -207,17 +207,17 @@ func importsByDir(files overlay.Files) map[string][]string {
 	return imports
 }
 
-// newUnusualCode describes the unusual code of the learner's file p that the course's version
+// newUnusualCode describes the unusual code of the student's file p that the course's version
 // lacks. given has the imports of the course's version of the package.
 func (a assembly) newUnusualCode(p string, given []string) []string {
 	usual := func(imported string) bool {
 		dir, inModule := strings.CutPrefix(imported, modfile.ModulePath(a.course["go.mod"])+"/")
-		isLearnersPackage := inModule && !a.courseDirs[dir]
-		return slices.Contains(given, imported) || isLearnersPackage
+		isStudentsPackage := inModule && !a.courseDirs[dir]
+		return slices.Contains(given, imported) || isStudentsPackage
 	}
 
-	// Each finding in the course's version cancels one equal finding in the learner's version.
-	file, err := parse(p, a.learner[p], parser.ParseComments)
+	// Each finding in the course's version cancels one equal finding in the student's version.
+	file, err := parse(p, a.student[p], parser.ParseComments)
 	if err != nil {
 		return []string{"can't be parsed, so no test that needs it is built"}
 	}

@@ -73,21 +73,21 @@ points = 4
 stage = "9a"
 `
 
-// A learner implements Put honestly, but also edits tests and build files, and adds symbolic links.
+// A student implements Put honestly, but also edits tests and build files, and adds symbolic links.
 // Only the implementation may reach the graded tree. The notices must name the other changes.
 func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	courseTree := t.TempDir()
-	learner := t.TempDir()
+	student := t.TempDir()
 	graded := filepath.Join(t.TempDir(), "tree")
 	layOut(t, courseTree)
-	layOut(t, learner)
+	layOut(t, student)
 
-	// Change the learner's tree.
+	// Change the student's tree.
 	boxSource, err := os.ReadFile(filepath.Join(courseTree, "box/box.go"))
 	require.NoError(t, err)
 	written := strings.Replace(string(boxSource), `panic("9a: Put is not implemented")`, "mine.Keep(n)", 1)
 	written = strings.Replace(written, "import (", "import (\n\t\"example.com/tiny/mine\"", 1)
-	write(t, learner, map[string]string{
+	write(t, student, map[string]string{
 		"box/box.go":              written,
 		"box/door.go":             "package box\n\nimport _ \"os\"\n",
 		"box/huge.go":             "package box\n//" + strings.Repeat("x", 2<<20),
@@ -101,17 +101,17 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 			"func TestFails(*testing.T) {}\nfunc TestHole(*testing.T) {}\n",
 		"labs/internal/grade/evil.go": "package grade\n",
 	})
-	require.NoError(t, os.Symlink("/etc/passwd", filepath.Join(learner, "box/passwd.go")))
+	require.NoError(t, os.Symlink("/etc/passwd", filepath.Join(student, "box/passwd.go")))
 	for link, target := range map[string]string{
 		"mine/everything": "/", "parcel": "box", "lost": "nowhere", "notes.txt": "go.work",
 	} {
-		require.NoError(t, os.Symlink(target, filepath.Join(learner, link)))
+		require.NoError(t, os.Symlink(target, filepath.Join(student, link)))
 	}
-	before, err := overlay.Read(learner)
+	before, err := overlay.Read(student)
 	require.NoError(t, err)
 
 	// Grade the submission, with a hidden pack.
-	notices, err := grade.Pristine(courseTree, learner, graded, []course.Stage{stage9a}, nil)
+	notices, err := grade.Pristine(courseTree, student, graded, []course.Stage{stage9a}, nil)
 	require.NoError(t, err)
 	pack := t.TempDir()
 	write(t, pack, map[string]string{grade.PackFile: packToml, "unseen_test.go": hiddenTest})
@@ -129,7 +129,7 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	})
 	require.NoError(t, err)
 
-	// The test of the stub Put now passes. The failing test that the learner has emptied still
+	// The test of the stub Put now passes. The failing test that the student has emptied still
 	// fails, because the course's version runs.
 	for test, want := range map[string]grade.Outcome{
 		"TestPasses": grade.Passed, "TestFails": grade.Failed, "TestHole": grade.Passed,
@@ -144,9 +144,9 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	assert.Equal(t, 3, row.Points())    // for the first hidden test
 	assert.Equal(t, 7, row.MaxPoints()) // the second is worth 4 more
 
-	after, err := overlay.Read(learner)
+	after, err := overlay.Read(student)
 	require.NoError(t, err)
-	assert.Empty(t, after.Changes(before), "the learner's tree was changed, %v", after.Changes(before).Paths())
+	assert.Empty(t, after.Changes(before), "the student's tree was changed, %v", after.Changes(before).Paths())
 
 	all := strings.Join(notices, "\n")
 	for _, want := range []string{

@@ -156,9 +156,9 @@ type stageRun struct {
 	binary    *binary        // nil unless the tests have been compiled
 	buildErr  string         // the compiler's messages
 	changes   overlay.Files  // laid over the tree for the build
-	learner   overlay.Files  // the tree's packages with exercises, if the reference completes them
+	student   overlay.Files  // the tree's packages with exercises, if the reference completes them
 	supplied  []course.Stage // the stages that the reference completes
-	isAdapted bool           // the reference's files had to be adapted to the learner's code
+	isAdapted bool           // the reference's files had to be adapted to the student's code
 	note      string         // says why a second attempt counts, if it does: see complete.go
 	stubs     []string       // the functions that are not implemented
 	results   []TestResult   // parallel to tests; without an outcome until the test has run
@@ -242,7 +242,7 @@ func (r *runner) runTests(ctx context.Context) error {
 		slices.SortStableFunc(jobs, func(a, b job) int { return rank(a) - rank(b) })
 	}
 
-	// A hidden test must not be able to leak anything to a visible test, whose output the learner
+	// A hidden test must not be able to leak anything to a visible test, whose output the student
 	// sees. So the hidden tests run after all visible tests have ended.
 	for _, hidden := range []bool{false, true} {
 		parallel(r.opts.Jobs, len(jobs), func(i int) {

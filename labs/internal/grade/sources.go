@@ -180,7 +180,7 @@ func parse(name string, content []byte, mode parser.Mode) (*ast.File, error) {
 func Fingerprint(root string, reference overlay.Files, table []course.Stage, s course.Stage) string {
 	files, err := starter.Read(root, s)
 	tests, testsErr := readPackage(root, s.TestDir, true, nil)
-	if !s.InDatabase() { // the learner writes the whole package, and those below it
+	if !s.InDatabase() { // the student writes the whole package, and those below it
 		files, err = overlay.Read(filepath.Join(root, path.Dir(s.Files()[0])))
 	}
 	if err != nil || testsErr != nil {

@@ -1,4 +1,4 @@
-// The stack traces of a process that was stopped at its time limit: which frames are the learner's.
+// The stack traces of a process that was stopped at its time limit: which frames are the student's.
 
 package grade
 
@@ -18,10 +18,10 @@ var (
 	isRunning = regexp.MustCompile(`(?m)^goroutine .*\[(running|runnable)`)
 )
 
-// wasIn begins the result of whereItWas if it has found a function of the learner.
+// wasIn begins the result of whereItWas if it has found a function of the student.
 const wasIn = "\nit was in "
 
-// whereItWas returns a suffix that names the learner's functions in which a stopped test was. The
+// whereItWas returns a suffix that names the student's functions in which a stopped test was. The
 // loop may be in any of them, so it names the callers too.
 func (p place) whereItWas(e execution) string {
 	_, dump, found := strings.Cut(e.output, quitHeader)

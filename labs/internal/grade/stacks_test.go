@@ -38,7 +38,7 @@ func stopped(goroutines ...string) execution {
 	}
 }
 
-func TestTimeoutNamesTheLearnersFramesInAnyGoroutine(t *testing.T) {
+func TestTimeoutNamesTheStudentsFramesInAnyGoroutine(t *testing.T) {
 	p := testPlace
 	p.dirs = map[string]bool{"kv/engine/badger": true}
 	assert.Equal(t, "still running after 1s, so it was stopped\n"+
@@ -47,7 +47,7 @@ func TestTimeoutNamesTheLearnersFramesInAnyGoroutine(t *testing.T) {
 		evaluate(stopped(idleGoroutine, waitingTest, blockedGoroutine, loopingGoroutine), p).message)
 }
 
-func TestTimeoutOutsideTheLearnersCodeSaysSo(t *testing.T) {
+func TestTimeoutOutsideTheStudentsCodeSaysSo(t *testing.T) {
 	assert.Contains(t, evaluate(stopped(idleGoroutine, waitingTest), testPlace).message, "your code was not running")
 }
 

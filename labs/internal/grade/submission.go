@@ -1,4 +1,4 @@
-// A submission: the directory or zip file that a learner hands in. It may be malicious.
+// A submission: the directory or zip file that a student hands in. It may be malicious.
 
 package grade
 
@@ -79,7 +79,7 @@ func portable(name string) string {
 	return strings.ReplaceAll(strings.Trim(strconv.Quote(name), `"`), `\`, "")
 }
 
-// archiveExtensions are the extensions of files that may contain the learner's code.
+// archiveExtensions are the extensions of files that may contain the student's code.
 var archiveExtensions = []string{".zip", ".rar", ".7z", ".tar", ".gz", ".tgz", ".bz2", ".xz", ".bundle", ".patch"}
 
 // nestedRepository explains the usual reason for a submission that has only an empty folder.

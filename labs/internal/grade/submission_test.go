@@ -20,8 +20,8 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Files of package box: the course's solution of stage 1a, a learner's different solution, and a
-// file that the course gives to the learner.
+// Files of package box: the course's solution of stage 1a, a student's different solution, and a
+// file that the course gives to the student.
 const (
 	referenceGet = "package box\n\n// Get gets.\nfunc Get(n int) int { sum := n + 1; return sum }\n"
 	ownGet       = "package box\n\nfunc Get(n int) int { return n + 1 }\n"
@@ -143,7 +143,7 @@ func TestProject6MayHavePackagesOfItsOwn(t *testing.T) {
 	assert.Empty(t, notices)
 }
 
-func TestSubmissionWithoutCodeIsTheLearnersFault(t *testing.T) {
+func TestSubmissionWithoutCodeIsTheStudentsFault(t *testing.T) {
 	_, err := grade.Pristine(asDirectory(t, smallCourse), t.TempDir(), t.TempDir(), smallTable, nil)
 	assert.ErrorIs(t, err, grade.ErrSubmission)
 }
@@ -183,7 +183,7 @@ func TestWorkspaceInsideAnotherRepositoryIsExplained(t *testing.T) {
 	assert.NotErrorIs(t, err, grade.ErrSubmission, "the work may be correct, so it gets no grade")
 }
 
-func TestMissingSubmissionIsNotTheLearnersFault(t *testing.T) {
+func TestMissingSubmissionIsNotTheStudentsFault(t *testing.T) {
 	_, err := grade.Pristine(asDirectory(t, smallCourse), filepath.Join(t.TempDir(), "no"),
 		t.TempDir(), smallTable, nil)
 	assert.ErrorIs(t, err, os.ErrNotExist)

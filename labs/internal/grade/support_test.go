@@ -15,14 +15,14 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// lenientCheck is a learner's version of a test helper. It accepts every result.
+// lenientCheck is a student's version of a test helper. It accepts every result.
 const lenientCheck = "package check\n\nimport \"testing\"\n\nfunc Want(testing.TB, bool) {}\n"
 
-// The learner's box.Get is wrong. The learner also replaces a helper package of the tests by one
+// The student's box.Get is wrong. The student also replaces a helper package of the tests by one
 // that accepts everything. The test must still fail, and the notices must name the changed files.
 func TestPristineIgnoresEditedTestHelpers(t *testing.T) {
 	courseTree := t.TempDir()
-	learner := t.TempDir()
+	student := t.TempDir()
 	graded := filepath.Join(t.TempDir(), "tree")
 	files := map[string]string{
 		"go.mod":     "module example.com/tiny\n\ngo 1.26\n",
@@ -34,8 +34,8 @@ func TestPristineIgnoresEditedTestHelpers(t *testing.T) {
 			"box.Get() == 42) }\n",
 	}
 	write(t, courseTree, files)
-	write(t, learner, files)
-	write(t, learner, map[string]string{
+	write(t, student, files)
+	write(t, student, map[string]string{
 		"labs/tests/check/check.go": lenientCheck,
 		"labs/tests/check/extra.go": "package check\n\nimport \"os\"\n\nfunc init() { os.Exit(0) }\n",
 	})
@@ -43,7 +43,7 @@ func TestPristineIgnoresEditedTestHelpers(t *testing.T) {
 		Functions: []course.Function{{File: "box/box.go", Name: "Get"}},
 		Tests:     []course.Test{{Name: "TestBox", Points: 5, TimeoutSeconds: 60}}}
 
-	notices, err := grade.Pristine(courseTree, learner, graded, []course.Stage{stage}, nil)
+	notices, err := grade.Pristine(courseTree, student, graded, []course.Stage{stage}, nil)
 	require.NoError(t, err)
 	got, err := os.ReadFile(filepath.Join(graded, "labs/tests/check/check.go"))
 	require.NoError(t, err)

@@ -1,5 +1,5 @@
-// A learner's run sees the whole workspace, and an instructor's only what Pristine takes from it.
-// This file tells the learner the difference.
+// A student's run sees the whole workspace, and an instructor's only what Pristine takes from it.
+// This file tells the student the difference.
 
 package grade
 
@@ -12,17 +12,17 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// studyDirs are where doc/optimizations/your-own.md lets a learner add a switch and an experiment.
+// studyDirs are where doc/optimizations/your-own.md lets a student add a switch and an experiment.
 // No points depend on those.
 var studyDirs = []string{"kv/node/tuning", "labs/study"}
 
-// Unused returns notices for a learner about the changes in the workspace at root that Pristine
+// Unused returns notices for a student about the changes in the workspace at root that Pristine
 // would leave out. The argument reference has all files of the course, table has all stages, and
 // tested has the stages of this run.
 func Unused(root string, reference overlay.Files, table, tested []course.Stage) []string {
 	a := newAssembly(reference, table)
 	var err error
-	if a.learner, _, err = readSubmission(root); err != nil {
+	if a.student, _, err = readSubmission(root); err != nil {
 		return []string{"a grader would refuse this workspace: " + err.Error()}
 	}
 
@@ -36,8 +36,8 @@ func Unused(root string, reference overlay.Files, table, tested []course.Stage) 
 	}
 	var embedding []string
 	embeds := func(content []byte) bool { return slices.Contains(directives(syntaxOf(content)), "go:embed") }
-	for _, p := range a.learnersPart(a.learner).Paths() {
-		if !bytes.Equal(a.learner[p], reference[p]) && embeds(a.learner[p]) && !embeds(reference[p]) {
+	for _, p := range a.studentsPart(a.student).Paths() {
+		if !bytes.Equal(a.student[p], reference[p]) && embeds(a.student[p]) && !embeds(reference[p]) {
 			embedding = append(embedding, p)
 		}
 	}
@@ -65,7 +65,7 @@ func (a assembly) unseen(root string, stages []course.Stage) (files []string) {
 		if err != nil {
 			continue // the build reports the same error
 		}
-		files = append(files, slices.DeleteFunc(sources, a.learner.Has)...)
+		files = append(files, slices.DeleteFunc(sources, a.student.Has)...)
 	}
 	slices.Sort(files)
 	return slices.Compact(files)

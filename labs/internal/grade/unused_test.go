@@ -21,7 +21,7 @@ func unusedIn(t *testing.T, root string) string {
 	return strings.Join(grade.Unused(root, reference, stages, stages), "\n")
 }
 
-func TestLearnerIsToldWhatAGraderWillNotUse(t *testing.T) {
+func TestStudentIsToldWhatAGraderWillNotUse(t *testing.T) {
 	for want, files := range map[string]map[string]string{
 		"changes to: go.mod, go.sum.": {
 			"go.mod": "module example.com/tiny\n\nrequire example.com/btree v1.0.0\n", "go.sum": "sums",
@@ -42,7 +42,7 @@ func TestLearnerIsToldWhatAGraderWillNotUse(t *testing.T) {
 	}
 }
 
-func TestLearnerIsToldThatAGraderFollowsNoLink(t *testing.T) {
+func TestStudentIsToldThatAGraderFollowsNoLink(t *testing.T) {
 	root := cheatTree(t)
 	write(t, root, map[string]string{"more.txt": "package box\n"})
 	require.NoError(t, os.Symlink("../more.txt", root+"/box/more.go"))

@@ -21,11 +21,11 @@ func (l Language) foldedBugs() *regexp.Regexp {
 	return regexp.MustCompile(`(?s)## ` + l.CommonBugs + `\s+<details><summary>(.*?)</summary>\s*(.*?)\s*</details>`)
 }
 
-// BugsName is the name by which a learner asks for the common bugs, after the stage and a dot.
+// BugsName is the name by which a student asks for the common bugs, after the stage and a dot.
 const BugsName = "bugs"
 
 // CommonBugs returns a handout's table of symptoms and causes if it is folded, and otherwise "". A
-// handout folds the table if the causes answer the questions that the learner is to decide.
+// handout folds the table if the causes answer the questions that the student is to decide.
 func CommonBugs(handout string) string {
 	if match := LanguageOf(handout).foldedBugs().FindStringSubmatch(handout); match != nil {
 		return match[2]

@@ -1,9 +1,9 @@
-// Package hint reads the hints in a handout, and records which of them the learner has seen. It
+// Package hint reads the hints in a handout, and records which of them the student has seen. It
 // also reads the walkthroughs, which are the last hints: see [Walkthrough].
 //
 // The format of hints, below the heading "## Hints":
 //
-//	### Hint 1a.1: a question that learners have
+//	### Hint 1a.1: a question that students have
 //
 //	<details><summary>Nudge</summary>
 //	A question back, or the place to look at.
@@ -45,7 +45,7 @@ type Hint struct {
 	Tiers    []string // Markdown
 }
 
-// ID returns the name by which a learner asks for the hint: "1a.2".
+// ID returns the name by which a student asks for the hint: "1a.2".
 func (h Hint) ID() string { return h.Stage + "." + strconv.Itoa(h.Number) }
 
 var (

@@ -1,4 +1,4 @@
-// Seen: which tiers the learner has seen, in .labs/hints.json.
+// Seen: which tiers the student has seen, in .labs/hints.json.
 
 package hint
 

@@ -1,4 +1,4 @@
-// Walkthroughs: the steps of a solution, which a contract leaves to the learner.
+// Walkthroughs: the steps of a solution, which a contract leaves to the student.
 
 package hint
 
@@ -26,7 +26,7 @@ type Walkthrough struct {
 	Text     string // Markdown
 }
 
-// ID returns the name by which a learner asks for the walkthrough. It is the stage, a dot, and the
+// ID returns the name by which a student asks for the walkthrough. It is the stage, a dot, and the
 // function.
 func (w Walkthrough) ID() string { return w.Stage + "." + w.Function.Name }
 

@@ -1,4 +1,4 @@
-// The mutants that a learner can search for.
+// The mutants that a student can search for.
 
 package mutant
 

@@ -1,5 +1,5 @@
 // A slow test of shrinking. A seeded test that fails leaves a trace of its run. A replay of that
-// trace shrinks it to fewer faults and client calls, so that a learner can follow the failure.
+// trace shrinks it to fewer faults and client calls, so that a student can follow the failure.
 
 package mutant
 

@@ -1,4 +1,4 @@
-// A generated variant: the program of a learner who adds context to every error.
+// A generated variant: the program of a student who adds context to every error.
 
 package mutant
 
@@ -11,10 +11,10 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// WrappedErrors returns a variant of all functions that a learner writes in the given stages. Each
+// WrappedErrors returns a variant of all functions that a student writes in the given stages. Each
 // function wraps its errors with %w. Only io.EOF stays as it is, because package io demands that.
 // The caller sets the variant's Stage. The edits are the same for all stages, because a stage's
-// tests also run the learner's code of earlier stages.
+// tests also run the student's code of earlier stages.
 func WrappedErrors(root string, table []course.Stage) (Entry, error) {
 	e := Entry{Kind: Variants, Name: "wrapped_errors", Why: "callers find a wrapped error with errors.Is and errors.As"}
 	for _, s := range table {

@@ -25,7 +25,7 @@ import (
 // checkStarter runs go vet on one starter that has the stubs of all of p.Stages, tests included.
 // Then it compiles that starter with the outlines of these stages.
 //
-// This one starter is enough: a learner who begins at a later stage gets some of the same stubs,
+// This one starter is enough: a student who begins at a later stage gets some of the same stubs,
 // and otherwise files of the reference. Only the packages of the stages are checked. Other packages
 // can't break, because a starter keeps all exported declarations.
 //
@@ -116,7 +116,7 @@ func checkEmpty(ctx context.Context, p *prover, s course.Stage) ([]string, error
 		if t.Points > 0 {
 			return t.Test + " passes with empty functions: let it check that its scenario was reached"
 		}
-		// An empty function has no loop, so the learner would wait for a hang in our code.
+		// An empty function has no loop, so the student would wait for a hang in our code.
 		if t.Outcome == grade.TimedOut {
 			return t.Test + " hangs with empty functions: " + oneLine(t.Message)
 		}

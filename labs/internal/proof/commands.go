@@ -93,7 +93,7 @@ func runBlock(ctx context.Context, dir, script string, succeeds bool) string {
 	return ""
 }
 
-// runScript runs a script in dir as a learner would, and returns what it printed. The error is an
+// runScript runs a script in dir as a student would, and returns what it printed. The error is an
 // *exec.ExitError if its exit status is not 0.
 func runScript(ctx context.Context, dir, script, input string) (output []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
@@ -101,7 +101,7 @@ func runScript(ctx context.Context, dir, script, input string) (output []byte, e
 	cmd := exec.CommandContext(ctx, "sh", "-eu", "-c", script)
 	cmd.Dir = dir
 	cmd.Stdin = strings.NewReader(input)
-	// A learner may be offline, and does not run inside our make.
+	// A student may be offline, and does not run inside our make.
 	cmd.Env = append(os.Environ(), "GOPROXY=off", "MAKEFLAGS=", "MAKELEVEL=")
 	cmd.WaitDelay = 5 * time.Second
 	ownGroup(cmd)

@@ -1,4 +1,4 @@
-// The check of failing runs. It grades wrong programs (mutants) and follows the output as a learner
+// The check of failing runs. It grades wrong programs (mutants) and follows the output as a student
 // would: each printed path must exist, and each printed command must work.
 
 package proof
@@ -82,7 +82,7 @@ func checkFailures(ctx context.Context, p *prover, s course.Stage) (problems []s
 
 // sample returns mutants from the beginning, the middle and the end of a corpus, which are usually
 // in different functions. It takes none that edits a file outside the stage's own, because the
-// grader may rightly send the learner to an earlier stage.
+// grader may rightly send the student to an earlier stage.
 func sample(reference overlay.Files, s course.Stage, entries []mutant.Entry) (chosen []mutant.Entry) {
 	isForeign := func(edit overlay.Edit) bool { return !slices.Contains(s.Files(), edit.File) }
 	for part := range wrongPrograms {

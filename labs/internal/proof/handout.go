@@ -72,7 +72,7 @@ var (
 	nameWord = regexp.MustCompile(`^\(?\*?([A-Za-z_]\w*)\)?\.([A-Za-z_]\w*)(?:\(.*\))?$`)
 )
 
-// sections are the headings of every handout. A learner needs nothing below the last one.
+// sections are the headings of every handout. A student needs nothing below the last one.
 var sections = []string{"Start here", "Background", "Rules", "Tasks", "Common bugs", "Hints", "Optional"}
 
 // sectionsOf returns the headings of a handout.

@@ -1,4 +1,4 @@
-// The names in the texts that a learner reads. Package xref looks them up in the reference. Here
+// The names in the texts that a student reads. Package xref looks them up in the reference. Here
 // they are looked up in the starter, which lacks the helpers of the solutions.
 
 package proof
@@ -37,7 +37,7 @@ func (p *prover) starterNames() (*nameTable, error) {
 	}
 	tree := stubs.Over(p.Reference)
 	maps.DeleteFunc(tree, func(file string, _ []byte) bool { return !workspace.IsHandedOut(file) })
-	for _, s := range p.Table { // a learner gets the walkthroughs from the archive
+	for _, s := range p.Table { // a student gets the walkthroughs from the archive
 		if text, ok := p.Reference[s.Walkthroughs()]; ok {
 			tree[s.Walkthroughs()] = text
 		}

@@ -37,7 +37,7 @@ func checkContract(s course.Stage, d starter.Declaration) string {
 		return fmt.Sprintf("the contract of %s has only %d words", d.Name, words)
 	case words > maxContractWords:
 		return fmt.Sprintf("the contract of %s has %d words: move its steps to the walkthrough", d.Name, words)
-	case s.InDatabase() && dictation.MatchString(d.Doc): // project 6 has no readers but its learners
+	case s.InDatabase() && dictation.MatchString(d.Doc): // project 6 has no readers but its students
 		return fmt.Sprintf("the contract of %s has %q: say what holds, and move steps to the walkthrough",
 			d.Name, dictation.FindString(d.Doc))
 	}
@@ -167,8 +167,8 @@ func checkGuided(_ context.Context, p *prover, s course.Stage) (problems []strin
 // chance.
 const minSecretTokens = 20
 
-// checkSecret checks that no file of a learner's workspace contains the solution of one of the
-// stage's functions. A learner who begins at a later stage gets that solution anyway. Of the other
+// checkSecret checks that no file of a student's workspace contains the solution of one of the
+// stage's functions. A student who begins at a later stage gets that solution anyway. Of the other
 // workspaces, the one that begins with this stage has the most code, so only that one is searched.
 func checkSecret(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	stubs, err := p.stubsFrom(s)

@@ -20,7 +20,7 @@ import (
 type Line struct {
 	Stage, Title      string
 	Bonus             bool // its project is complete without it
-	Given             bool // the learner got its solution; it is in the sum only if Points > 0
+	Given             bool // the student got its solution; it is in the sum only if Points > 0
 	Written           bool // it has no stubs, and no results either
 	Points, MaxPoints int
 	Passed, Tests     int // the number of tests that passed, and the number of all tests
@@ -69,7 +69,7 @@ func state(s grade.StageResult) string {
 // fromReference is the Line.State of a stage that has Line.Given set.
 const fromReference = "from the reference"
 
-// MarkGiven marks the lines of the stages that the learner need not implement.
+// MarkGiven marks the lines of the stages that the student need not implement.
 func MarkGiven(lines []Line, given func(stage string) bool) {
 	for i := range lines {
 		if l := &lines[i]; given(l.Stage) {
@@ -83,7 +83,7 @@ func MarkGiven(lines []Line, given func(stage string) bool) {
 // notRunYet is the Line.State of a stage of which no test has run in this tree.
 const notRunYet = "not run yet"
 
-// MarkWritten marks the stages that have no results, although the learner has written them. Results
+// MarkWritten marks the stages that have no results, although the student has written them. Results
 // stay in the tree in which the tests ran, so a clone of a workspace has none.
 func MarkWritten(lines []Line, written func(stage string) bool) {
 	for i := range lines {

@@ -65,7 +65,7 @@ func TestGivenStageCountsOnlyEarnedPoints(t *testing.T) {
 	}
 	given := func(stage string) bool { return stage == "1a" }
 
-	// The learner was given the solution of 1a. Without earned points, 1a is not part of the sum.
+	// The student was given the solution of 1a. Without earned points, 1a is not part of the sum.
 	never := lines()
 	MarkGiven(never, given)
 	board := draw(t, never, 80)

@@ -106,7 +106,7 @@ func (p *Progress) preferred(failed []grade.TestResult) []grade.TestResult {
 	return first
 }
 
-// MostTelling returns the result at which a learner should look first. results must be in the order
+// MostTelling returns the result at which a student should look first. results must be in the order
 // of the stage's tests, and must not be empty.
 //
 // A hand-written test says in its own words what it expects, so it comes before a seeded test. Of
@@ -169,7 +169,7 @@ func rank(t grade.TestResult) int {
 		return 4
 	case isBlamed(t):
 		return 3
-	case t.RealTime: // the learner may not be able to repeat this failure
+	case t.RealTime: // the student may not be able to repeat this failure
 		return 2
 	case t.Budget: // it earns nothing before the code is correct
 		return 2

@@ -6,7 +6,7 @@ import "slices"
 
 // FoldProjects returns the lines with a single line for each project whose stages are all in the
 // same state, such as "passed" or "not run yet". The project of the [Next] stage keeps its
-// lines, because the learner is working on it.
+// lines, because the student is working on it.
 func FoldProjects(lines []Line) []Line {
 	current := ""
 	if next, ok := Next(lines); ok {

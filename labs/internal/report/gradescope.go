@@ -35,11 +35,11 @@ type gradescopeTest struct {
 
 // Gradescope writes the report as results.json for Gradescope's autograder
 // (gradescope.schema.json). Tests of hidden packs have the visibility "hidden", and no other text
-// mentions them. The notices are left out, because any hidden test hides the learner's total. The
+// mentions them. The notices are left out, because any hidden test hides the student's total. The
 // instructor finds them in the grader's standard output, which is hidden too.
 //
 // If r.NotGraded is set, nothing is written. Gradescope takes the empty file as a failure of the
-// autograder, so the learner does not get 0 points for a fault of the machine.
+// autograder, so the student does not get 0 points for a fault of the machine.
 func Gradescope(w io.Writer, r *grade.Report) error {
 	if r.NotGraded != "" {
 		return nil

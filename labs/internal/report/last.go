@@ -29,7 +29,7 @@ type Last struct {
 	Format int                            `json:"format"`
 	Tests  map[string]map[string]LastTest `json:"tests"` // by stage and name
 	// Finished has the stages whose tests have all passed at some time. A stage stays finished
-	// after a later failure, because the handouts ask the learner to make mistakes on purpose.
+	// after a later failure, because the handouts ask the student to make mistakes on purpose.
 	Finished map[string]bool `json:"finished"`
 }
 

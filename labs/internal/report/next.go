@@ -1,4 +1,4 @@
-// The next function that a learner should write.
+// The next function that a student should write.
 
 package report
 
@@ -11,7 +11,7 @@ import (
 )
 
 // NextFunction returns a line that names the first stub of a stage, and the command that tests it.
-// If the learner has run a single test, the line names the stub at which that test has stopped,
+// If the student has run a single test, the line names the stub at which that test has stopped,
 // unless the stage prescribes the order of its functions.
 // The result is "" if the stage has no stub, or if a test has failed: the failure comes first.
 func NextFunction(s grade.StageResult) string {

@@ -14,18 +14,18 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Redeclared returns the declarations of the starter that the learner has removed, renamed or given
-// another type, although they may connect a stage with other code. It also returns the learner's
+// Redeclared returns the declarations of the starter that the student has removed, renamed or given
+// another type, although they may connect a stage with other code. It also returns the student's
 // declarations that hide a name of Go, such as min. [Replace] can repair neither.
-func Redeclared(learner, starter, reference overlay.Files, table []course.Stage) (changed []course.Function) {
+func Redeclared(student, starter, reference overlay.Files, table []course.Stage) (changed []course.Function) {
 	var given []symbol
 	signatures := map[fullName]string{}
-	for _, name := range learner.Paths() {
-		if bytes.Equal(learner[name], starter[name]) {
+	for _, name := range student.Paths() {
+		if bytes.Equal(student[name], starter[name]) {
 			continue
 		}
-		file := parseSource(name, learner[name])
-		if learner.Has(name) && file.isBroken {
+		file := parseSource(name, student[name])
+		if student.Has(name) && file.isBroken {
 			return nil // the compiler reports that first
 		}
 		for _, s := range file.symbols {
@@ -58,7 +58,7 @@ func isShared(reference overlay.Files, table []course.Stage, k fullName) bool {
 	return token.IsExported(k.name) || len(users) > 1
 }
 
-// sharesPackage reports whether a package is a part of the database, in which a learner's code
+// sharesPackage reports whether a package is a part of the database, in which a student's code
 // meets the reference's.
 func sharesPackage(table []course.Stage, dir string) bool {
 	inDir := func(file string) bool { return path.Dir(file) == dir }
@@ -69,9 +69,9 @@ func sharesPackage(table []course.Stage, dir string) bool {
 
 // Reached returns the text of the functions, constants and variables outside the files of s that
 // its tests may use. These are the exported ones in the files of no stage, and all that these or
-// the files of s name, directly or not. In another stage's files, only the learner's names count.
-func Reached(learner, reference overlay.Files, table []course.Stage, s course.Stage) (text []byte) {
-	names := slices.DeleteFunc(learner.Paths(), isTest)
+// the files of s name, directly or not. In another stage's files, only the student's names count.
+func Reached(student, reference overlay.Files, table []course.Stage, s course.Stage) (text []byte) {
+	names := slices.DeleteFunc(student.Paths(), isTest)
 	given := map[string]bool{}
 	for _, name := range names {
 		maps.Copy(given, identifiers(parseSource(name, reference[name]).syntax))
@@ -79,7 +79,7 @@ func Reached(learner, reference overlay.Files, table []course.Stage, s course.St
 	used := map[string]bool{}
 	var rest []symbol
 	for _, name := range names {
-		file := parseSource(name, learner[name])
+		file := parseSource(name, student[name])
 		if slices.Contains(s.Files(), name) {
 			maps.Copy(used, identifiers(file.syntax))
 			continue

@@ -1,4 +1,4 @@
-// Code that does nothing: the starter of a learner who has only replaced the panics.
+// Code that does nothing: the starter of a student who has only replaced the panics.
 
 package starter
 

@@ -1,4 +1,4 @@
-// The outline: the reference's helpers, added to a learner's files. It shows how the reference
+// The outline: the reference's helpers, added to a student's files. It shows how the reference
 // divides the work, but not the bodies of the functions.
 
 package starter
@@ -30,9 +30,9 @@ type Outlined struct {
 	Skipped []course.Function
 }
 
-// Outline adds the helpers of a stage to a learner's tree. A function is added as a stub, and only
+// Outline adds the helpers of a stage to a student's tree. A function is added as a stub, and only
 // if it has a doc comment. Types, constants and variables are added as they are. A struct that is
-// still empty gets the reference's fields. Outline changes nothing that the learner has written,
+// still empty gets the reference's fields. Outline changes nothing that the student has written,
 // and a second call adds nothing. It is an error if a file of the stage's packages can't be parsed.
 func Outline(tree, reference overlay.Files, s course.Stage) (Outlined, error) {
 	result := Outlined{Changes: overlay.Files{}}
@@ -107,10 +107,10 @@ func addTakenNames(taken map[string]bool, file *ast.File) {
 	}
 }
 
-// fits reports whether the node n would compile in the learner's package. Two things must hold:
+// fits reports whether the node n would compile in the student's package. Two things must hold:
 //   - None of the names that n declares is taken. The argument own lists these names.
-//   - For each helper that n needs, the learner has a type of that name, or the helper fits too.
-//     The learner's type is good enough, since a stub doesn't look inside it.
+//   - For each helper that n needs, the student has a type of that name, or the helper fits too.
+//     The student's type is good enough, since a stub doesn't look inside it.
 //
 // The argument visiting has the nodes whose check is under way, so that a cycle of helpers ends.
 func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []ast.Node) bool {
@@ -134,8 +134,8 @@ func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []a
 			if !isDecl || isUnderWay {
 				continue
 			}
-			learnerHasType := taken[id.Name]
-			if !p.refersToAny(id, names) || learnerHasType {
+			studentHasType := taken[id.Name]
+			if !p.refersToAny(id, names) || studentHasType {
 				continue
 			}
 			helpersFit = helpersFit && isOutlined(d) && p.fits(d, keys(d), taken, append(visiting, n))
@@ -145,7 +145,7 @@ func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []a
 }
 
 // isOutlined reports whether the helper d belongs in the outline. A function without a doc comment
-// doesn't, because its stub would not tell the learner what to write.
+// doesn't, because its stub would not tell the student what to write.
 func isOutlined(d ast.Decl) bool {
 	f, ok := d.(*ast.FuncDecl)
 	return !ok || f.Doc != nil
@@ -163,7 +163,7 @@ func inspectOutline(root ast.Node, visit func(*ast.Ident)) {
 	})
 }
 
-// outline adds the helpers of the named file to the learner's version of that file, which is the
+// outline adds the helpers of the named file to the student's version of that file, which is the
 // argument text. It records the new text, and the added and skipped helpers, in the result.
 func (p *pkg) outline(name, text string, taken map[string]bool, result *Outlined) error {
 	var added []ast.Node

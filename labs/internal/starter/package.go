@@ -1,4 +1,4 @@
-// A package of the reference, divided into what is given and what the learner of a stage writes.
+// A package of the reference, divided into what is given and what the student of a stage writes.
 // Code is "given" if the starter has it, and "absent" if the starter leaves it out.
 
 package starter

@@ -1,12 +1,12 @@
-// Puts the reference's code in place of some stages of a learner.
+// Puts the reference's code in place of some stages of a student.
 //
-// A file belongs to one stage, but Go lets a learner declare anything in any file of a package. So
+// A file belongs to one stage, but Go lets a student declare anything in any file of a package. So
 // the reference's files are adapted to the code that remains:
 //
-//	the learner's remaining code                 what happens
+//	the student's remaining code                 what happens
 //	uses a name from a replaced file             its declaration is added to the reference's file
 //	has the name of a helper of the reference    the helper is renamed
-//	has a declaration of a replaced file         the learner's copy is renamed to _
+//	has a declaration of a replaced file         the student's copy is renamed to _
 //
 // A use is recognized by its spelling alone. That may keep too much, which changes no behaviour.
 
@@ -29,13 +29,13 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// ReplaceFiles returns the changes that replace the learner's files of the stages by the
+// ReplaceFiles returns the changes that replace the student's files of the stages by the
 // reference's, without adapting them.
-func ReplaceFiles(learner, reference overlay.Files, stages []course.Stage) overlay.Files {
+func ReplaceFiles(student, reference overlay.Files, stages []course.Stage) overlay.Files {
 	changes := overlay.Files{}
 	for _, s := range stages {
 		for _, file := range s.Files() {
-			if !bytes.Equal(learner[file], reference[file]) {
+			if !bytes.Equal(student[file], reference[file]) {
 				changes[file] = reference[file]
 			}
 		}
@@ -43,36 +43,36 @@ func ReplaceFiles(learner, reference overlay.Files, stages []course.Stage) overl
 	return changes
 }
 
-// Replace returns the changes that replace the learner's code of the stages by the reference's.
-// Both trees need whole packages, as [Read] returns them. If the learner's tree compiles and has
+// Replace returns the changes that replace the student's code of the stages by the reference's.
+// Both trees need whole packages, as [Read] returns them. If the student's tree compiles and has
 // kept the given names and signatures, it compiles with the changes too. An error is a mistake in
 // the course table or in the reference.
-func Replace(learner, reference overlay.Files, stages []course.Stage) (overlay.Files, error) {
-	return replace(learner, reference, stages, nil)
+func Replace(student, reference overlay.Files, stages []course.Stage) (overlay.Files, error) {
+	return replace(student, reference, stages, nil)
 }
 
-// ReplaceStubs is like Replace, but keeps each function that the learner has written or edited.
-func ReplaceStubs(learner, reference overlay.Files, stages []course.Stage) (overlay.Files, error) {
+// ReplaceStubs is like Replace, but keeps each function that the student has written or edited.
+func ReplaceStubs(student, reference overlay.Files, stages []course.Stage) (overlay.Files, error) {
 	var unfinished []course.Stage
 	var written []course.Function
 	for _, s := range stages {
-		stubs := Unimplemented(learner, s)
+		stubs := Unimplemented(student, s)
 		if len(stubs) > 0 {
 			unfinished = append(unfinished, s)
 		}
-		for _, f := range slices.Concat(s.Functions, editedFunctions(learner, reference, s)) {
+		for _, f := range slices.Concat(s.Functions, editedFunctions(student, reference, s)) {
 			if !slices.Contains(stubs, f) {
 				written = append(written, f)
 			}
 		}
 	}
-	return replace(learner, reference, unfinished, written)
+	return replace(student, reference, unfinished, written)
 }
 
 // editedFunctions returns the functions in the files of a stage that differ from the reference's.
-func editedFunctions(learner, reference overlay.Files, stage course.Stage) (edited []course.Function) {
+func editedFunctions(student, reference overlay.Files, stage course.Stage) (edited []course.Function) {
 	for _, name := range stage.Files() {
-		for _, s := range parseSource(name, learner[name]).symbols {
+		for _, s := range parseSource(name, student[name]).symbols {
 			if s.isFunction() && !bytes.Contains(reference[name], s.file.textOf(s.node)) {
 				edited = append(edited, course.Function{File: name, Name: s.String()})
 			}
@@ -86,24 +86,24 @@ func Tidy(text []byte) ([]byte, error) { return format.Source(lineDirective.Repl
 
 var lineDirective = regexp.MustCompile(`(?m)^//line :\d+:1\n`)
 
-// renamed ends the name of a declaration of the reference that gives way to the learner's.
+// renamed ends the name of a declaration of the reference that gives way to the student's.
 const renamed = "OfReference"
 
 // replacement is the state of Replace.
 type replacement struct {
 	reference overlay.Files
-	written   []course.Function   // the functions that stay the learner's
+	written   []course.Function   // the functions that stay the student's
 	targets   map[string]*target  // by path
 	ours      map[fullName]symbol // the symbols of the targets
 	err       error               // why the helpers of a stage are unknown
 
-	// These fields describe the learner's code that remains.
+	// These fields describe the student's code that remains.
 	kept     map[fullName]bool           // its symbols
 	uses     map[*source]map[string]bool // the names that occur in it
 	expected map[fullName]bool           // the symbols that the reference has in the same files
 }
 
-// target is a file of the reference that replaces the learner's.
+// target is a file of the reference that replaces the student's.
 type target struct {
 	*source
 	stage   course.Stage
@@ -111,18 +111,18 @@ type target struct {
 	inserts map[int]string // the text to insert at each offset
 }
 
-func replace(learner, reference overlay.Files, stages []course.Stage,
+func replace(student, reference overlay.Files, stages []course.Stage,
 	written []course.Function) (overlay.Files, error) {
 	r := &replacement{
 		reference: reference, written: written, targets: map[string]*target{}, ours: map[fullName]symbol{},
 		kept: map[fullName]bool{}, uses: map[*source]map[string]bool{}, expected: map[fullName]bool{},
 	}
 	for i, s := range stages {
-		if len(ReplaceFiles(learner, reference, stages[i:i+1])) > 0 {
+		if len(ReplaceFiles(student, reference, stages[i:i+1])) > 0 {
 			r.addTargets(s)
 		}
 	}
-	theirs := r.parseEdited(learner)
+	theirs := r.parseEdited(student)
 
 	// What is kept may use more, so repeat until nothing is added.
 	for before := -1; before != len(r.kept); {
@@ -143,7 +143,7 @@ func replace(learner, reference overlay.Files, stages []course.Stage,
 	for name, t := range r.targets {
 		result[name] = t.edited()
 	}
-	maps.DeleteFunc(result, func(name string, text []byte) bool { return bytes.Equal(text, learner[name]) })
+	maps.DeleteFunc(result, func(name string, text []byte) bool { return bytes.Equal(text, student[name]) })
 	return result, r.err
 }
 
@@ -157,15 +157,15 @@ func (r *replacement) addTargets(stage course.Stage) {
 	}
 }
 
-// parseEdited parses the learner's files that are replaced or differ from the reference, and notes
+// parseEdited parses the student's files that are replaced or differ from the reference, and notes
 // what the remaining ones use.
-func (r *replacement) parseEdited(learner overlay.Files) (files []*source) {
-	for _, name := range learner.Paths() {
+func (r *replacement) parseEdited(student overlay.Files) (files []*source) {
+	for _, name := range student.Paths() {
 		isReplaced := r.targets[name] != nil
-		if !isReplaced && bytes.Equal(learner[name], r.reference[name]) {
+		if !isReplaced && bytes.Equal(student[name], r.reference[name]) {
 			continue
 		}
-		file := parseSource(name, learner[name])
+		file := parseSource(name, student[name])
 		if strings.HasSuffix(file.syntax.Name.Name, "_test") {
 			continue // an external test is another package
 		}
@@ -185,7 +185,7 @@ func (r *replacement) parseEdited(learner overlay.Files) (files []*source) {
 	return files
 }
 
-// isNeeded reports whether a symbol of the learner must remain.
+// isNeeded reports whether a symbol of the student must remain.
 func (r *replacement) isNeeded(s symbol) bool {
 	switch {
 	case r.targets[s.file.path] == nil || r.isWritten(s.fullName):
@@ -204,14 +204,14 @@ func (r *replacement) isNeeded(s symbol) bool {
 	return isUsed && !r.isGiven(s.fullName) && (s.owner == "" || r.typeRemains(s.ownerName()))
 }
 
-// typeRemains reports whether a type of the learner's tree exists after the replacement.
+// typeRemains reports whether a type of the student's tree exists after the replacement.
 func (r *replacement) typeRemains(k fullName) bool {
 	for file := range r.uses {
 		if slices.ContainsFunc(file.symbols, func(s symbol) bool { return s.fullName == k }) {
 			return r.kept[k] || r.isGiven(k)
 		}
 	}
-	return true // it is in a file that the learner hasn't edited
+	return true // it is in a file that the student hasn't edited
 }
 
 // keep makes the declaration of a symbol a part of the result.
@@ -237,19 +237,19 @@ func (r *replacement) keep(s symbol) {
 		}
 	}
 	if t := r.targets[s.file.path]; t != nil {
-		// With this directive, errors and panics name the line in the learner's file.
+		// With this directive, errors and panics name the line in the student's file.
 		line := 1 + bytes.Count(s.file.text[:s.file.offset(s.node.Pos())], []byte("\n"))
 		t.inserts[len(t.text)] += fmt.Sprintf("\n//line :%d:1\n%s\n", line, s.file.textOf(s.node))
 		t.addImports(s)
 	}
 }
 
-// addField adds a field of the learner to the reference's struct.
+// addField adds a field of the student to the reference's struct.
 func (r *replacement) addField(s symbol) {
 	owner := r.ours[s.ownerName()]
 	structure, ok := owner.typ.(*ast.StructType)
 	if !ok {
-		return // the learner has changed a given type, which the compiler will report
+		return // the student has changed a given type, which the compiler will report
 	}
 	field := string(s.file.textOf(s.typ))
 	if !isEmbedded(s.node) {
@@ -270,7 +270,7 @@ func (r *replacement) makeRoom(k fullName) {
 	t.inserts[t.offset(ours.id.End())] = renamed
 	helper := r.helper(k)
 	if helper == nil {
-		return // its callers get the learner's version
+		return // its callers get the student's version
 	}
 	for _, name := range t.pkg.own {
 		for n := range ast.Preorder(t.pkg.files[name]) {
@@ -286,7 +286,7 @@ func (r *replacement) makeRoom(k fullName) {
 	}
 }
 
-// isGiven reports whether the reference's symbol takes the place of the learner's of the same name.
+// isGiven reports whether the reference's symbol takes the place of the student's of the same name.
 func (r *replacement) isGiven(k fullName) bool {
 	_, exists := r.ours[k]
 	return exists && !r.isWritten(k) && !r.isHelper(k) && !r.isHelper(k.ownerName())
@@ -330,7 +330,7 @@ func (r *replacement) helper(k fullName) *ast.Ident {
 	return nil
 }
 
-// addImports adds the imports that the declaration of a learner's symbol needs. They go on the line
+// addImports adds the imports that the declaration of a student's symbol needs. They go on the line
 // of the package clause, so that all lines keep their numbers.
 func (t *target) addImports(s symbol) {
 	for _, spec := range s.file.syntax.Imports {

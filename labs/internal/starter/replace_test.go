@@ -24,7 +24,7 @@ var twoStages = packageA(map[string]string{
 		"type mark struct{ at int }\nfunc (mark) String() string { return `` }\nfunc help(m mark) int { return m.at }",
 })
 
-// The parts of a learner's stage2. The word "wrong" marks code that must not be compiled.
+// The parts of a student's stage2. The word "wrong" marks code that must not be compiled.
 const (
 	window = "type window struct{ size int }\n"
 	ownTwo = "func Two() int { return len(`wrong`) }\n"
@@ -103,12 +103,12 @@ func TestReplacedStageCompilesWithEachLayout(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			learner := packageA(texts).Over(twoStages)
-			require.NoError(t, typeCheck(learner), "the learner's own tree")
-			changes, err := Replace(learner, twoStages, []course.Stage{stage2})
+			student := packageA(texts).Over(twoStages)
+			require.NoError(t, typeCheck(student), "the student's own tree")
+			changes, err := Replace(student, twoStages, []course.Stage{stage2})
 			require.NoError(t, err)
 			two := string(changes["a/two.go"])
-			assert.NoError(t, typeCheck(changes.Over(learner)), two)
+			assert.NoError(t, typeCheck(changes.Over(student)), two)
 			assert.Contains(t, two, "func Two() int { return help")
 			assert.NotContains(t, two, "wrong")
 		})
@@ -117,8 +117,8 @@ func TestReplacedStageCompilesWithEachLayout(t *testing.T) {
 
 // replacedTwo returns what Replace makes of the file of stage2, if stage1 uses the name "mine".
 func replacedTwo(t *testing.T, two string) string {
-	learner := packageA(map[string]string{"one": "func One() int { return mine }", "two": two}).Over(twoStages)
-	changes, err := Replace(learner, twoStages, []course.Stage{stage2})
+	student := packageA(map[string]string{"one": "func One() int { return mine }", "two": two}).Over(twoStages)
+	changes, err := Replace(student, twoStages, []course.Stage{stage2})
 	require.NoError(t, err)
 	return string(changes["a/two.go"])
 }
@@ -184,18 +184,18 @@ func TestOnlyChangedNamesAndTypesAreRedeclared(t *testing.T) {
 		stubs, err := Stubs(twoStages, table...)
 		require.NoError(t, err)
 		starter := stubs.Over(twoStages)
-		learner := packageA(map[string]string{"two": two}).Over(starter)
-		assert.Equal(t, want, fmt.Sprint(Redeclared(learner, starter, twoStages, table)), two)
+		student := packageA(map[string]string{"two": two}).Over(starter)
+		assert.Equal(t, want, fmt.Sprint(Redeclared(student, starter, twoStages, table)), two)
 	}
 }
 
 func TestStageReachesOnlyTheHelpersThatItNames(t *testing.T) {
-	learner := packageA(map[string]string{
+	student := packageA(map[string]string{
 		"one":  "func One() int { return near() }",
 		"two":  "func Two() int { return later() }\nconst limit = 7",
 		"mine": "func far() int { return limit }\nfunc near() int { return far() }\nfunc later() int { return 2 }",
 	})
-	reached := string(Reached(learner, twoStages, []course.Stage{stage1, stage2}, stage1))
+	reached := string(Reached(student, twoStages, []course.Stage{stage1, stage2}, stage1))
 	assert.Contains(t, reached, "limit = 7")
 	assert.NotContains(t, reached, "later")
 }

@@ -1,4 +1,4 @@
-// The stubs of a stage, the roles of its declarations, and which stages a learner has implemented.
+// The stubs of a stage, the roles of its declarations, and which stages a student has implemented.
 
 package starter
 
@@ -25,7 +25,7 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Stubs returns the files of the stages as a learner gets them, to be laid over the reference.
+// Stubs returns the files of the stages as a student gets them, to be laid over the reference.
 // Tests that use a helper are recorded as deleted. An error is a mistake in the course table or in
 // the reference.
 func Stubs(reference overlay.Files, stages ...course.Stage) (overlay.Files, error) {
@@ -111,7 +111,7 @@ func (p *pkg) declaration(file string, d ast.Decl) Declaration {
 	return result
 }
 
-// Solution returns the declarations that the reference has in place of a learner's: the entry
+// Solution returns the declarations that the reference has in place of a student's: the entry
 // points and their helpers.
 func Solution(reference overlay.Files, s course.Stage) ([]Declaration, error) {
 	all, err := Declarations(reference, s)
@@ -139,7 +139,7 @@ func Absent(reference overlay.Files, s course.Stage) (map[string][]string, error
 }
 
 // Unimplemented returns the entry points of a stage that are still stubs in the tree. If the stage
-// is an optimization, its stubs are slow but correct, and a learner may keep some of them. So such
+// is an optimization, its stubs are slow but correct, and a student may keep some of them. So such
 // a stage counts as implemented once any of its functions has changed.
 func Unimplemented(tree overlay.Files, s course.Stage) []course.Function {
 	stubs := slices.DeleteFunc(slices.Clone(s.Functions), func(f course.Function) bool { return !isStub(tree, s, f) })
@@ -149,7 +149,7 @@ func Unimplemented(tree overlay.Files, s course.Stage) []course.Function {
 	return stubs
 }
 
-// isStub reports whether a function still has the body that it has in the starter. The learner may
+// isStub reports whether a function still has the body that it has in the starter. The student may
 // have moved it to another file of its package.
 func isStub(tree overlay.Files, s course.Stage, f course.Function) bool {
 	for name, text := range tree.Dir(path.Dir(f.File)) {
@@ -166,7 +166,7 @@ var anyComment = regexp.MustCompile(`//.*|(?s:/\*.*?\*/)`)
 func hasStub(text string, s course.Stage, function string) bool {
 	body := stubBody(s, function)
 	if !s.IsOptimization() {
-		// Some learners turn the panic into a comment. The first condition only saves time.
+		// Some students turn the panic into a comment. The first condition only saves time.
 		hasPanic := strings.Contains(text, body) && strings.Contains(anyComment.ReplaceAllString(text, ""), body)
 		return hasPanic && mayReach(text, body)
 	}
@@ -176,7 +176,7 @@ func hasStub(text string, s course.Stage, function string) bool {
 	return found && bodyBegins.MatchString(before) && strings.HasPrefix(withoutSpaces(after), withoutSpaces(code+"}"))
 }
 
-// mayReach reports whether a function in the text of a file can reach a statement. Some learners
+// mayReach reports whether a function in the text of a file can reach a statement. Some students
 // write their code above the stub's panic, and leave the panic there. If the file has a syntax
 // error, the result is true.
 func mayReach(text, statement string) bool {
@@ -240,15 +240,15 @@ func Read(root string, stages ...course.Stage) (overlay.Files, error) {
 //   - All optimizations, except the tested stage. Their slow stubs could make the tested stage
 //     exceed a budget for its costs.
 //
-// If the argument stage is "", no stage is tested, and the result completes the learner's program.
+// If the argument stage is "", no stage is tested, and the result completes the student's program.
 // Then the reference supplies only the stages that are not implemented in full. The same holds for
 // the id of [course.Together].
-func Supplied(learner overlay.Files, table []course.Stage, stage string) (supplied []course.Stage) {
+func Supplied(student overlay.Files, table []course.Stage, stage string) (supplied []course.Stage) {
 	later := course.After(table, stage)
 	for i, s := range table {
 		isLater := i >= len(table)-len(later) // the later stages are the last elements of the table
 		mustBeFast := s.IsOptimization() && stage != "" && stage != course.Together.ID
-		staysOwn := !isLater && !mustBeFast && len(Unimplemented(learner, s)) == 0
+		staysOwn := !isLater && !mustBeFast && len(Unimplemented(student, s)) == 0
 		if s.ID != stage && !staysOwn {
 			supplied = append(supplied, s)
 		}

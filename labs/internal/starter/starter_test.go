@@ -138,7 +138,7 @@ func tiny() int { return 0 }
 `)}
 
 // outlineOf makes the starter of the solution above, lets the argument edit change its text as a
-// learner would, and adds the outline. It returns the result of Outline and the final files, which
+// student would, and adds the outline. It returns the result of Outline and the final files, which
 // must compile.
 func outlineOf(t *testing.T, edit func(string) string) (Outlined, overlay.Files) {
 	t.Helper()
@@ -166,7 +166,7 @@ func (onlyIO) Import(string) (*types.Package, error) {
 	return io, nil
 }
 
-func TestOutlineAddsHelpersAndKeepsTheLearnersCode(t *testing.T) {
+func TestOutlineAddsHelpersAndKeepsTheStudentsCode(t *testing.T) {
 	_, mine := outlineOf(t, func(text string) string {
 		return strings.Replace(text, `panic("1a: One is not implemented")`, "return 1 // mine", 1)
 	})
@@ -204,8 +204,8 @@ func first(m mark) int {
 	assert.Empty(t, again.Changes)
 }
 
-// Each case has a declaration of the learner, and the helpers that the outline must skip for it.
-// The helper named "first" has a parameter of the type "mark". If the learner has declared "mark"
+// Each case has a declaration of the student, and the helpers that the outline must skip for it.
+// The helper named "first" has a parameter of the type "mark". If the student has declared "mark"
 // as a type, that helper still fits. If "mark" is a function, the helper must be skipped too.
 func TestOutlineSkipsNamesThatAreTaken(t *testing.T) {
 	for mine, want := range map[string][]string{
@@ -224,7 +224,7 @@ func TestOutlineSkipsNamesThatAreTaken(t *testing.T) {
 	}
 }
 
-func TestOutlineKeepsTheLearnersFields(t *testing.T) {
+func TestOutlineKeepsTheStudentsFields(t *testing.T) {
 	_, mine := outlineOf(t, func(text string) string { return strings.Replace(text, yourFields, "count int", 1) })
 	assert.NotContains(t, string(mine["a/one.go"]), "marks")
 }
@@ -235,20 +235,20 @@ func TestOutlineNeedsCodeThatParses(t *testing.T) {
 }
 
 // complete returns the files that come from the reference while a stage is tested.
-func complete(learner, reference overlay.Files, table []course.Stage, stage string) overlay.Files {
-	return ReplaceFiles(learner, reference, Supplied(learner, table, stage))
+func complete(student, reference overlay.Files, table []course.Stage, stage string) overlay.Files {
+	return ReplaceFiles(student, reference, Supplied(student, table, stage))
 }
 
 func TestReferenceSuppliesLaterAndUnimplementedStages(t *testing.T) {
 	table := []course.Stage{stage1, stage2, stage3}
 	starter, err := Stubs(reference, table...)
 	require.NoError(t, err)
-	// The learner has implemented only 1b. Each assertion lists the files from the reference.
+	// The student has implemented only 1b. Each assertion lists the files from the reference.
 	mine := overlay.Files{"a/two.go": []byte("package a\n\nfunc Two() int { return 1 + 1 }\n")}.Over(starter)
 
 	assert.Equal(t, []string{"a/three.go", "a/two.go"}, complete(mine, reference, table, "1a").Paths())
 	assert.Equal(t, []string{"a/one.go", "a/three.go"}, complete(mine, reference, table, "1b").Paths())
-	assert.Equal(t, []string{"a/one.go"}, complete(mine, reference, table, "1c").Paths(), "a learner's stage stays")
+	assert.Equal(t, []string{"a/one.go"}, complete(mine, reference, table, "1c").Paths(), "a student's stage stays")
 	assert.Equal(t, []string{"a/one.go", "a/three.go"}, complete(mine, reference, table, "").Paths(), "the program")
 	assert.Empty(t, complete(reference, reference, table, "1a"))
 }
@@ -279,14 +279,14 @@ func fast([]string) int { return 0 }
 	assert.NotRegexp(t, `"os"|fast\(`, string(stubs["a/one.go"]))
 }
 
-func TestOptimizationIsTheLearnersAfterOneChange(t *testing.T) {
+func TestOptimizationIsTheStudentsAfterOneChange(t *testing.T) {
 	both := course.Stage{ID: "1a", Functions: []course.Function{stage1.Functions[0], stage2.Functions[0]}}
 	table := []course.Stage{optimization(both, "return 0"), optimization(stage3, "")}
 	mine, err := Stubs(reference, table...)
 	require.NoError(t, err)
 	assert.Len(t, complete(mine, reference, table, ""), 3) // all files come from the reference
 
-	// The learner changes one of the two functions of 1a. Then both of its files are the learner's.
+	// The student changes one of the two functions of 1a. Then both of its files are the student's.
 	mine["a/two.go"] = []byte(strings.Replace(string(mine["a/two.go"]), "return 0", "return 0 + 2", 1))
 	assert.Equal(t, []string{"a/three.go"}, complete(mine, reference, table, "").Paths())
 	assert.Equal(t, []string{"a/one.go", "a/two.go"}, complete(mine, reference, table, "1c").Paths(),

@@ -22,7 +22,7 @@ func Words(text string) []string {
 // yourFields replaces the fields of a struct if only the stage's solution uses those fields.
 const yourFields = "// The fields are yours to choose."
 
-// stub returns the starter's version of a file: the functions that the learner writes have stubs as
+// stub returns the starter's version of a file: the functions that the student writes have stubs as
 // their bodies, and the declarations and fields in p.absent are left out.
 func (p *pkg) stub(name string) ([]byte, error) {
 	file, source := p.files[name], p.reference[name]

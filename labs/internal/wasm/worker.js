@@ -15,7 +15,7 @@ fs.read = (fd, buffer, offset, length, position, done) => {
   if (input.length > 0) continueRead();
 };
 
-// The standard error has a learner's prints, and the last words of the Go runtime.
+// The standard error has a student's prints, and the last words of the Go runtime.
 let printed = "";
 const printToConsole = fs.writeSync;
 fs.writeSync = (fd, bytes) => {

@@ -26,7 +26,7 @@ import (
 //go:embed template
 var templates embed.FS
 
-// Setup is what the learner has chosen for a workspace.
+// Setup is what the student has chosen for a workspace.
 type Setup struct {
 	From   string `json:"from"`             // the id of the first stage that has stubs
 	Guided bool   `json:"guided,omitempty"` // the stubs of all projects contain their walkthroughs
@@ -115,7 +115,7 @@ import _ "tinykv/internal/editor"
 `
 
 // addEditorFiles adds an EditorFile to the packages of the stages that are part of the database.
-// Their code calls other stages, which may still be stubs. The file's import makes a learner's own
+// Their code calls other stages, which may still be stubs. The file's import makes a student's own
 // tests rebuild themselves with the reference's code in place of those stubs.
 func addEditorFiles(files overlay.Files, stages []course.Stage) {
 	for _, s := range stages {

@@ -72,7 +72,7 @@ func TestEditorRunsAGradedTestWithTheOverlay(t *testing.T) {
 	assert.Contains(t, out, "1b solved")
 }
 
-func TestEditorRunsALearnersOwnTestWithTheOverlay(t *testing.T) {
+func TestEditorRunsAStudentsOwnTestWithTheOverlay(t *testing.T) {
 	_, goTest := editorWorkspace(t, "kv/a")
 	out, err := goTest("TINYKV_EDITOR=")
 	assert.Error(t, err)

@@ -1,4 +1,4 @@
-// A learner's settings of git must not change what Create and Update do.
+// A student's settings of git must not change what Create and Update do.
 
 package workspace
 
@@ -70,7 +70,7 @@ func TestSettingsOfGitBreakNeitherStartNorUpdate(t *testing.T) {
 		assert.Contains(t, tracked, want)
 	}
 
-	// The learner commits some work, and has the same settings in the repository itself.
+	// The student commits some work, and has the same settings in the repository itself.
 	mine := "package a\n\n// A is of 1a.\nfunc A() string { return \"mine\" }\n"
 	require.NoError(t, overlay.Files{"kv/a/a.go": []byte(mine)}.WriteTo(w.Root))
 	_, err = repo.git("commit", "-a", "-m", "my work", "--author", "me <me@example.com>")

@@ -24,14 +24,14 @@ func (t *Tree) Pages() (fs.FS, error) {
 	if err != nil {
 		return nil, err
 	}
-	onDisk, err := overlay.Read(t.Root) // a learner's lines are not the reference's
+	onDisk, err := overlay.Read(t.Root) // a student's lines are not the reference's
 	if err != nil {
 		return nil, err
 	}
 	// Generated code gets no links: it is large, and tells a reader no more than the page.
 	maps.DeleteFunc(onDisk, func(name string, _ []byte) bool { return strings.HasSuffix(name, ".pb.go") })
 	// Outside a workspace, the files of the stages have the solutions.
-	if !t.Learner {
+	if !t.Student {
 		for _, s := range t.stages {
 			for _, file := range s.Files() {
 				delete(onDisk, file)

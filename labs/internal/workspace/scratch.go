@@ -1,4 +1,4 @@
-// A scratch copy of the course. The command "labs hunt" puts a bug into it for the learner to find.
+// A scratch copy of the course. The command "labs hunt" puts a bug into it for the student to find.
 
 package workspace
 
@@ -16,7 +16,7 @@ import (
 // ScratchDir is where a tree has its scratch copy. Git and the go command ignore it there.
 const ScratchDir = ".labs/hunt"
 
-// ScratchHasWork reports whether the scratch copy may contain changes of the learner, which Scratch
+// ScratchHasWork reports whether the scratch copy may contain changes of the student, which Scratch
 // would remove. It reports true if git can't tell.
 func (t *Tree) ScratchHasWork(ctx context.Context) bool {
 	root := filepath.Join(t.Root, filepath.FromSlash(ScratchDir))
@@ -51,7 +51,7 @@ func (t *Tree) Scratch(s course.Stage) (*Tree, error) {
 	if err := files.WriteTo(root); err != nil {
 		return nil, fmt.Errorf("write a scratch copy: %w", err)
 	}
-	return &Tree{Root: root, Learner: true, Setup: setup, stages: t.stages, reference: reference}, nil
+	return &Tree{Root: root, Student: true, Setup: setup, stages: t.stages, reference: reference}, nil
 }
 
 // Commit makes the current files of a scratch copy its first commit, so that git diff shows later

@@ -1,4 +1,4 @@
-// What a workspace takes from the reference: the code of the stages that are not the learner's.
+// What a workspace takes from the reference: the code of the stages that are not the student's.
 
 package workspace
 
@@ -16,49 +16,49 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// Overlay returns the files of the reference that are compiled in place of the learner's when the
-// given stage is tested. If stage is "", they are the files for a build of the learner's program.
+// Overlay returns the files of the reference that are compiled in place of the student's when the
+// given stage is tested. If stage is "", they are the files for a build of the student's program.
 // See [starter.Supplied] and [Written].
 func (t *Tree) Overlay(stage string) (overlay.Files, error) {
-	if !t.Learner {
+	if !t.Student {
 		return overlay.Files{}, nil
 	}
 	reference, err := t.Reference()
 	if err != nil {
 		return nil, err
 	}
-	learner, err := starter.Read(t.Root, t.stages...)
+	student, err := starter.Read(t.Root, t.stages...)
 	if err != nil {
 		return nil, err
 	}
-	return starter.Replace(learner, reference, t.supplied(learner, stage))
+	return starter.Replace(student, reference, t.supplied(student, stage))
 }
 
-// Written can take the place of a stage's id. It selects the code for a learner's own tests: all
+// Written can take the place of a stage's id. It selects the code for a student's own tests: all
 // finished stages, and the last stage that is begun and not finished, with its stubs.
 const Written = "written"
 
 // supplied is like [starter.Supplied], but also accepts Written.
-func (t *Tree) supplied(learner overlay.Files, stage string) []course.Stage {
+func (t *Tree) supplied(student overlay.Files, stage string) []course.Stage {
 	if stage != Written {
-		return starter.Supplied(learner, t.stages, stage)
+		return starter.Supplied(student, t.stages, stage)
 	}
-	unfinished := starter.Supplied(learner, t.stages, "")
+	unfinished := starter.Supplied(student, t.stages, "")
 	for i, s := range slices.Backward(unfinished) {
-		if len(starter.Unimplemented(learner, s)) < len(s.Functions) {
+		if len(starter.Unimplemented(student, s)) < len(s.Functions) {
 			return slices.Delete(unfinished, i, i+1)
 		}
 	}
 	return unfinished
 }
 
-// Own returns the stages whose code is the learner's when Overlay(stage) is laid over the
+// Own returns the stages whose code is the student's when Overlay(stage) is laid over the
 // workspace: their files differ from the reference, and the overlay doesn't replace them.
 func (t *Tree) Own(stage string) ([]course.Stage, error) {
-	if !t.Learner {
+	if !t.Student {
 		return nil, nil
 	}
-	learner, err := starter.Read(t.Root, t.stages...)
+	student, err := starter.Read(t.Root, t.stages...)
 	if err != nil {
 		return nil, err
 	}
@@ -66,8 +66,8 @@ func (t *Tree) Own(stage string) ([]course.Stage, error) {
 	if err != nil {
 		return nil, err
 	}
-	isEdited := func(file string) bool { return !bytes.Equal(learner[file], reference[file]) }
-	changes := starter.ReplaceFiles(learner, reference, t.supplied(learner, stage))
+	isEdited := func(file string) bool { return !bytes.Equal(student[file], reference[file]) }
+	changes := starter.ReplaceFiles(student, reference, t.supplied(student, stage))
 	var own []course.Stage
 	for _, s := range t.stages {
 		replaced := slices.ContainsFunc(s.Files(), changes.Has)
@@ -109,9 +109,9 @@ func (t *Tree) Unimplemented(stage course.Stage) ([]course.Function, error) {
 	return starter.Unimplemented(files, stage), nil
 }
 
-// Redeclared returns the given declarations that the learner has changed. See [starter.Redeclared].
+// Redeclared returns the given declarations that the student has changed. See [starter.Redeclared].
 func (t *Tree) Redeclared() ([]course.Function, error) {
-	if !t.Learner {
+	if !t.Student {
 		return nil, nil
 	}
 	reference, err := t.Reference()
@@ -122,14 +122,14 @@ func (t *Tree) Redeclared() ([]course.Function, error) {
 	if err != nil {
 		return nil, err
 	}
-	learner, err := starter.Read(t.Root, t.stages...)
+	student, err := starter.Read(t.Root, t.stages...)
 	if err != nil {
 		return nil, err
 	}
-	return starter.Redeclared(learner, handedOut, reference, t.stages), nil
+	return starter.Redeclared(student, handedOut, reference, t.stages), nil
 }
 
-// Solution is the solution of some stages, not yet written to the learner's files.
+// Solution is the solution of some stages, not yet written to the student's files.
 type Solution struct {
 	Changes overlay.Files // see starter.Replace
 
@@ -139,18 +139,18 @@ type Solution struct {
 
 // Solution returns the changes that solve the stages. Write applies them.
 func (t *Tree) Solution(stages ...course.Stage) (*Solution, error) {
-	if !t.Learner {
+	if !t.Student {
 		return nil, ErrNotAWorkspace
 	}
 	reference, err := t.Reference()
 	if err != nil {
 		return nil, err
 	}
-	learner, err := starter.Read(t.Root, t.stages...)
+	student, err := starter.Read(t.Root, t.stages...)
 	if err != nil {
 		return nil, err
 	}
-	changes, err := starter.Replace(learner, reference, stages)
+	changes, err := starter.Replace(student, reference, stages)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +158,7 @@ func (t *Tree) Solution(stages ...course.Stage) (*Solution, error) {
 		if changes[name], err = starter.Tidy(text); err != nil {
 			return nil, fmt.Errorf("%s:%w: correct this first", name, err)
 		}
-		if bytes.Equal(changes[name], learner[name]) {
+		if bytes.Equal(changes[name], student[name]) {
 			delete(changes, name)
 		}
 	}
@@ -169,7 +169,7 @@ func (t *Tree) Solution(stages ...course.Stage) (*Solution, error) {
 	return &Solution{Changes: changes, tree: t, name: strings.Join(ids, "-")}, nil
 }
 
-// Write copies the learner's versions of the files to a new directory in .labs/backup, replaces
+// Write copies the student's versions of the files to a new directory in .labs/backup, replaces
 // them, and returns the directory relative to the workspace.
 func (s *Solution) Write() (backup string, err error) {
 	old, err := overlay.ReadFiles(s.tree.Root, s.Changes.Paths())

@@ -26,10 +26,10 @@ const (
 // format is the version of workspace.json and of the archive.
 const format = 2
 
-// Tree is the root directory of a learner's workspace or of the reference.
+// Tree is the root directory of a student's workspace or of the reference.
 type Tree struct {
 	Root    string
-	Learner bool // it is a workspace
+	Student bool // it is a workspace
 	Setup        // zero in the reference
 
 	stages    []course.Stage
@@ -93,7 +93,7 @@ func open(root string, stages []course.Stage) (*Tree, error) {
 		return nil, fmt.Errorf("read the workspace: %s names stage %q, which the course does not have",
 			recordFile, r.From)
 	}
-	return &Tree{Root: root, Learner: true, Setup: r.Setup, stages: stages}, nil
+	return &Tree{Root: root, Student: true, Setup: r.Setup, stages: stages}, nil
 }
 
 // hasEditorFile reports whether the tree at root has an EditorFile, as only a workspace does.
@@ -114,7 +114,7 @@ func (t *Tree) Reference() (overlay.Files, error) {
 		return t.reference, nil
 	}
 	var err error
-	if t.Learner {
+	if t.Student {
 		t.reference, err = unpack(t.Root, referenceFile)
 	} else {
 		t.reference, err = tracked(t.Root)
@@ -122,5 +122,5 @@ func (t *Tree) Reference() (overlay.Files, error) {
 	return t.reference, err
 }
 
-// ErrNotAWorkspace is returned by operations that need a learner's workspace.
+// ErrNotAWorkspace is returned by operations that need a student's workspace.
 var ErrNotAWorkspace = errors.New("this is the reference, not a workspace: create one with make start DIR=../my-tinykv")

@@ -1,4 +1,4 @@
-// The trial of an update: what a merge would do to the stages that the learner has worked on.
+// The trial of an update: what a merge would do to the stages that the student has worked on.
 
 package workspace
 
@@ -22,7 +22,7 @@ import (
 const shownLines = 8
 
 // tryMerged examines the merged copy of the workspace in dir, and changes its files meanwhile. It
-// returns a text for each file that would lose lines of the learner, and for each stage that would
+// returns a text for each file that would lose lines of the student, and for each stage that would
 // no longer compile or would have stubs again. The argument edited has the files in which the
 // workspace differs from the previous starter; only their stages are tried.
 func (t *Tree) tryMerged(ctx context.Context, dir string, previous overlay.Files, edited []string,
@@ -62,7 +62,7 @@ func (t *Tree) tryMerged(ctx context.Context, dir string, previous overlay.Files
 }
 
 // lostWork returns a text for each edited file in which the merged copy of t lacks lines that the
-// learner has written. It looks only at the files, so it doesn't rely on how git has merged them.
+// student has written. It looks only at the files, so it doesn't rely on how git has merged them.
 func (t *Tree) lostWork(merged *Tree, previous overlay.Files, edited []string) (problems []string, err error) {
 	for _, file := range edited {
 		if info, err := os.Lstat(filepath.Join(t.Root, file)); err == nil && !info.Mode().IsRegular() {

@@ -1,11 +1,11 @@
 // Update: brings what the course has changed into an existing workspace.
 //
 // An update is a three-way merge. Its base is the starter that the workspace keeps in an archive.
-// The history can't supply that base, because learners amend, squash and rebase their commits.
+// The history can't supply that base, because students amend, squash and rebase their commits.
 //
 //	the previous starter ──► the starter of today ──┐
 //	         │                                      ▼
-//	         └─────────────► the learner's work ──► one more commit
+//	         └─────────────► the student's work ──► one more commit
 
 package workspace
 
@@ -22,27 +22,27 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// starterRef names the commit of the newest starter, so that a learner can compare files with it.
+// starterRef names the commit of the newest starter, so that a student can compare files with it.
 const starterRef = "refs/course/starter"
 
 // Update makes a new starter from t, which must be a clone of the course, and merges that starter
 // into the workspace that contains dir. This brings new stages, tests and handouts, and all else
-// that the course has changed. The learner's changes stay, also where the course has changed the
+// that the course has changed. The student's changes stay, also where the course has changed the
 // same lines. Update logs what is new, and which files both sides have changed.
 //
-// Update first merges in a copy. If that takes lines of the learner out of a file, or breaks stages
-// which the learner has worked on, Update logs the reasons, and calls proceed. So it does if the
+// Update first merges in a copy. If that takes lines of the student out of a file, or breaks stages
+// which the student has worked on, Update logs the reasons, and calls proceed. So it does if the
 // clone lacks stages of the workspace.
 //
 // It returns an error and leaves the workspace unchanged if proceed reports false, if there are
-// uncommitted changes, or if git can't merge, for example because the learner has removed a file
+// uncommitted changes, or if git can't merge, for example because the student has removed a file
 // that the course has changed.
 func (t *Tree) Update(ctx context.Context, dir string, logf func(string, ...any), proceed func() bool) error {
 	w, err := FindFor(dir, t.stages)
 	switch {
 	case err != nil:
 		return err
-	case t.Learner || !w.Learner:
+	case t.Student || !w.Student:
 		return errors.New(
 			"only a workspace can be updated, and only from the reference: run make update DIR=../my-tinykv in a " +
 				"clone of TinyKV")
@@ -116,7 +116,7 @@ func (t *Tree) starter() (overlay.Files, error) {
 	return archives.Over(files), err
 }
 
-// merge applies the changes between two starters to the learner's branch.
+// merge applies the changes between two starters to the student's branch.
 func (t *Tree) merge(r repository, previous, next overlay.Files, logf func(string, ...any), proceed func() bool) error {
 	dir, err := os.MkdirTemp("", "labs-update-")
 	if err != nil {
@@ -159,8 +159,8 @@ func (t *Tree) merge(r repository, previous, next overlay.Files, logf func(strin
 	return nil
 }
 
-// applyChanges commits the changes between two starters on top of HEAD. Where the learner has
-// changed the same lines, the learner's lines stay. It returns the files in which the learner's
+// applyChanges commits the changes between two starters on top of HEAD. Where the student has
+// changed the same lines, the student's lines stay. It returns the files in which the student's
 // work differs from the previous starter.
 func (r repository) applyChanges(previous, next overlay.Files) (edited []string, err error) {
 	base, err := r.commitFiles(previous, "-m", "The starter of the TinyKV course")
@@ -210,7 +210,7 @@ func (r repository) commitFiles(files overlay.Files, flags ...string) (string, e
 	return r.gitWith(env, append([]string{"commit-tree", hash}, flags...)...)
 }
 
-// fastForward moves the learner's branch to the last commit of the copy in dir. So the workspace
+// fastForward moves the student's branch to the last commit of the copy in dir. So the workspace
 // gets exactly the result that was tried.
 func (r repository) fastForward(dir string) error {
 	if _, err := r.git("fetch", "--quiet", "--no-tags", dir, "+"+starterRef+":"+starterRef); err != nil {
@@ -219,7 +219,7 @@ func (r repository) fastForward(dir string) error {
 	if _, err := r.git("fetch", "--quiet", "--no-tags", dir, "HEAD"); err != nil {
 		return fmt.Errorf("fetch the merged files: %w", err)
 	}
-	// By default git overwrites an ignored file of the learner without a word.
+	// By default git overwrites an ignored file of the student without a word.
 	if _, err := r.git("merge", "--ff-only", "--no-overwrite-ignore", "FETCH_HEAD"); err != nil {
 		return cannotMerge(err)
 	}

@@ -46,7 +46,7 @@ func newerClone(t *testing.T, old *Tree) *Tree {
 	return tree
 }
 
-// write writes a learner's file and commits it.
+// write writes a student's file and commits it.
 func write(t *testing.T, w *Tree, name, content string) {
 	t.Helper()
 	require.NoError(t, os.WriteFile(filepath.Join(w.Root, name), []byte(content), 0o644))
@@ -64,7 +64,7 @@ func update(t *testing.T, clone, w *Tree) (said string) {
 	return said
 }
 
-func TestUpdateBringsNewStagesAndKeepsTheLearnersFunctions(t *testing.T) {
+func TestUpdateBringsNewStagesAndKeepsTheStudentsFunctions(t *testing.T) {
 	clone := clone(t)
 	w := made(t, clone, "1a")
 	mine := "package b\n\n// T is a type.\ntype T struct{}\n\n// B is of 1b.\nfunc (t *T) B() string {\n" +
@@ -89,7 +89,7 @@ func TestUpdateBringsNewStagesAndKeepsTheLearnersFunctions(t *testing.T) {
 	assert.Contains(t, update(t, newer, w), "up to date")
 }
 
-func TestUpdateKeepsGivenFilesThatTheLearnerChanged(t *testing.T) {
+func TestUpdateKeepsGivenFilesThatTheStudentChanged(t *testing.T) {
 	clone := clone(t)
 	w := made(t, clone, "1a")
 	mine := "// My comment.\n\n" + string(cloneFiles[givenFile])
@@ -108,7 +108,7 @@ func TestUpdateThatCannotMergeChangesNothing(t *testing.T) {
 	newer := newerClone(t, clone)
 	assert.ErrorContains(t, newer.Update(t.Context(), w.Root, t.Logf, refuse), "git commit", "uncommitted work")
 
-	// The learner removes a file that the course has changed, which git can't merge.
+	// The student removes a file that the course has changed, which git can't merge.
 	require.NoError(t, os.Remove(changed))
 	git(t, w.Root, "add", "-A")
 	git(t, w.Root, "-c", "user.name=me", "-c", "user.email=me@example.com", "commit", "-q", "-m", "removed")
@@ -135,7 +135,7 @@ func TestUpdateNeedsAWorkspaceWithGitAndItsStarter(t *testing.T) {
 	assert.ErrorContains(t, clone.Update(t.Context(), w.Root, t.Logf, refuse), "make start DIR=")
 }
 
-func TestOnlyProjectOneIsGuidedUnlessTheLearnerAsks(t *testing.T) {
+func TestOnlyProjectOneIsGuidedUnlessTheStudentAsks(t *testing.T) {
 	reference := overlay.Files{
 		"labs/walkthroughs/1a.md": []byte("## `A`\n\nThe steps of `A`.\n"),
 		"labs/walkthroughs/2a.md": []byte("## `C`\n\nThe steps of `C`.\n"),
@@ -160,7 +160,7 @@ func TestUpdateKeepsAWorkspaceGuided(t *testing.T) {
 	assert.Contains(t, string(read(t, w, "kv/d/d.go")), "// The steps.")
 }
 
-// solved returns a workspace in which the learner has solved 1b and 2a, which share a package.
+// solved returns a workspace in which the student has solved 1b and 2a, which share a package.
 func solved(t *testing.T, clone *Tree) *Tree {
 	t.Helper()
 	w := made(t, clone, "1a")
@@ -226,7 +226,7 @@ func TestUpdateFromAnOlderCloneAsksBeforeItRemovesStages(t *testing.T) {
 	assert.FileExists(t, filepath.Join(w.Root, "kv/d/d.go"))
 }
 
-// shell runs commands in the workspace, with the learner as the user of git.
+// shell runs commands in the workspace, with the student as the user of git.
 func shell(t *testing.T, w *Tree, script string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
@@ -238,8 +238,8 @@ func shell(t *testing.T, w *Tree, script string) {
 	require.NoError(t, err, "%s", out)
 }
 
-// rewrites has ways to rewrite a history. Several of them put the learner's code into a commit
-// whose author is the course, or put a commit of the course on top of the learner's code.
+// rewrites has ways to rewrite a history. Several of them put the student's code into a commit
+// whose author is the course, or put a commit of the course on top of the student's code.
 var rewrites = map[string]string{
 	"amend the starter":     `git reset --soft $(git rev-list --max-parents=0 HEAD); git commit --amend --no-edit`,
 	"amend the last commit": `echo '// more' >> kv/b/c.go; git commit -a --amend --no-edit`,
@@ -251,7 +251,7 @@ var rewrites = map[string]string{
 	"detach HEAD":            `git switch --detach`,
 }
 
-func TestUpdateKeepsTheLearnersCodeAfterARewrittenHistory(t *testing.T) {
+func TestUpdateKeepsTheStudentsCodeAfterARewrittenHistory(t *testing.T) {
 	for name, rewrite := range rewrites {
 		for when, updatesFirst := range map[string]bool{"before any update": false, "after an update": true} {
 			t.Run(name+" "+when, func(t *testing.T) {
@@ -277,7 +277,7 @@ func TestUpdateKeepsTheLearnersCodeAfterARewrittenHistory(t *testing.T) {
 	}
 }
 
-func TestUpdateAsksBeforeAFileLosesLinesOfTheLearner(t *testing.T) {
+func TestUpdateAsksBeforeAFileLosesLinesOfTheStudent(t *testing.T) {
 	clone := clone(t)
 	page := []byte("one\ntwo\nthree\n")
 	require.NoError(t, overlay.Files{"doc/old.md": page}.WriteTo(clone.Root))

@@ -101,7 +101,7 @@ func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
 		t.Setenv(name, strings.TrimSpace(string(value)))
 	}
 
-	// The learner's git configuration must not matter. This one has no user name, demands signed
+	// The student's git configuration must not matter. This one has no user name, demands signed
 	// commits, and has a hook that refuses every commit.
 	home := t.TempDir()
 	t.Setenv("HOME", home)
@@ -114,8 +114,8 @@ func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
 	clone := clone(t)
 	w := made(t, clone, "1a")
 
-	// The workspace has one commit, with the files for a learner and without solutions.
-	assert.True(t, w.Learner, "the workspace is %+v", w)
+	// The workspace has one commit, with the files for a student and without solutions.
+	assert.True(t, w.Student, "the workspace is %+v", w)
 	assert.Equal(t, "1a", w.From)
 	assert.Equal(t, "1", git(t, w.Root, "rev-list", "--count", "--all"))
 	assert.Empty(t, git(t, w.Root, "status", "--porcelain"))
@@ -178,7 +178,7 @@ func TestCreateWithoutGit(t *testing.T) {
 	_, err = os.Stat(filepath.Join(dir, ".git"))
 	assert.Error(t, err)
 	assert.Contains(t, output, "git is not installed")
-	assert.True(t, find(t, dir).Learner, "it is no workspace")
+	assert.True(t, find(t, dir).Student, "it is no workspace")
 }
 
 func TestEqualFilesGiveEqualArchives(t *testing.T) {
@@ -247,7 +247,7 @@ func TestClonedWorkspaceIsAWorkspace(t *testing.T) {
 	git(t, filepath.Dir(copied), "clone", "-q", w.Root, copied)
 	require.NoError(t, os.RemoveAll(w.Root))
 	tree := find(t, filepath.Join(copied, "kv"))
-	require.True(t, tree.Learner, "found %+v", tree)
+	require.True(t, tree.Student, "found %+v", tree)
 	require.Equal(t, copied, tree.Root)
 	reference, err := tree.Reference()
 	require.NoError(t, err)
@@ -286,7 +286,7 @@ func read(t *testing.T, w *Tree, name string) []byte {
 
 func TestOverlayTakesLaterStagesFromTheReference(t *testing.T) {
 	w := made(t, clone(t), "1a")
-	// 1b is the learner's; the file of 2a does not even compile.
+	// 1b is the student's; the file of 2a does not even compile.
 	mine := []byte("package b\n\ntype T struct{}\n\nfunc (t *T) B() string { return C() }\n")
 	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/b/b.go"), mine, 0o644))
 	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/b/c.go"), []byte("package b\n\nfunc C() {"), 0o644))
@@ -382,7 +382,7 @@ func TestOwnStages(t *testing.T) {
 	mine := []byte("package a\n\nfunc A() string { return \"mine\" }\n")
 	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/a/a.go"), mine, 0o644))
 	assert.Equal(t, []string{"1a"}, own(""))
-	assert.Equal(t, []string{"1a", "1b"}, own("1b"), "the tested stage is the learner's, stubs included")
+	assert.Equal(t, []string{"1a", "1b"}, own("1b"), "the tested stage is the student's, stubs included")
 	assert.Equal(t, []string{"1a"}, own(Written), "1a is implemented in full")
 
 	// Stage 1a gets a second function, which is still a stub.

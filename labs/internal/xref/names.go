@@ -98,7 +98,7 @@ func (t Tree) checkNames() (problems []string) {
 			problems = append(problems, fmt.Sprintf("%s:%d: %s", file, lineOf(text, offset), problem))
 		}
 		for _, p := range parts[file] {
-			// The failure messages of graded tests tell learners which function to look at.
+			// The failure messages of graded tests tell students which function to look at.
 			grades := strings.HasPrefix(file, "labs/tests/") || strings.HasPrefix(file, "internal/explain/")
 			isMessage := p.kind == literal && grades
 			isForReaders := p.kind == prose || p.kind == inline || p.kind == block

@@ -167,8 +167,8 @@ func TestEachHandoutShowsTheScenesOfItsStage(t *testing.T) {
 	}
 }
 
-// Each mutant stands in for a learner's code. The program must exit with an error, print the step
-// that differs, and write a page that shows the learner's version of that step.
+// Each mutant stands in for a student's code. The program must exit with an error, print the step
+// that differs, and write a page that shows the student's version of that step.
 func TestScenesShowTheStepAtWhichAMistakeDiffers(t *testing.T) {
 	for _, name := range typicalMistakes {
 		t.Run(name, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 // serve answers each scene.Request on the standard input with a scene.Response. Both are JSON.
 func serve() {
 	requests, responses := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
-	os.Stdout = os.Stderr // a learner's prints must not get between the responses
+	os.Stdout = os.Stderr // a student's prints must not get between the responses
 	session := scene.Session{NewGame: newGame}
 	for requests.More() {
 		var req scene.Request

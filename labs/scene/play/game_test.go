@@ -204,7 +204,7 @@ func TestChallengeBeginsWithTheBoardThatItsPageShows(t *testing.T) {
 	})
 }
 
-// The mutant and the correct program stand in for a learner's code before and after a fix.
+// The mutant and the correct program stand in for a student's code before and after a fix.
 func TestSavedRunFailsUntilTheMistakeIsFixed(t *testing.T) {
 	eachChallenge(t, func(t *testing.T, script scene.Script, req scene.Request) {
 		file := filepath.Join(t.TempDir(), "run.txt")

@@ -17,7 +17,7 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// sceneTimeout ends a scene in which a learner's code loops forever. A scene takes milliseconds.
+// sceneTimeout ends a scene in which a student's code loops forever. A scene takes milliseconds.
 const sceneTimeout = 20 * time.Second
 
 // players has a constructor for each name that the line "player:" of a script may have.
@@ -139,7 +139,7 @@ func play(script scene.Script, branch string) scene.Figure {
 // the script. For the script of a Raft test, it is the output that the script lists below each
 // command. check returns the figure to show, and the first difference or "".
 func check(file, text string, run scene.Figure) (scene.Figure, string) {
-	picture, _ := os.ReadFile(pictureOf(file)) // a learner's own script has none
+	picture, _ := os.ReadFile(pictureOf(file)) // a student's own script has none
 	if reference, ok := scene.Read(picture); ok {
 		return reference.Compare(run.Steps)
 	}

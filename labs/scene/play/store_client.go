@@ -57,7 +57,7 @@ func (p *storePlayer) showAnswers(s *storetest.Store) {
 			continue
 		}
 		r.result = cmp.Or(strings.Join(r.Values, " "), "ok")
-		// The result of a failure is the type of the innermost error: a learner's code may wrap it.
+		// The result of a failure is the type of the innermost error: a student's code may wrap it.
 		for err := r.Err(); err != nil; err = errors.Unwrap(err) {
 			errorType := reflect.Indirect(reflect.ValueOf(err)).Type()
 			r.result = strings.TrimSuffix(errorType.Name(), "Error")

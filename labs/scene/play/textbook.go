@@ -1,4 +1,4 @@
-// Scenes of project 6. There the learner designs the messages and the stored data, so the scenes
+// Scenes of project 6. There the student designs the messages and the stored data, so the scenes
 // show only what is visible through the interfaces of labs/textbook.
 
 package main
@@ -176,7 +176,7 @@ func newTextbookPercolator() scene.Player {
 }
 
 // Do implements scene.Player. Each command begins at the next multiple of ten on the clock, so the
-// timestamps in a figure don't depend on how many the learner's code takes.
+// timestamps in a figure don't depend on how many the student's code takes.
 func (p *textbookPercolator) Do(line string) []scene.Message {
 	name, command, _ := strings.Cut(line, ": ")
 	first := p.clock/10*10 + 10 // the first timestamp of this command

@@ -1,4 +1,4 @@
-// Tests of the functions that a learner writes first. At that point snapshots can't be read yet, so
+// Tests of the functions that a student writes first. At that point snapshots can't be read yet, so
 // these tests read none. Each test needs one function more than the test before it.
 
 package stage1a_test
@@ -142,7 +142,7 @@ func TestSnapshotNeedsAnOpenEngine(t *testing.T) {
 	h.Step("Snapshot()")
 	s, err := h.Engine.Snapshot()
 	// Keep the harness from closing the engine. Close would wait until the snapshot is closed, and
-	// the learner may not have written snapshot.Close yet.
+	// the student may not have written snapshot.Close yet.
 	h.Engine = nil
 	if s == nil || err != nil {
 		h.Fail("a snapshot, and no error", fmt.Sprintf("%v, %s", s, explain.Error(err)))

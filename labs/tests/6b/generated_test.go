@@ -408,7 +408,7 @@ func (n *network) Send(key string, data []byte) ([]byte, error) {
 			Execute: execute,
 		})
 		// After ErrRetry the loop repeats the request, so that a store gets two copies even if the
-		// learner's client never retries.
+		// student's client never retries.
 		if !errors.Is(err, smallworld.ErrRetry) {
 			return []byte(reply.ID), err
 		}

@@ -23,7 +23,7 @@ func Workload(op sim.Operation, clients int, roundTrip time.Duration) sim.Worklo
 		Think:      roundTrip,
 		Raft:       raft.Config{HeartbeatTicks: 2},
 
-		// Messages arrive one by one, so only the learner's code can batch them.
+		// Messages arrive one by one, so only the student's code can batch them.
 		OneMessagePerFrame: true,
 	}
 }

@@ -285,7 +285,7 @@ func (m *member) received(msg *raft.Message, err error) {
 	}
 }
 
-// learnCommit follows raft/election_commit.go, which the learner doesn't write. A message of an
+// learnCommit follows raft/election_commit.go, which the student doesn't write. A message of an
 // election names a committed entry by its index (Commit) and its term (Hint), and the node may
 // commit that entry too. If the node has done so, learnCommit also raises the commit index in
 // m.before, so that the other checks don't count this as an effect of the message.

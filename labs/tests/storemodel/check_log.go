@@ -200,7 +200,7 @@ func needsSync(old, log *raftlog.State) bool {
 func (n *node) allowsSync(old, log *raftlog.State) bool {
 	newOwner := log.Last.Index == 0 // the log of a peer that has no data yet
 	installed := old.Install != nil && log.Install == nil
-	// The store's given code, which the learner doesn't write, syncs a commit index that may cover
+	// The store's given code, which the student doesn't write, syncs a commit index that may cover
 	// a membership change. After a restart, any entry may be a change, as far as the store can
 	// tell.
 	mayCommitChange := log.Hard.Commit > old.Hard.Commit && (n.starts > 1 || n.changesMembers)

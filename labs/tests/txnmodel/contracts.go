@@ -235,7 +235,7 @@ func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 		return
 	}
 
-	// The prewrite succeeds. The learner doesn't write the code that chooses the timestamps of
+	// The prewrite succeeds. The student doesn't write the code that chooses the timestamps of
 	// async commit and one-phase commit, so the model takes them from the real result.
 	want = txn.Prewritten{MinCommitTS: result.MinCommitTS, OnePCCommitTS: result.OnePCCommitTS}
 	after := maps.Clone(got.before)

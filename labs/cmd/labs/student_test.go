@@ -1,5 +1,5 @@
-// The real course as one learner meets it: many stages in one workspace, with designs and mistakes
-// of the learner's own. The other checks try one stage, one design and one mistake at a time.
+// The real course as one student meets it: many stages in one workspace, with designs and mistakes
+// of the student's own. The other checks try one stage, one design and one mistake at a time.
 
 package main
 
@@ -28,25 +28,25 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-var asLearner = flag.Bool("learner", false, "run the tests that take the real course in a workspace")
+var asStudent = flag.Bool("student", false, "run the tests that take the real course in a workspace")
 
-// learner has a workspace, and solves its stages with variants.
-type learner struct {
+// student has a workspace, and solves its stages with variants.
+type student struct {
 	t          *testing.T
 	clone, dir string
 	reference  overlay.Files
 	module     *typecheck.Module
-	edits      []overlay.Edit // turn the reference into the learner's solutions
+	edits      []overlay.Edit // turn the reference into the student's solutions
 }
 
-func newLearner(t *testing.T, from string) *learner {
+func newStudent(t *testing.T, from string) *student {
 	t.Helper()
-	if !*asLearner {
+	if !*asStudent {
 		t.Skip("takes minutes: make stress NAME=student")
 	}
 	clone, err := workspace.Find(".")
 	require.NoError(t, err)
-	l := &learner{t: t, clone: clone.Root, dir: filepath.Join(t.TempDir(), "my-tinykv")}
+	l := &student{t: t, clone: clone.Root, dir: filepath.Join(t.TempDir(), "my-tinykv")}
 	require.NoError(t, clone.Create(t.Context(), l.dir, workspace.Setup{From: from}, func(string, ...any) {}))
 	l.reference, err = clone.Reference()
 	require.NoError(t, err)
@@ -56,7 +56,7 @@ func newLearner(t *testing.T, from string) *learner {
 }
 
 // run runs a line of the shell in the workspace.
-func (l *learner) run(line string) (output string, err error) {
+func (l *student) run(line string) (output string, err error) {
 	cmd := exec.CommandContext(l.t.Context(), "sh", "-c", line)
 	cmd.Dir = l.dir
 	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=")
@@ -64,14 +64,14 @@ func (l *learner) run(line string) (output string, err error) {
 	return string(printed), err
 }
 
-func (l *learner) succeeds(line string) string {
+func (l *student) succeeds(line string) string {
 	l.t.Helper()
 	output, err := l.run(line)
 	require.NoError(l.t, err, "%s\n%s", line, output)
 	return output
 }
 
-func (l *learner) fails(line string) string {
+func (l *student) fails(line string) string {
 	l.t.Helper()
 	output, err := l.run(line)
 	require.Error(l.t, err, "%s\n%s", line, output)
@@ -79,14 +79,14 @@ func (l *learner) fails(line string) string {
 	return output
 }
 
-func (l *learner) stage(id string) course.Stage {
+func (l *student) stage(id string) course.Stage {
 	s, ok := course.ByID(id)
 	require.True(l.t, ok, "there is no stage %s", id)
 	return s
 }
 
 // write solves a stage with the reference's code and the given edits.
-func (l *learner) write(id string, edits ...overlay.Edit) {
+func (l *student) write(id string, edits ...overlay.Edit) {
 	l.t.Helper()
 	l.edits = append(l.edits, edits...)
 	files, err := overlay.Apply(l.reference, l.edits)
@@ -100,8 +100,8 @@ func (l *learner) write(id string, edits ...overlay.Edit) {
 }
 
 // solve solves a stage with all of its variants that combine: with each other, and with what the
-// learner has written so far.
-func (l *learner) solve(s course.Stage) {
+// student has written so far.
+func (l *student) solve(s course.Stage) {
 	l.t.Helper()
 	variants, err := mutant.Load(l.clone, mutant.Variants, s)
 	require.NoError(l.t, err)
@@ -124,7 +124,7 @@ func (l *learner) solve(s course.Stage) {
 }
 
 // mistake returns the edits of a stage's mutant or variant.
-func (l *learner) mistake(id, name string) []overlay.Edit {
+func (l *student) mistake(id, name string) []overlay.Edit {
 	l.t.Helper()
 	for _, kind := range []mutant.Kind{mutant.Mutants, mutant.Variants} {
 		entries, err := mutant.Load(l.clone, kind, l.stage(id))
@@ -137,8 +137,8 @@ func (l *learner) mistake(id, name string) []overlay.Edit {
 	return nil
 }
 
-func TestLearnerWalksProjectsOneToFour(t *testing.T) {
-	l := newLearner(t, "1a")
+func TestStudentWalksProjectsOneToFour(t *testing.T) {
+	l := newStudent(t, "1a")
 	all := course.Stages()
 	for i, s := range course.Before(all, "5a") {
 		next := all[i+1]
@@ -171,8 +171,8 @@ func TestLearnerWalksProjectsOneToFour(t *testing.T) {
 	assert.Contains(t, l.succeeds("make -C ../clone catchup STAGE=5a"), "Nothing to do")
 }
 
-// The learner solves the stages in c.solved correctly, and tests the last of them.
-func TestLearnerIsToldWhichStageIsAtFault(t *testing.T) {
+// The student solves the stages in c.solved correctly, and tests the last of them.
+func TestStudentIsToldWhichStageIsAtFault(t *testing.T) {
 	for _, c := range []struct {
 		guilty, mistake string
 		solved          []string
@@ -184,7 +184,7 @@ func TestLearnerIsToldWhichStageIsAtFault(t *testing.T) {
 		{"4a", "rollback_hides_the_value", []string{"4b", "4c"}},
 	} {
 		t.Run(c.guilty, func(t *testing.T) {
-			l := newLearner(t, "2aa")
+			l := newStudent(t, "2aa")
 			l.write(c.guilty, l.mistake(c.guilty, c.mistake)...)
 			for _, id := range c.solved {
 				l.solve(l.stage(id))
@@ -204,8 +204,8 @@ func TestLearnerIsToldWhichStageIsAtFault(t *testing.T) {
 	}
 }
 
-func TestLearnerIsToldWhatAGraderWillNotUse(t *testing.T) {
-	l := newLearner(t, "1b")
+func TestStudentIsToldWhatAGraderWillNotUse(t *testing.T) {
+	l := newStudent(t, "1b")
 	l.write("1b")
 	assert.NotContains(t, l.succeeds("make project1b"), "a grader")
 	l.succeeds("echo 'package latch' > kv/server/latch/mine.go && echo '// mine' >> go.mod")
@@ -214,8 +214,8 @@ func TestLearnerIsToldWhatAGraderWillNotUse(t *testing.T) {
 	assert.Contains(t, output, "a grader won't use your changes to: kv/server/latch/mine.go.")
 }
 
-func TestLearnerEarnsNoBudgetWithUnsafeCode(t *testing.T) {
-	l := newLearner(t, "5a")
+func TestStudentEarnsNoBudgetWithUnsafeCode(t *testing.T) {
+	l := newStudent(t, "5a")
 	l.write("5a", l.mistake("5a", "ack_is_immediate")...)
 	output := l.fails("make project5a")
 	assert.Regexp(t, `5a: \d+ points withheld`, output)
@@ -231,8 +231,8 @@ func atStartOf(file, signature, statement string) overlay.Edit {
 	return overlay.Edit{File: file, Old: line, New: line + statement + "\n"}
 }
 
-func TestLearnerSeesThePrintsOfTheShrunkRunOnly(t *testing.T) {
-	l := newLearner(t, "2aa")
+func TestStudentSeesThePrintsOfTheShrunkRunOnly(t *testing.T) {
+	l := newStudent(t, "2aa")
 	l.write("2aa", l.mistake("2aa", "log_is_not_compared")...)
 	l.write("2aa", atStartOf("raft/election.go", "handleVote(m *Message)", `println("vote for", m.From)`))
 	prints := strings.Count(l.fails("make project2aa RUN=TestGeneratedCalls"), "| vote for")
@@ -240,8 +240,8 @@ func TestLearnerSeesThePrintsOfTheShrunkRunOnly(t *testing.T) {
 	assert.Less(t, prints, 20)
 }
 
-func TestLearnerFindsPrintsAndPanicsOfPlay(t *testing.T) {
-	l := newLearner(t, "2ab")
+func TestStudentFindsPrintsAndPanicsOfPlay(t *testing.T) {
+	l := newStudent(t, "2ab")
 	l.write("2ab", atStartOf("raft/replication.go", "handleHeartbeat(m *Message)",
 		`fmt.Println("ready for a heartbeat"); _ = m.Entries[0]`))
 	output, _ := l.run(`(echo put a 1; sleep 2) | make play`) // the put may or may not succeed
@@ -251,7 +251,7 @@ func TestLearnerFindsPrintsAndPanicsOfPlay(t *testing.T) {
 
 // Each program has three mutants. The first of a stage is chosen so that one mutant causes a
 // livelock, and the others are drawn at random.
-func TestLearnerWithThreeMistakesGetsACounterexample(t *testing.T) {
+func TestStudentWithThreeMistakesGetsACounterexample(t *testing.T) {
 	for _, chosen := range [][]string{
 		{"2ab", "rejection_does_not_step_back", "earlier_terms_are_counted", "commit_without_the_min"},
 		{"3bb", "new_region_has_the_old_voters", "lease_outlives_split", "vote_is_forgotten"},
@@ -260,7 +260,7 @@ func TestLearnerWithThreeMistakesGetsACounterexample(t *testing.T) {
 	} {
 		id := chosen[0]
 		t.Run(id, func(t *testing.T) {
-			l := newLearner(t, id)
+			l := newStudent(t, id)
 			programs := append([]mutant.Entry{l.withMistakes(id, chosen[1:])}, l.drawPrograms(id, 3)...)
 			changes, err := mutant.Combine(l.reference, programs)
 			require.NoError(t, err)
@@ -274,7 +274,7 @@ func TestLearnerWithThreeMistakesGetsACounterexample(t *testing.T) {
 }
 
 // withMistakes returns one program with several mutants of a stage.
-func (l *learner) withMistakes(id string, names []string) mutant.Entry {
+func (l *student) withMistakes(id string, names []string) mutant.Entry {
 	program := mutant.Entry{Name: strings.Join(names, " + ")}
 	for _, name := range names {
 		program.Edits = append(program.Edits, l.mistake(id, name)...)
@@ -283,7 +283,7 @@ func (l *learner) withMistakes(id string, names []string) mutant.Entry {
 }
 
 // drawPrograms returns n programs, each with three random mutants that fit together.
-func (l *learner) drawPrograms(id string, n int) (programs []mutant.Entry) {
+func (l *student) drawPrograms(id string, n int) (programs []mutant.Entry) {
 	all, err := mutant.Huntable(l.reference, l.stage(id))
 	require.NoError(l.t, err)
 	random := rand.New(rand.NewPCG(1, 0))
@@ -308,7 +308,7 @@ func (l *learner) drawPrograms(id string, n int) (programs []mutant.Entry) {
 
 // assertCounterexample grades a program. No test may run to its time limit, and each seeded test
 // that fails must show its seed and its steps.
-func (l *learner) assertCounterexample(id, name, selection string) {
+func (l *student) assertCounterexample(id, name, selection string) {
 	here, err := workspace.Find(l.dir)
 	require.NoError(l.t, err)
 	s := l.stage(id)
@@ -330,15 +330,15 @@ func (l *learner) assertCounterexample(id, name, selection string) {
 	l.t.Logf("%s: %d seeded tests fail; all tests take %v", name, seeded, took.Round(time.Second/10))
 }
 
-func TestLearnerWhoseMessagesMultiplyGetsACount(t *testing.T) {
-	l := newLearner(t, "6a")
+func TestStudentWhoseMessagesMultiplyGetsACount(t *testing.T) {
+	l := newStudent(t, "6a")
 	l.write("6a", l.mistake("6a", "whole_log_is_sent_after_each_acknowledgement")...)
 	output := l.fails("make project6a RUN=TestFollowerCatchesUp")
 	assert.Regexp(t, `(?s)INV-6a.5 .*got: +\d+ bytes.*repeats: .*\d+× node \d to node \d: \S*AppendEntries`, output)
 	assert.NotContains(t, output, "is not shrunk")
 }
 
-func TestLearnerIsToldTheRuleOfTheCheckThatFailed(t *testing.T) {
+func TestStudentIsToldTheRuleOfTheCheckThatFailed(t *testing.T) {
 	for _, c := range []struct{ id, mistake, test, says string }{
 		{"2ac", "advance_covers_what_came_later", "TestInputBetweenReadyAndAdvance", "INV-2ac.7 is broken"},
 		{"4b", "repetition_replaces_the_lock", "TestReadersPassLocksWithoutAChange", "INV-4b.7 is broken"},
@@ -347,7 +347,7 @@ func TestLearnerIsToldTheRuleOfTheCheckThatFailed(t *testing.T) {
 		{"6b", "commit_ignores_a_rollback_record", "TestSmallWorlds", "INV-6b.3 is broken"},
 	} {
 		t.Run(c.id, func(t *testing.T) {
-			l := newLearner(t, c.id)
+			l := newStudent(t, c.id)
 			l.write(c.id, l.mistake(c.id, c.mistake)...)
 			assert.Contains(t, l.fails("make project"+c.id+" RUN="+c.test), c.says)
 		})
@@ -363,7 +363,7 @@ func TestReportStatesTheDecidingFact(t *testing.T) {
 		{"5e", "responses_wake_leader", "TestBudgetOfIdleLeader", "The leader never hibernates"},
 	} {
 		t.Run(c.mistake, func(t *testing.T) {
-			l := newLearner(t, c.id)
+			l := newStudent(t, c.id)
 			l.write(c.id, l.mistake(c.id, c.mistake)...)
 			output := l.fails("make project" + c.id + " RUN=" + c.test)
 			assert.Regexp(t, c.says, strings.Join(strings.Fields(output), " "))
@@ -372,14 +372,14 @@ func TestReportStatesTheDecidingFact(t *testing.T) {
 }
 
 // No deadline of a harness may end a test before the grader does, which knows where the code is.
-func TestLearnerSeesTheLineOfAnEndlessLoop(t *testing.T) {
+func TestStudentSeesTheLineOfAnEndlessLoop(t *testing.T) {
 	for _, c := range []struct{ id, file, function, test string }{
 		{"1a", "kv/engine/badger/snapshot.go", "Get", "TestSnapshotIsSharedByGoroutines"},
 		{"1b", "kv/raw/scan.go", "walk", "TestScanLimit"},
 		{"1b", "kv/raw/swap.go", "CompareAndSwap", "TestConcurrentCompareAndSwapLosesNoUpdate"},
 	} {
 		t.Run(c.function, func(t *testing.T) {
-			l := newLearner(t, c.id)
+			l := newStudent(t, c.id)
 			l.write(c.id)
 			l.prepend(c.file, c.function, "for {}")
 			assert.Regexp(t, `it was in \S+ at `+c.file+`:\d+`, l.fails("make project"+c.id+" RUN="+c.test))
@@ -388,15 +388,15 @@ func TestLearnerSeesTheLineOfAnEndlessLoop(t *testing.T) {
 }
 
 // The variant once passed its own stage, and failed this seed of the next one.
-func TestLearnerMayEndAProbeAtAnOldAcknowledgement(t *testing.T) {
-	l := newLearner(t, "2ab")
+func TestStudentMayEndAProbeAtAnOldAcknowledgement(t *testing.T) {
+	l := newStudent(t, "2ab")
 	l.write("2ab", l.mistake("2ab", "acknowledgement_of_match_ends_a_probe")...)
 	l.write("2ac")
 	l.succeeds("make project2ac RUN=TestGeneratedCalls SEED=73")
 }
 
-func TestLearnerSeesTheMessagesOfALivelock(t *testing.T) {
-	l := newLearner(t, "6a")
+func TestStudentSeesTheMessagesOfALivelock(t *testing.T) {
+	l := newStudent(t, "6a")
 	l.write("6a", l.mistake("6a", "calls_old_snapshot_is_not_acknowledged")...)
 	const test = "TestSnapshotAfterALostAcknowledgement"
 	assert.Regexp(t, `(?s)repeats: .*\d+× node \d to node \d: \S*InstallSnapshot`, l.fails("make project6a RUN="+test))
@@ -404,16 +404,16 @@ func TestLearnerSeesTheMessagesOfALivelock(t *testing.T) {
 }
 
 // make unit and make debug select their code in the same way.
-func TestLearnerWhoSkipsAStageTestsTheirOwnCode(t *testing.T) {
-	l := newLearner(t, "1a")
+func TestStudentWhoSkipsAStageTestsTheirOwnCode(t *testing.T) {
+	l := newStudent(t, "1a")
 	l.skipFirstStage()
 	l.write("2ab", l.mistake("2ab", "earlier_terms_are_counted")...)
 	const test = "TestEntriesOfEarlierTermsCommitIndirectly"
 	assert.Contains(t, l.fails("make unit PKG=./labs/tests/2ab/ RUN="+test), "--- FAIL: "+test)
 }
 
-func TestLearnerSeesTheProgressBeforeAWrongStep(t *testing.T) {
-	l := newLearner(t, "2ab")
+func TestStudentSeesTheProgressBeforeAWrongStep(t *testing.T) {
+	l := newStudent(t, "2ab")
 	l.write("2ab", l.mistake("2ab", "rejection_does_not_step_back")...)
 	assert.Regexp(t, `before, it was in \S+ with match \d+ and next \d+`,
 		strings.Join(strings.Fields(l.fails("make project2ab RUN=TestGeneratedCalls")), " "))
