@@ -4,41 +4,41 @@ import "fmt"
 
 // Linearizable reads without a log entry (dissertation §6.4). A read is linearizable if the state
 // includes every entry that was committed when the read arrived. The leader's commit index covers
-// them, but the leader must confirm that it is still the leader. For that it starts a round of
-// heartbeats after the request. If a quorum responds, no other leader had been elected when the
-// round began. One round confirms all requests that wait for it.
+// those entries, but the leader must confirm that it is still the leader. To do so, it starts a
+// round of heartbeats after the request arrives. If a quorum responds, no other leader had been
+// elected when the round began. A single round confirms all the requests waiting for it.
 //
-// The rounds of a leader are numbered. Heartbeats and appends carry the number of the newest round,
-// and the responses return it.
+// A leader numbers its rounds. Heartbeats and appends carry the latest round number, and responses
+// echo it.
 //
 //	ReadIndex ---> asked ---> (Ready: a new round begins) ---> waiting ---> (a quorum has responded) ---> ReadState
 //
-// With ReadLease, a confirmed round also grants a lease, counted from the tick at which it began.
-// During the lease no other leader can be elected, because the voters of a quorum have just heard
-// from this leader and ignore candidates ("stickiness", election.go). So reads need no round
-// (dissertation §6.4.1). Three cases need care:
+// With ReadLease, a confirmed round also grants a lease, measured from the tick at which the round
+// began. No other leader can be elected during the lease, because a quorum of voters has just heard
+// from this leader and ignores candidates ("stickiness", election.go). Reads therefore need no
+// round (dissertation §6.4.1). Three cases need care:
 //   - A leadership transfer overrides stickiness, so transfer.go revokes the lease.
 //   - A restarted voter doesn't remember its leader, so it grants no vote until ElectionTicks
 //     have passed (raft.noVoteBefore).
 //   - Clocks drift, so LeaseTicks is less than ElectionTicks.
 
-// readRequest is a read that waits until the leader has confirmed its leadership.
+// readRequest is a read waiting for the leader to confirm its leadership.
 type readRequest struct {
 	from  uint64 // the node that forwarded the request, or None
-	id    uint64 // the argument of ReadIndex, or the number of a forwarded batch
+	id    uint64 // the argument to ReadIndex, or the number of a forwarded batch
 	index uint64 // the read index
 	round uint64 // the heartbeat round that must confirm the read
 }
 
 // readRounds is the leader's state for reads.
 type readRounds struct {
-	round   uint64        // the newest round
-	asked   []readRequest // the requests that wait for a round to begin
-	waiting []readRequest // the requests that wait for a quorum, oldest first; round and index are set
+	round   uint64        // the latest round
+	asked   []readRequest // requests waiting for a round to begin
+	waiting []readRequest // requests waiting for a quorum, oldest first; round and index are set
 
-	confirmed    uint64       // the newest round to which a quorum has responded
-	begun        []roundStart // with ReadLease: the rounds that aren't confirmed yet, oldest first
-	leaseFrom    uint64       // the tick from which the lease counts, if hasLease
+	confirmed    uint64       // the latest round acknowledged by a quorum
+	begun        []roundStart // with ReadLease: the rounds not yet confirmed, oldest first
+	leaseFrom    uint64       // the tick from which the lease is measured, if hasLease
 	hasLease     bool         // a round has granted a lease, which may have expired since
 	leaseRevoked bool         // the leader has sent MsgTimeoutNow in this term
 }
@@ -62,15 +62,15 @@ func (r *raft) readIndex(id uint64) error {
 }
 
 // readsDue reports whether any pending request can be served or can start a round. Requests must
-// wait until the leader has committed an entry of its own term; before that it doesn't know which
+// wait until the leader has committed an entry from its own term; until then, it doesn't know which
 // entries are committed (§8).
 func (r *raft) readsDue() bool { return len(r.leader.reads.asked) > 0 && r.committedInTerm() }
 
-// serveReads gives the new requests in r.leader.reads their read index, if [raft.readsDue] allows
+// serveReads assigns a read index to the new requests in r.leader.reads, if [raft.readsDue] allows
 // it. The node must be the leader.
 //
 // If no other leader can exist, the requests are answered immediately. Otherwise they all wait for
-// one heartbeat round that can confirm them.
+// a single heartbeat round that can confirm them.
 //
 // See [raft.inLease], [raft.selfIsQuorum], [raft.startRound], [raft.broadcastHeartbeat] and
 // [raft.answerRead].
@@ -81,8 +81,8 @@ func (r *raft) serveReads() {
 	q := &r.leader.reads
 	sure := r.inLease() || r.selfIsQuorum()
 	if !sure {
-		// Only responses to heartbeats that leave after a request has arrived prove that this node
-		// still led at that time. So a round that is already in flight doesn't count.
+		// Only responses to heartbeats sent after a request arrived prove that this node was still
+		// the leader at that time. A round already in flight therefore doesn't count.
 		r.startRound()
 	}
 	for _, req := range q.asked {
@@ -110,11 +110,11 @@ func (r *raft) startRound() {
 	q.round++
 	if r.cfg.ReadMode == ReadLease {
 		q.begun = append(q.begun, roundStart{round: q.round, tick: r.now})
-		r.confirmReads() // a single voter confirms it at once
+		r.confirmReads() // a sole voter confirms the round immediately
 	}
 }
 
-// ackRound records that a member responded to a message of the given round.
+// ackRound records that a member responded to a message from the given round.
 func (r *raft) ackRound(p *progress, round uint64) {
 	if round <= p.ackedRound || round > r.leader.reads.round {
 		return
@@ -123,8 +123,8 @@ func (r *raft) ackRound(p *progress, round uint64) {
 	r.confirmReads()
 }
 
-// confirmReads finds the newest round to which a quorum has responded. It renews the lease, and
-// answers all requests that wait for that round or an earlier one.
+// confirmReads finds the latest round acknowledged by a quorum. It renews the lease and answers all
+// requests waiting for that round or an earlier one.
 func (r *raft) confirmReads() {
 	q, list := &r.leader.reads, r.leader.progress
 	confirmed := r.members.quorumValue(func(id uint64) uint64 {
@@ -146,12 +146,11 @@ func (r *raft) confirmReads() {
 	q.waiting = append(q.waiting[:0], q.waiting[n:]...)
 }
 
-// answerRead answers a request that this leader has confirmed. A request of this node gets a
-// ReadState. A request that a follower has forwarded gets a MsgReadIndexResp that has req.id as
-// Context.
+// answerRead answers a request that this leader has confirmed. A local request gets a ReadState. A
+// request forwarded by a follower gets a MsgReadIndexResp with Context set to req.id.
 //
-// The follower must not have to wait for a heartbeat to apply req.index. No other node gets a
-// message because of this request. The follower can have left the configuration.
+// The follower must not have to wait for a heartbeat before it can apply req.index. The request
+// triggers no message to any node but that follower, which may have left the configuration.
 //
 // See [progress].
 func (r *raft) answerRead(req readRequest) {
@@ -160,25 +159,26 @@ func (r *raft) answerRead(req readRequest) {
 		return
 	}
 	r.send(Message{Type: MsgReadIndexResp, To: req.from, Index: req.index, Context: req.id})
-	// The follower serves the read only when it has applied req.index, and it may not know yet that
-	// this index is committed. So its next append is due now, to carry the commit index.
+	// The follower can't serve the read until it has applied req.index, and it may not yet know
+	// that this index is committed. Schedule an append now to send it the commit index.
 	if p := findProgress(r.leader.progress, req.from); p != nil {
 		p.sendCommit = true
 	}
 }
 
-// forwardedReads is a follower's state for reads. It forwards requests to the leader in batches,
-// one at a time: requests that arrive while a batch is in flight form the next one. Reads survive a
-// change of leader, because the batch is sent again to the new one. The caller of this package may
-// still give up on such reads (RawNode.ForgetReads), as kv/raftstore does.
+// forwardedReads is a follower's state for reads. The follower forwards requests to the leader one
+// batch at a time: requests that arrive while a batch is in flight form the next one. Reads survive
+// a leader change, because the batch is resent to the new leader. Users of this package may still
+// give up on such reads (RawNode.ForgetReads), as kv/raftstore does.
 type forwardedReads struct {
-	collected []uint64 // ids that aren't sent yet
-	sent      []uint64 // the ids of the batch in flight
-	batch     uint64   // that batch's number; it starts at random, so that no response from before a restart matches
+	collected []uint64 // ids not yet sent
+	sent      []uint64 // the ids in the in-flight batch
+	batch     uint64   // that batch's number; initially random, so no pre-restart response matches
 	elapsed   int      // ticks since the batch was sent
 }
 
-// forget drops all requests. The batch's number stays, so a late response matches no later batch.
+// forget drops all requests. It keeps the batch number, so a late response can't match a later
+// batch.
 func (f *forwardedReads) forget() { f.sent, f.collected = f.sent[:0], f.collected[:0] }
 
 // forwardReadsDue reports whether a batch can be sent.
@@ -188,7 +188,7 @@ func (r *raft) forwardReadsDue() bool {
 }
 
 // forwardReads sends all collected requests to the leader as one batch, if [raft.forwardReadsDue]
-// allows it. No response to an earlier batch may answer them.
+// allows it. They must not be answered by a response to an earlier batch.
 //
 // See [forwardedReads] and [raft.sendReadBatch].
 func (r *raft) forwardReads() {
@@ -202,13 +202,13 @@ func (r *raft) forwardReads() {
 	r.sendReadBatch()
 }
 
-// sendReadBatch asks the leader for the read index of the batch in flight.
+// sendReadBatch asks the leader for the in-flight batch's read index.
 func (r *raft) sendReadBatch() {
 	r.forwarded.elapsed = 0
 	r.send(Message{Type: MsgReadIndex, To: r.lead, Context: r.forwarded.batch})
 }
 
-// tickForwardedReads resends a batch whose request or response may be lost.
+// tickForwardedReads resends a batch whose request or response may have been lost.
 func (r *raft) tickForwardedReads() {
 	f := &r.forwarded
 	if len(f.sent) == 0 || r.lead == None {
@@ -220,8 +220,8 @@ func (r *raft) tickForwardedReads() {
 	}
 }
 
-// handleReadIndexResp gives each request of the batch m.Context one ReadState with the leader's
-// index. m can be late or a duplicate, and counts only for the batch in flight.
+// handleReadIndexResp gives each request in batch m.Context one ReadState with the leader's index.
+// m may be late or a duplicate; it is ignored unless it is for the in-flight batch.
 func (r *raft) handleReadIndexResp(m *Message) {
 	f := &r.forwarded
 	if len(f.sent) == 0 || m.Context != f.batch {
@@ -233,8 +233,8 @@ func (r *raft) handleReadIndexResp(m *Message) {
 	f.sent = f.sent[:0]
 }
 
-// takeForwardedReads moves the requests that waited for a leader to this node, which has become the
-// leader.
+// takeForwardedReads takes over the requests that were waiting for a leader, now that this node has
+// become the leader.
 func (r *raft) takeForwardedReads() {
 	f := &r.forwarded
 	for _, id := range f.sent {
@@ -247,7 +247,7 @@ func (r *raft) takeForwardedReads() {
 }
 
 // keepReadsOfLeader runs when a leader steps down. It keeps this node's own requests for the next
-// leader. It drops forwarded requests, because their senders resend them.
+// leader. It drops forwarded requests, because their senders will resend them.
 func (r *raft) keepReadsOfLeader() {
 	if r.leader == nil {
 		return

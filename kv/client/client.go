@@ -86,7 +86,7 @@ var (
 	ErrDeadlock = errors.New("deadlock")
 )
 
-// Client talks to one cluster. Its methods may be called from any goroutine.
+// Client talks to one cluster. It is safe for concurrent use.
 type Client struct {
 	scheduler *scheduler.Client
 	stores    transport
@@ -151,7 +151,7 @@ func (c *Client) Scheduler() *scheduler.Client { return c.scheduler }
 
 // Close cancels all calls and closes all connections. Before that it waits, for at most
 // closeTimeout, until transactions that have ended have released their locks. Locks that are left
-// behind would delay other clients. A second Close does nothing.
+// behind would delay other clients. Calling Close again has no effect.
 func (c *Client) Close() error {
 	timeout := time.AfterFunc(closeTimeout, c.close)
 	defer timeout.Stop()

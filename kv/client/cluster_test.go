@@ -264,7 +264,7 @@ type fakeStore struct {
 
 // check counts a request. It returns the error that the test has set, or a region error if the
 // request has a wrong region, leader or epoch. A wrong cluster id, or a key outside of the region,
-// is a bug of the client and gets a gRPC error. The caller holds mu.
+// is a bug of the client and gets a gRPC error. The caller must hold mu.
 func (f *fakeStore) check(call string, kv *kvrpcpb.Context, keys ...[]byte) (*errorpb.Error, error) {
 	f.cluster.calls[call]++
 	if f.cluster.fail != nil {

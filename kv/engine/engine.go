@@ -101,8 +101,7 @@ const (
 	Synced
 )
 
-// Engine stores pairs of bytes in column families, ordered by key. Its methods may be called from
-// any goroutine.
+// Engine stores pairs of bytes in column families, ordered by key. It is safe for concurrent use.
 type Engine interface {
 	// Snapshot returns a view of everything that was written before the call. The caller must Close
 	// it. Error: ErrClosed.
@@ -125,8 +124,8 @@ type Engine interface {
 	Close() error
 }
 
-// Snapshot is an immutable view of an engine. Its methods may be called from any goroutine. Each of
-// its iterators belongs to one goroutine.
+// Snapshot is an immutable view of an engine. It is safe for concurrent use. Each of its iterators
+// belongs to one goroutine.
 type Snapshot interface {
 	// Get returns a copy of the value of key, which belongs to the caller. An empty value is
 	// []byte{}, not nil. Errors: ErrNotFound, also for the empty key; ErrClosed; ErrUnknownCF;

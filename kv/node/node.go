@@ -44,7 +44,7 @@ const (
 	hangTimeout = 10 * time.Second
 )
 
-// Node is a store that serves. Make it with Start. Its methods may be called from any goroutine.
+// Node is a store that serves. Make it with Start. It is safe for concurrent use.
 type Node struct {
 	cfg        Config
 	addr       string

@@ -15,8 +15,8 @@ import (
 	"tinykv/scheduler/client"
 )
 
-// otherStores caches one connection to each store that this store has called. Its methods may be
-// called from any goroutine.
+// otherStores caches one connection to each store that this store has called. It is safe for
+// concurrent use.
 type otherStores struct {
 	scheduler *client.Client
 	dial      []grpc.DialOption

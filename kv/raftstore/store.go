@@ -121,8 +121,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// RaftStore is a store whose regions are replicated by Raft. Its methods may be called from any
-// goroutine.
+// RaftStore is a store whose regions are replicated by Raft. It is safe for concurrent use.
 type RaftStore struct {
 	opts      Options
 	transport Transport

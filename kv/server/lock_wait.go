@@ -60,7 +60,7 @@ const (
 // errQueueFull refuses a request for locks. Its client sends it again.
 var errQueueFull = &region.BusyError{Reason: "too many requests wait for locks"}
 
-// lockWaits holds the requests that wait for locks. Its methods may be called from any goroutine.
+// lockWaits holds the requests that wait for locks. It is safe for concurrent use.
 type lockWaits struct {
 	brief, holder time.Duration // briefWait and holderWait, except in tests and with Options.NoBriefWaits
 	queued        atomic.Int64  // see maxQueued

@@ -46,7 +46,7 @@ func (s *Server) RawBatchGet(
 //   - Without reverse, the keys are start_key <= key < end_key, in ascending order.
 //   - With reverse, the keys are end_key <= key < start_key, in descending order.
 //
-// An empty key is no bound. A limit of 0 returns nothing. A limit above raw.MaxScanLimit is an
+// An empty key means no bound. A limit of 0 returns nothing. A limit above raw.MaxScanLimit is an
 // error; a client's negative limit wraps around to such a value.
 func (s *Server) RawScan(ctx context.Context, req *kvrpcpb.RawScanRequest) (*kvrpcpb.RawScanResponse, error) {
 	resp := &kvrpcpb.RawScanResponse{}
@@ -120,7 +120,7 @@ func (s *Server) RawChecksum(
 	return resp, err
 }
 
-// toWire returns the messages for pairs. They share the bytes.
+// toWire returns the messages for pairs. They share the underlying bytes.
 func toWire(pairs []raw.Pair) []*kvrpcpb.KvPair {
 	messages := make([]*kvrpcpb.KvPair, len(pairs))
 	for i, pair := range pairs {

@@ -55,8 +55,8 @@ func (s *Server) RawBatchDelete(
 	return &kvrpcpb.RawBatchDeleteResponse{}, err
 }
 
-// RawDeleteRange atomically removes every key k with start_key <= k < end_key. An empty key is no
-// bound.
+// RawDeleteRange atomically removes every key k with start_key <= k < end_key. An empty key means
+// no bound.
 func (s *Server) RawDeleteRange(
 	ctx context.Context, req *kvrpcpb.RawDeleteRangeRequest,
 ) (*kvrpcpb.RawDeleteRangeResponse, error) {
@@ -92,7 +92,7 @@ func (s *Server) RawCompareAndSwap(ctx context.Context, req *kvrpcpb.RawCASReque
 	return resp, err
 }
 
-// fromWire returns the pairs of messages. They share the bytes.
+// fromWire returns the pairs of messages. They share the underlying bytes.
 func fromWire(messages []*kvrpcpb.KvPair) []raw.Pair {
 	pairs := make([]raw.Pair, len(messages))
 	for i, m := range messages {

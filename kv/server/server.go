@@ -62,8 +62,7 @@ type Options struct {
 
 const defaultMaxRequests = 4096
 
-// Server serves tikvpb.Tikv over a Storage. Make it with New. Its methods may be called from any
-// goroutine.
+// Server serves tikvpb.Tikv over a Storage. Make it with New. It is safe for concurrent use.
 type Server struct {
 	tikvpb.UnimplementedTikvServer // for calls without a handler
 

@@ -11,7 +11,7 @@ import (
 )
 
 // Storage holds the data of the regions on this store: raftstore.RaftStore, or standalone.Storage.
-// Its methods may be called from any goroutine.
+// It is safe for concurrent use.
 //
 // The argument rc is the context of the client's request. It names the region that the client has
 // cached, with its epoch, peer and store. If rc is out of date, the call returns an error of

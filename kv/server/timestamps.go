@@ -16,7 +16,7 @@ const schedulerTimeout = 250 * time.Millisecond
 
 var errSchedulerIsSlow = errors.New("the scheduler has not answered in time")
 
-// schedulerLink gets timestamps from the scheduler. Its methods may be called from any goroutine.
+// schedulerLink gets timestamps from the scheduler. It is safe for concurrent use.
 type schedulerLink struct {
 	timestamp func(context.Context) (uint64, error) // see Options
 	expected  func() uint64                         // see Options; may be nil

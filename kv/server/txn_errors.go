@@ -140,7 +140,7 @@ func addTxnError(resp protoreflect.Message, err error, req any) {
 	}
 }
 
-// waitsToWire returns the messages for waits. They share the bytes.
+// waitsToWire returns the messages for waits. They share the underlying bytes.
 func waitsToWire(waits []lockwait.Wait) (entries []*deadlock.WaitForEntry) {
 	for _, w := range waits {
 		entries = append(entries, &deadlock.WaitForEntry{
@@ -160,7 +160,7 @@ var recordTypes = map[mvcc.Kind]kvrpcpb.Op{
 	mvcc.KindPessimistic: kvrpcpb.Op_PessimisticLock, mvcc.KindRollback: kvrpcpb.Op_Rollback,
 }
 
-// lockToWire returns the message for the lock of a key. They share the bytes.
+// lockToWire returns the message for the lock of a key. They share the underlying bytes.
 func lockToWire(key []byte, l *mvcc.Lock) *kvrpcpb.LockInfo {
 	return &kvrpcpb.LockInfo{
 		Key:             key,

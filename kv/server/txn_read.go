@@ -134,7 +134,7 @@ func unlessLocked(err error) error {
 	return err
 }
 
-// versionsToWire returns the messages for pairs. They share the bytes.
+// versionsToWire returns the messages for pairs. They share the underlying bytes.
 func versionsToWire(pairs []txn.Pair) []*kvrpcpb.KvPair {
 	messages := make([]*kvrpcpb.KvPair, len(pairs))
 	for i, pair := range pairs {

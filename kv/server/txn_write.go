@@ -36,7 +36,8 @@ func (s *Server) KvPrewrite(ctx context.Context, req *kvrpcpb.PrewriteRequest) (
 	return resp, err
 }
 
-// prewriteFromWire returns the prewrite of a message, and its keys. They share the bytes.
+// prewriteFromWire returns the prewrite of a message, and its keys. They share the underlying
+// bytes.
 func prewriteFromWire(req *kvrpcpb.PrewriteRequest) (txn.PrewriteRequest, [][]byte) {
 	prewrite := txn.PrewriteRequest{
 		Primary:        req.GetPrimaryLock(),

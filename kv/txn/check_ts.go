@@ -47,7 +47,8 @@ func (read Read) CheckScan(snap engine.Snapshot, options ScanOptions, pairs []Pa
 }
 
 // CheckRange checks that a read at a later timestamp would see the same values from start,
-// inclusive, to end, exclusive. An empty key is no bound. Without read.CheckTS it checks nothing.
+// inclusive, to end, exclusive. An empty key means no bound. Without read.CheckTS it checks
+// nothing.
 //
 // The error is a WriteConflictError with RCCheckTS if a key has a record above read.TS, or a lock
 // that changes its value and that the client has not resolved. Other errors come from the snapshot.

@@ -10,33 +10,33 @@ import (
 )
 
 const (
-	// maxReadRecords is how many records FindGarbage reads before it stops at the next key: some
-	// milliseconds of work.
+	// maxReadRecords is how many records FindGarbage reads before stopping at the next key. This
+	// amounts to a few milliseconds of work.
 	maxReadRecords = 16 << 10
-	// maxRemovedRecords is how many records CollectGarbage removes at once.
+	// maxRemovedRecords is how many records CollectGarbage removes per call.
 	maxRemovedRecords = 1024
-	// maxRemovedBytes also limits the batch of CollectGarbage, because maxRemovedRecords records
-	// with long keys would not fit into one Raft log entry.
+	// maxRemovedBytes also limits CollectGarbage's batch, because maxRemovedRecords records with
+	// long keys would not fit in one Raft log entry.
 	maxRemovedBytes = 1 << 20
 )
 
-// FindGarbage returns keys that have records for CollectGarbage to remove. It searches from start
-// on, and does a limited amount of work. next is the start for the next call, or nil at the end of
-// the range. An empty start is the first key. Errors come from the snapshot.
+// FindGarbage returns keys that have records for CollectGarbage to remove. It searches forward from
+// start and does a limited amount of work. next is the start key for the next call, or nil at the
+// end of the range. An empty start means the first key. Errors come from the snapshot.
 func FindGarbage(snap engine.Snapshot, start []byte, safePoint uint64) (keys [][]byte, next []byte, err error) {
 	var found keyList
-	var g garbage // judges the records of the current key
-	read := 0     // counts the records of all keys
+	var g garbage // classifies the current key's records
+	read := 0     // records read, across all keys
 	err = mvcc.WalkVersions(snap, mvcc.NewBound(start), nil, func(key mvcc.Key, v mvcc.Version) (bool, error) {
 		read++
-		if !bytes.Equal(key, g.key) { // the first record of another key
+		if !bytes.Equal(key, g.key) { // the first record of a new key
 			g = garbage{key: bytes.Clone(key), safePoint: safePoint}
 			if found.full() || read > maxReadRecords {
 				next, err = key.User()
 				return false, err
 			}
 		}
-		listed := g.found // a newer version has already put the key into the list
+		listed := g.found // a newer version has already added the key to the list
 		isGarbage := g.next(v)
 		if isGarbage && !listed {
 			user, err := key.User()
@@ -53,20 +53,20 @@ func FindGarbage(snap engine.Snapshot, start []byte, safePoint uint64) (keys [][
 	return found.keys, next, nil
 }
 
-// CollectGarbage returns the batch that removes the records that no reader at or above safePoint
-// sees. It removes all of a key's records at or below safePoint, except the put that a read at
-// safePoint sees, if there is one. If Import has written a put that stays, the put directly below
-// it stays too, for FindDuplicates.
+// CollectGarbage returns a batch that removes the records that no reader at or above safePoint can
+// see. It removes all of a key's records at or below safePoint, except the put visible to a read at
+// safePoint, if any. If a retained put was written by Import, the put directly below it is also
+// retained, for FindDuplicates.
 //
-// Every lock of a transaction that began at or below safePoint must have been resolved before: see
-// ScanLocks.
+// All locks held by transactions that started at or before safePoint must already have been
+// resolved: see ScanLocks.
 //
-// A batch that removes something also raises the safe point of each store that applies it. The
-// store then refuses commands that may need the removed records: see Timestamps.Run.
+// A batch that removes anything also raises the safe point of each store that applies it. The store
+// then rejects commands that may need the removed records: see Timestamps.Run.
 //
-// more says that the batch is full and garbage is left: write it, and call CollectGarbage again.
-// Reads between two batches return the same results as before.
-// Errors, which leave no batch: errors from the snapshot.
+// If more is true, the batch is full and garbage remains: write the batch and call CollectGarbage
+// again. Reads between batches return the same results as before.
+// Errors (no batch is returned): errors from the snapshot.
 func CollectGarbage(snap engine.Snapshot, keys [][]byte, safePoint uint64) (batch *engine.Batch, more bool, err error) {
 	batch = &engine.Batch{}
 	for _, user := range keys {
@@ -107,7 +107,8 @@ func CollectGarbage(snap engine.Snapshot, keys [][]byte, safePoint uint64) (batc
 	return batch, more, nil
 }
 
-// removeVersion removes a write record, and its value if that is in the default column family.
+// removeVersion removes a write record, along with its value if the value is in the default column
+// family.
 func removeVersion(batch *engine.Batch, key mvcc.Key, v mvcc.Version) {
 	mvcc.DeleteWrite(batch, key, v.CommitTS)
 	if v.Kind == mvcc.KindPut && v.ShortValue == nil {

@@ -1,8 +1,8 @@
-// Locks of a range: finding them, and committing or rolling them back.
+// Locks in a range: finding them, and committing or rolling them back.
 //
-// Resolving locks and collecting garbage both work in two steps. First FindLocks or FindGarbage
-// reads a part of the range without latches, and returns keys. Then the caller latches those keys,
-// and Resolve or CollectGarbage reads them again and returns a batch.
+// Lock resolution and garbage collection both work in two steps. First, FindLocks or FindGarbage
+// reads part of the range without latches and returns keys. Then the caller latches those keys, and
+// Resolve or CollectGarbage rereads them and returns a batch.
 
 package txn
 
@@ -11,12 +11,12 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// ScanLocks returns the locks of transactions that began at or below maxTS, on the keys from start,
-// inclusive, to end, exclusive. An empty key is no bound. It returns at most limit locks; 0 is no
-// limit.
+// ScanLocks returns the locks held by transactions that started at or before maxTS, on keys from
+// start (inclusive) to end (exclusive). An empty start or end means no bound. It returns at most
+// limit locks; 0 means no limit.
 //
-// Errors: any error from the snapshot; ErrResultTooLarge. ScanLocks can't shorten a large result
-// instead, because the client concludes from fewer than limit locks that there are no more.
+// Errors: any error from the snapshot; ErrResultTooLarge. ScanLocks can't truncate a large result
+// instead, because a client that gets fewer than limit locks concludes that there are no more.
 func ScanLocks(snap engine.Snapshot, start, end []byte, maxTS uint64, limit uint32) ([]*KeyIsLockedError, error) {
 	var found []*KeyIsLockedError
 	var size resultSize
@@ -39,14 +39,14 @@ func ScanLocks(snap engine.Snapshot, start, end []byte, maxTS uint64, limit uint
 	return found, nil
 }
 
-// Limits of the keys that FindLocks and FindGarbage return at once, so that the batch for them is
+// Limits on the keys that FindLocks and FindGarbage return per call, to keep the resulting batch
 // small.
 const (
 	maxFoundKeys  = 256
 	maxFoundBytes = 64 << 10
 )
 
-// keyList collects found keys.
+// keyList collects the keys found so far.
 type keyList struct {
 	keys  [][]byte
 	bytes int
@@ -59,10 +59,10 @@ func (l *keyList) add(key []byte) {
 
 func (l *keyList) full() bool { return len(l.keys) >= maxFoundKeys || l.bytes >= maxFoundBytes }
 
-// FindLocks returns a limited number of keys that are locked by transactions that have ended. The
-// map "ended" lists these transactions by start timestamp: see Resolve. The search begins at the
-// argument start, or at the first key if that is empty. The result next is the start for the next
-// call, or nil at the end of the range. Errors come from the snapshot.
+// FindLocks returns a limited number of keys locked by transactions that have ended. The ended map
+// lists those transactions by start timestamp: see Resolve. The search begins at start, or at the
+// first key if start is empty. next is the start key for the next call, or nil at the end of the
+// range. Errors come from the snapshot.
 func FindLocks(snap engine.Snapshot, start []byte, ended map[uint64]uint64) (keys [][]byte, next []byte, err error) {
 	var found keyList
 	err = mvcc.WalkLocks(snap, mvcc.NewBound(start), nil, func(key mvcc.Key, lock *mvcc.Lock) (bool, error) {
@@ -86,12 +86,12 @@ func FindLocks(snap engine.Snapshot, start []byte, ended map[uint64]uint64) (key
 	return found.keys, next, nil
 }
 
-// Resolve returns a batch that commits or rolls back the locks that ended transactions have on
-// keys. ended maps the start timestamp of each such transaction to its commit timestamp, or to 0 if
-// it was rolled back. Several clients may resolve the same lock, so a key without such a lock stays
-// as it is.
+// Resolve returns a batch that commits or rolls back the locks held on keys by transactions that
+// have ended. ended maps the start timestamp of each such transaction to its commit timestamp, or
+// to 0 if it was rolled back. Several clients may resolve the same lock, so a key without such a
+// lock is left unchanged.
 //
-// Errors, which leave no batch: the errors of [Commit] and [Rollback].
+// Errors (no batch is returned): the errors of [Commit] and [Rollback].
 func Resolve(snap engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*engine.Batch, error) {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
@@ -106,7 +106,7 @@ func Resolve(snap engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*eng
 		}
 		commitTS, known := ended[lock.StartTS]
 		switch {
-		case !known: // the lock belongs to another transaction, and stays
+		case !known: // the lock belongs to another transaction; leave it alone
 		case commitTS == 0:
 			err = rollbackKey(reader, batch, key, lock.StartTS)
 		default:
@@ -119,9 +119,9 @@ func Resolve(snap engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*eng
 	return batch, nil
 }
 
-// ResolveKeys ends one transaction on keys that the client has named. A commitTS of 0 rolls it
-// back, as Rollback does: also on keys without its lock, where a late prewrite then fails. Errors
-// come from Resolve and Rollback.
+// ResolveKeys ends a single transaction on the keys specified by the client. A commitTS of 0 rolls
+// it back as Rollback does, even on keys where it holds no lock. A late prewrite of those keys then
+// fails. Errors come from Resolve and Rollback.
 func ResolveKeys(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*engine.Batch, error) {
 	if commitTS == 0 {
 		return Rollback(snap, keys, startTS)

@@ -1,5 +1,5 @@
-// Rollbacks. A client rolls its own transaction back when it gives up. Other clients roll the
-// transaction back if its client has died.
+// Rollbacks. A client rolls back its own transaction when it gives up. If the client has died,
+// other clients roll the transaction back.
 
 package txn
 
@@ -8,11 +8,12 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Rollback returns the batch that rolls the transaction back on the keys. From then on the
-// transaction can't lock or commit them, even if such a request arrives late.
+// Rollback returns a batch that rolls back the transaction on the given keys. From then on, the
+// transaction can't lock or commit them, even if a request to do so arrives late.
 //
-// A rollback may arrive twice, and it may arrive before the prewrite. Errors, which leave no batch:
-// CommittedError; ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp; errors from the snapshot.
+// A rollback may arrive twice, and it may arrive before the prewrite. Errors (no batch is
+// returned): CommittedError; ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp; errors from the
+// snapshot.
 func Rollback(snap engine.Snapshot, keys [][]byte, startTS uint64) (*engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
 		return nil, err
@@ -28,9 +29,9 @@ func Rollback(snap engine.Snapshot, keys [][]byte, startTS uint64) (*engine.Batc
 	return batch, nil
 }
 
-// Cleanup is Rollback for one key, if the transaction's lock on it has expired at currentTS. With
-// currentTS == 0 it always rolls back. Errors: KeyIsLockedError, if the lock has not expired;
-// errors from Rollback.
+// Cleanup is like Rollback for a single key, if the transaction's lock on it has expired as of
+// currentTS. If currentTS == 0, it always rolls back. Errors: KeyIsLockedError if the lock has not
+// expired; errors from Rollback.
 func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engine.Batch, error) {
 	if err := checkKeys([][]byte{key}, startTS); err != nil {
 		return nil, err
@@ -52,9 +53,9 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 	return batch, nil
 }
 
-// rollbackKey adds to batch what [Rollback] does to userKey. Afterwards the key has nothing of the
-// transaction startTS but the record of its rollback ([recordRollback]). Other transactions are not
-// affected, and a duplicate rollback adds nothing.
+// rollbackKey adds to batch the changes that [Rollback] makes to userKey. Afterwards, all that
+// remains of transaction startTS on the key is its rollback record ([recordRollback]). Other
+// transactions are not affected, and a duplicate rollback adds nothing.
 //
 // Errors: [CommittedError]; errors from reader.
 func rollbackKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS uint64) error {
@@ -76,11 +77,11 @@ func rollbackKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, start
 	case outcome == mvcc.RolledBack:
 		return nil
 	}
-	// The prewrite may still be on its way, and only the record can stop it.
+	// The prewrite may still be in flight, and only the rollback record can stop it.
 	return recordRollback(reader, batch, key, startTS, lock != nil)
 }
 
-// removeLock removes a lock, and its value if that is in the default column family.
+// removeLock removes a lock, along with its value if the value is in the default column family.
 func removeLock(batch *engine.Batch, key mvcc.Key, lock *mvcc.Lock) {
 	mvcc.DeleteLock(batch, key)
 	if lock.Kind == mvcc.KindPut && lock.ShortValue == nil {
@@ -88,21 +89,21 @@ func removeLock(batch *engine.Batch, key mvcc.Key, lock *mvcc.Lock) {
 	}
 }
 
-// recordRollback adds the rollback record of a transaction to the batch. lockedByOther says that
-// another transaction has a lock on the key. That transaction may still commit below startTS.
-// The record's LastChange, which points to the last put or delete below it, would then be wrong, so
-// it stays unknown. Errors come from the reader.
+// recordRollback adds a transaction's rollback record to the batch. lockedByOther indicates that
+// another transaction holds a lock on the key. That transaction may still commit below startTS. The
+// record's LastChange, which points to the last put or delete below it, would then be wrong, so it
+// is left unknown. Errors come from the reader.
 //
 // The rollback record belongs at startTS. Another transaction may have committed at exactly that
-// timestamp, if a store has chosen it (fast_commit.go). Then that version stays, and gets the flag
-// OverlappedRollback, which stands for the rollback.
+// timestamp, if the timestamp was chosen by a store (fast_commit.go). In that case, the existing
+// version is kept, and its OverlappedRollback flag is set to represent the rollback.
 func recordRollback(reader *mvcc.Reader, batch *engine.Batch, key mvcc.Key, startTS uint64, lockedByOther bool) error {
 	other, found, err := reader.At(key, startTS)
 	if err != nil {
 		return err
 	}
 	if found && other.Kind == mvcc.KindRollback {
-		return nil // the rollback is recorded already
+		return nil // the rollback is already recorded
 	}
 	if found {
 		other.OverlappedRollback = true
@@ -119,12 +120,13 @@ func recordRollback(reader *mvcc.Reader, batch *engine.Batch, key mvcc.Key, star
 	return nil
 }
 
-// expired reports whether others may remove the lock at currentTS.
+// expired reports whether other clients may remove the lock as of currentTS.
 func expired(lock *mvcc.Lock, currentTS uint64) bool {
 	began := physical(lock.StartTS)
 	now := physical(currentTS)
 	return now > began && now-began > lock.TTL
 }
 
-// physical returns the milliseconds of a timestamp. The lowest 18 bits are a logical counter.
+// physical returns a timestamp's physical part, in milliseconds. The low 18 bits are a logical
+// counter.
 func physical(ts uint64) uint64 { return ts >> 18 }

@@ -78,8 +78,8 @@ func (req StatusRequest) Access() Access {
 	return Access{StartTS: req.StartTS, readTS: req.CallerStartTS}
 }
 
-// Timestamps is what a store remembers of timestamps until it stops. The zero value is ready. Its
-// methods may be called from any goroutine.
+// Timestamps is what a store remembers of timestamps until it stops. The zero value is ready. It is
+// safe for concurrent use.
 type Timestamps struct {
 	maxReadTS atomic.Uint64 // see FastCommit.MaxReadTS
 	safePoint atomic.Uint64 // see SetSafePoint

@@ -25,36 +25,35 @@ import (
 )
 
 const (
-	// DefaultTimeout limits a call whose context has no deadline. For Timestamp it begins when the
-	// first attempt has failed.
+	// DefaultTimeout is the timeout for a call whose context has no deadline. For Timestamp, it
+	// starts when the first attempt fails.
 	DefaultTimeout = 10 * time.Second
-	// attemptTimeout limits one attempt, so that a scheduler that hangs doesn't use up the
+	// attemptTimeout bounds a single attempt, so that a hung scheduler doesn't use up the call's
 	// deadline.
 	attemptTimeout = 3 * time.Second
-	// hedgeDelay is how long the search for the leader waits for one address before it also asks
-	// the next.
+	// hedgeDelay is how long leader discovery waits for one address before also trying the next.
 	hedgeDelay = 100 * time.Millisecond
-	// The pause between attempts doubles from minBackoff to maxBackoff.
+	// The delay between attempts doubles from minBackoff up to maxBackoff.
 	minBackoff = 10 * time.Millisecond
 	maxBackoff = time.Second
-	// A scheduler that is silent for pingInterval gets a ping. The connection closes if it doesn't
-	// respond within attemptTimeout.
+	// A scheduler that has been silent for pingInterval is pinged. If it doesn't respond within
+	// attemptTimeout, the connection is closed.
 	pingInterval = 10 * time.Second
 )
 
 var (
-	// ErrClosed: the Client was closed.
+	// ErrClosed means that the Client has been closed.
 	ErrClosed = errors.New("scheduler client is closed")
-	// ErrOtherCluster: the scheduler doesn't belong to the Client's cluster. The address is wrong,
-	// or the scheduler has lost its data and has begun a new cluster.
+	// ErrOtherCluster means that the scheduler doesn't belong to the Client's cluster. Either the
+	// address is wrong, or the scheduler has lost its data and started a new cluster.
 	ErrOtherCluster = errors.New("the scheduler belongs to another cluster")
 )
 
-// Options of a Client.
+// Options configures a Client.
 type Options struct {
-	Addrs       []string          // required: addresses of schedulers, host:port or http://host:port
-	ClusterID   uint64            // 0: use the id from the first scheduler that responds
-	DialOptions []grpc.DialOption // additional options, such as the TLS options from package security
+	Addrs       []string          // required: scheduler addresses, as host:port or http://host:port
+	ClusterID   uint64            // if 0, use the id from the first scheduler that responds
+	DialOptions []grpc.DialOption // extra options, such as the TLS options from package security
 }
 
 // Client calls the schedulers of one cluster. All methods may be called from any goroutine.
@@ -62,27 +61,27 @@ type Client struct {
 	opts       Options
 	timestamps *batcher
 	follower   sync.WaitGroup     // waits for the goroutine that runs followMembers
-	checks     singleflight.Group // the running checks of who leads, by address (see sharedReplaced)
-	ctx        context.Context    // ends with Close
+	checks     singleflight.Group // in-flight leader checks, by address (see sharedReplaced)
+	ctx        context.Context    // cancelled by Close
 	close      context.CancelFunc
 
-	refreshes singleflight.Group // the running lookups of Refresh, by name
-	slow      atomic.Bool        // the last of these lookups has exceeded refreshTimeout
+	refreshes singleflight.Group // in-flight Refresh lookups, by name
+	slow      atomic.Bool        // the last such lookup exceeded refreshTimeout
 
 	mu        sync.Mutex                  // guards the fields below
 	conns     map[string]*grpc.ClientConn // by address
-	addrs     []string                    // the known schedulers, from Options and from the list of members
-	leader    string                      // the leader's address, or "" if it is unknown
-	clusterID uint64                      // 0: unknown yet
+	addrs     []string                    // known schedulers, from Options and the member list
+	leader    string                      // the leader's address, or "" if unknown
+	clusterID uint64                      // 0 if not yet known
 }
 
-// New returns a Client. The first call connects it. It is an error to pass no address or an invalid
-// one.
+// New returns a Client, which connects on its first call. It is an error to pass no address or an
+// invalid one.
 func New(opts Options) (*Client, error) {
 	if len(opts.Addrs) == 0 {
 		return nil, errors.New("no scheduler address: use one such as 127.0.0.1:2379")
 	}
-	// The Client reads these in the background, while the caller may change its own slices.
+	// The Client reads these in the background, and the caller may modify its slices meanwhile.
 	opts.Addrs = slices.Clone(opts.Addrs)
 	opts.DialOptions = slices.Clone(opts.DialOptions)
 	c := &Client{opts: opts, conns: map[string]*grpc.ClientConn{}, clusterID: opts.ClusterID}
@@ -99,7 +98,7 @@ func New(opts Options) (*Client, error) {
 	return c, nil
 }
 
-// Close ends all calls and connections. A second Close does nothing.
+// Close cancels all calls and closes all connections. Calling it again does nothing.
 func (c *Client) Close() error {
 	c.close()
 	c.timestamps.wait()
@@ -114,19 +113,20 @@ func (c *Client) Close() error {
 	return errors.Join(errs...)
 }
 
-// ClusterID returns the cluster id, or 0 if Options had none and no scheduler has responded yet.
+// ClusterID returns the cluster id, or 0 if Options didn't specify one and no scheduler has
+// responded yet.
 func (c *Client) ClusterID() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.clusterID
 }
 
-// attempt is one attempt of a call. pd is connected to the leader, and h is the header for the
-// request.
+// attempt is a single attempt at a call. pd is connected to the leader, and h is the request
+// header.
 type attempt func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error
 
-// call repeats an attempt until it succeeds, until it returns a permanent error, or until ctx ends.
-// The argument what is the purpose of the call, such as "allocate an id", for error messages.
+// call retries an attempt until it succeeds, it returns a permanent error, or ctx is done. The what
+// argument describes the call, such as "allocate an id", for error messages.
 func (c *Client) call(ctx context.Context, what string, try attempt) error {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
@@ -147,8 +147,8 @@ func (c *Client) call(ctx context.Context, what string, try attempt) error {
 	}
 }
 
-// withDeadline returns a context that also ends when the Client closes. If ctx has no deadline, the
-// new context ends after DefaultTimeout.
+// withDeadline returns a context that is also cancelled when the Client is closed. If ctx has no
+// deadline, the new context times out after DefaultTimeout.
 func (c *Client) withDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	cancelTimeout := func() {}
 	if _, ok := ctx.Deadline(); !ok {
@@ -163,8 +163,8 @@ func (c *Client) withDeadline(ctx context.Context) (context.Context, context.Can
 	}
 }
 
-// tryOnce makes one attempt at the leader, for at most attemptTimeout. It ends the attempt early if
-// another scheduler becomes the leader meanwhile.
+// tryOnce makes one attempt against the leader, lasting at most attemptTimeout. It cancels the
+// attempt early if another scheduler becomes the leader in the meantime.
 func (c *Client) tryOnce(ctx context.Context, try attempt) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
@@ -179,7 +179,7 @@ func (c *Client) tryOnce(ctx context.Context, try attempt) error {
 	defer stopWatching()
 	err = try(watchedCtx, pd, h)
 
-	// An attempt that watch has cancelled must fail with an error that call retries.
+	// An attempt cancelled by watch must fail with a retryable error.
 	gaveUp := watchedCtx.Err() != nil && ctx.Err() == nil
 	if err != nil && gaveUp {
 		return status.Errorf(codes.Unavailable, "the scheduler at %s doesn't respond", leader)
@@ -187,8 +187,8 @@ func (c *Client) tryOnce(ctx context.Context, try attempt) error {
 	return err
 }
 
-// leaderClient returns a gRPC client of the leader, the header for requests, and the leader's
-// address. It looks for the leader if the leader is unknown.
+// leaderClient returns a gRPC client for the leader, the request header, and the leader's address.
+// If the leader is unknown, leaderClient looks for it first.
 func (c *Client) leaderClient(ctx context.Context) (pdpb.PDClient, *pdpb.RequestHeader, string, error) {
 	c.mu.Lock()
 	leader, id := c.leader, c.clusterID
@@ -208,9 +208,9 @@ func (c *Client) leaderClient(ctx context.Context) (pdpb.PDClient, *pdpb.Request
 	return pdpb.NewPDClient(conn), &pdpb.RequestHeader{ClusterId: id}, leader, nil
 }
 
-// discover asks the known addresses for the members and the leader, until one address responds, and
-// records the response in c. It asks the next address as soon as an address has failed, or has been
-// silent for hedgeDelay. The next call of discover begins with the address that has responded.
+// discover asks the known addresses for the members and the leader until an address responds, and
+// records the response in c. It tries the next address as soon as one fails or has been silent for
+// hedgeDelay. The next call to discover starts with the address that responded.
 func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error) {
 	c.mu.Lock()
 	addrs := slices.Clone(c.addrs)
@@ -226,7 +226,7 @@ func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error)
 
 	var bestErr error // the error that best explains the failures so far
 	for asked, failed := 0, 0; failed < len(addrs); {
-		var silent <-chan time.Time // stays nil, and so never fires, once all addresses are asked
+		var silent <-chan time.Time // stays nil (never fires) once all addresses have been tried
 		if asked < len(addrs) {
 			addr := addrs[asked]
 			go func() {
@@ -246,8 +246,8 @@ func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error)
 				return a.res, nil
 			}
 			failed++
-			// Another cluster may have taken the address of a former member. So the search goes on,
-			// and returns ErrOtherCluster only if all other addresses fail, too.
+			// Another cluster may have taken over a former member's address. Keep searching, and
+			// return ErrOtherCluster only if all the other addresses fail too.
 			if !errors.Is(bestErr, ErrOtherCluster) {
 				bestErr = moreTelling(bestErr, a.err)
 			}
@@ -256,8 +256,8 @@ func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error)
 	return nil, bestErr
 }
 
-// membersAt asks the scheduler at addr for the members. It is an error if that scheduler knows no
-// leader.
+// membersAt asks the scheduler at addr for the members. It returns an error if that scheduler
+// doesn't know of a leader.
 func (c *Client) membersAt(ctx context.Context, addr string) (*pdpb.GetMembersResponse, error) {
 	conn, err := c.connect(addr)
 	if err != nil {
@@ -266,7 +266,8 @@ func (c *Client) membersAt(ctx context.Context, addr string) (*pdpb.GetMembersRe
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	res, err := pdpb.NewPDClient(conn).GetMembers(ctx, &pdpb.GetMembersRequest{
-		Header: &pdpb.RequestHeader{ClusterId: c.ClusterID()}, // a scheduler of another cluster logs this id
+		// A scheduler in another cluster logs this id.
+		Header: &pdpb.RequestHeader{ClusterId: c.ClusterID()},
 	})
 	if err != nil {
 		return nil, err
@@ -278,7 +279,7 @@ func (c *Client) membersAt(ctx context.Context, addr string) (*pdpb.GetMembersRe
 	return res, nil
 }
 
-// updateMembers records the members in the response of the scheduler at addr.
+// updateMembers records the members listed in the response from the scheduler at addr.
 func (c *Client) updateMembers(addr string, res *pdpb.GetMembersResponse) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -310,7 +311,7 @@ func (c *Client) forgetLeader() {
 	c.leader = ""
 }
 
-// connect returns the connection to addr, and creates it at the first call.
+// connect returns the connection to addr, creating it on first use.
 func (c *Client) connect(addr string) (*grpc.ClientConn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -321,14 +322,14 @@ func (c *Client) connect(addr string) (*grpc.ClientConn, error) {
 		return conn, nil
 	}
 	opts := append([]grpc.DialOption{
-		// Fix the sizes of the flow-control windows. Otherwise gRPC answers each timestamp with a
-		// ping, to measure the bandwidth.
+		// Use fixed flow-control window sizes. Otherwise gRPC answers each timestamp with a ping to
+		// measure bandwidth.
 		grpc.WithStaticStreamWindowSize(1 << 20), grpc.WithStaticConnWindowSize(1 << 20),
-		// Region heartbeats get no response, so their sender can't notice that the scheduler hangs
-		// or is cut off. An unanswered keepalive ping ends their stream.
+		// Region heartbeats get no response, so the sender can't tell when the scheduler is hung or
+		// unreachable. An unanswered keepalive ping ends the heartbeat stream.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval, Timeout: attemptTimeout}),
-		// By default gRPC waits up to two minutes between two attempts to connect. Use the shorter
-		// pauses of this package instead.
+		// By default, gRPC waits up to two minutes between connection attempts. Use this package's
+		// shorter backoff instead.
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{
 				BaseDelay:  minBackoff,
@@ -347,13 +348,13 @@ func (c *Client) connect(addr string) (*grpc.ClientConn, error) {
 	return conn, nil
 }
 
-// hostPort removes the scheme and the trailing slash of a URL.
+// hostPort strips the scheme and trailing slash from a URL.
 func hostPort(addr string) string {
 	addr = strings.TrimPrefix(strings.TrimPrefix(addr, "http://"), "https://")
 	return strings.TrimSuffix(addr, "/")
 }
 
-// sleep pauses. It returns false if ctx ended first.
+// sleep pauses for d. It returns false if ctx is done first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

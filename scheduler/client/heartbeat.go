@@ -18,8 +18,7 @@ import (
 	"tinykv/proto/pdpb"
 )
 
-// Heartbeats is the stream of a store's region heartbeats. Its methods may be called from any
-// goroutine.
+// Heartbeats is the stream of a store's region heartbeats. It is safe for concurrent use.
 type Heartbeats struct {
 	client  *Client
 	log     *slog.Logger
@@ -88,7 +87,7 @@ func (h *Heartbeats) Send(ctx context.Context, report RegionInfo) error {
 	return nil
 }
 
-// open opens the stream. Client.call runs it as an attempt. The caller holds mu.
+// open opens the stream. Client.call runs it as an attempt. The caller must hold mu.
 func (h *Heartbeats) open(attempt context.Context, pd pdpb.PDClient, header *pdpb.RequestHeader) error {
 	// The stream must outlive the attempt, so it has a context of its own. The end of the attempt
 	// cancels that context only while the stream is being opened.
@@ -173,7 +172,7 @@ func (h *Heartbeats) Close() {
 	h.drop()
 }
 
-// drop ends the stream if it is open, and waits for its receiver. The caller holds mu.
+// drop ends the stream if it is open, and waits for its receiver. The caller must hold mu.
 func (h *Heartbeats) drop() {
 	if h.stream == nil {
 		return

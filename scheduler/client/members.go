@@ -82,7 +82,7 @@ func (c *Client) replaced(leader string) bool {
 
 // setMembers updates c.addrs. It removes the addresses of former members, and appends the new
 // members' addresses. The addresses from Options always stay, because they may be other names of
-// members. The addresses that remain keep their order. The caller holds mu.
+// members. The addresses that remain keep their order. The caller must hold mu.
 func (c *Client) setMembers(members []*pdpb.Member) {
 	var current []string
 	for _, a := range c.opts.Addrs {

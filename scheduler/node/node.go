@@ -107,8 +107,7 @@ func (c *Config) checkCertificate(context.Context) cluster.Health {
 	}
 }
 
-// Node is a scheduler that serves. Make it with Start. Its methods may be called from any
-// goroutine.
+// Node is a scheduler that serves. Make it with Start. It is safe for concurrent use.
 type Node struct {
 	lock   *os.File // keeps other processes out of the data directory
 	etcd   *etcd
@@ -220,7 +219,7 @@ func (n *Node) Operators() (started []server.StartedOperator) {
 func (n *Node) Err() <-chan error { return n.err }
 
 // Close stops the scheduler. If it leads, another one is elected at once. Calls in flight may take
-// until ctx ends. A second Close does nothing.
+// until ctx ends. Calling Close again has no effect.
 func (n *Node) Close(ctx context.Context) (err error) {
 	n.closing.Do(func() {
 		if n.server != nil {

@@ -293,7 +293,7 @@ func (s *Server) Serve(lis net.Listener) error {
 }
 
 // Close ends all streams. If the server leads, Close saves the regions and resigns. Then it waits a
-// second for calls in flight, or less if ctx ends. A second Close does nothing.
+// second for calls in flight, or less if ctx ends. Calling Close again has no effect.
 func (s *Server) Close(ctx context.Context) error {
 	var err error
 	s.closeOnce.Do(func() {

@@ -152,7 +152,7 @@ func (s *Server) PutStore(_ context.Context, req *pdpb.PutStoreRequest) (*pdpb.P
 
 // removeStore returns the change that removes a store. It refuses if an operator is about to add a
 // replica to the store: no heartbeat shows that replica yet, so l.cluster doesn't know it. The
-// caller holds mu.
+// caller must hold mu.
 func (l *leader) removeStore(id uint64) (cluster.Change, error) {
 	for _, o := range l.balancer.Operators() {
 		if slices.Contains(o.Steps, balance.Step{Kind: balance.AddLearner, Store: id}) {
@@ -163,7 +163,7 @@ func (l *leader) removeStore(id uint64) (cluster.Change, error) {
 	return l.cluster.RemoveStore(id)
 }
 
-// checkStore checks the size and the labels of a store that registers. The caller holds mu.
+// checkStore checks the size and the labels of a store that registers. The caller must hold mu.
 func (l *leader) checkStore(s cluster.Store) error {
 	if err := checkSize(s); err != nil {
 		return err
@@ -183,7 +183,7 @@ func checkSize(s cluster.Store) error {
 
 // checkLabels refuses a label whose key is not in the setting location-labels, unless that setting
 // is empty. With a misspelt key, the store would seem to be in a zone of its own. A label that the
-// store has registered before is always accepted. The caller holds mu.
+// store has registered before is always accepted. The caller must hold mu.
 func (l *leader) checkLabels(s cluster.Store) error {
 	keys := l.balancer.Options().LocationLabels
 	old, _ := l.cluster.Store(s.ID) // without labels if the store is new

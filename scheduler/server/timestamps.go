@@ -102,7 +102,7 @@ func (t *timestamps) get(ctx context.Context, count uint32) (tso.Grant, error) {
 	}
 }
 
-// execute carries out effects. The caller holds mu.
+// execute carries out effects. The caller must hold mu.
 func (t *timestamps) execute(effects []tso.Effect) {
 	for _, e := range effects {
 		switch e := e.(type) {
@@ -117,7 +117,8 @@ func (t *timestamps) execute(effects []tso.Effect) {
 	}
 }
 
-// answer passes a Grant or a Reject to the call of get that made the request. The caller holds mu.
+// answer passes a Grant or a Reject to the call of get that made the request. The caller must hold
+// mu.
 func (t *timestamps) answer(id uint64, e tso.Effect) {
 	t.waiting[id] <- e // never blocks: the channel has room for the only answer
 	delete(t.waiting, id)

@@ -26,8 +26,8 @@ type State struct {
 	Fired  int    `json:"fired"` // how often the task of this action has begun
 }
 
-// Set is the fail points of a program. Its methods may be called from any goroutine. Hit and Clear
-// may be called on nil.
+// Set is the fail points of a program. It is safe for concurrent use. Hit and Clear may be called
+// on nil.
 type Set struct {
 	names []string
 	log   *slog.Logger

@@ -33,7 +33,7 @@ type ClusterConfig struct {
 	PreferredAddr string // the address of the first scheduler; if it is empty or in use, any free one
 }
 
-// Cluster is schedulers and stores. Its methods may be called from any goroutine.
+// Cluster is schedulers and stores. It is safe for concurrent use.
 type Cluster struct {
 	cfg  ClusterConfig
 	http *http.Client

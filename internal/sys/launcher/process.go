@@ -66,7 +66,7 @@ func (p Program) run(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// Process is a server that runs, or has run. Its methods may be called from any goroutine.
+// Process is a server that runs, or has run. It is safe for concurrent use.
 type Process struct {
 	cmd    *exec.Cmd
 	log    string        // path of the file with its output

@@ -19,8 +19,7 @@ const closeGrace = 500 * time.Millisecond
 // warningInterval is the shortest time between two log lines about refused connections.
 const warningInterval = 10 * time.Second
 
-// Limit bounds the connections of the listeners that it makes. Its methods may be called from any
-// goroutine.
+// Limit bounds the connections of the listeners that it makes. It is safe for concurrent use.
 type Limit struct {
 	max int
 	log *slog.Logger

@@ -89,8 +89,8 @@ func (t *Transaction) BatchGet(ctx context.Context, keys [][]byte) (map[string][
 }
 
 // Changes returns the changes to the keys from lower, inclusive, to upper, exclusive, in order. An
-// empty key is no bound. To scan the transaction, scan its Snapshot and apply these changes. Error:
-// ErrEnded.
+// empty key means no bound. To scan the transaction, scan its Snapshot and apply these changes.
+// Error: ErrEnded.
 func (t *Transaction) Changes(lower, upper []byte) ([]Change, error) {
 	var changes []Change
 	for key, c := range t.changes {

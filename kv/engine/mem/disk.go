@@ -32,8 +32,8 @@ type Stats struct {
 	Busy          time.Duration // the virtual time of all operations; a simulation advances its clock as this grows
 }
 
-// Disk is a disk that survives crashes of the process. At most one engine is open on it. Its
-// methods may be called from any goroutine.
+// Disk is a disk that survives crashes of the process. At most one engine is open on it. It is safe
+// for concurrent use.
 type Disk struct {
 	// mu guards the disk and the tree of the engine that is open on it, whose values point into the
 	// records.

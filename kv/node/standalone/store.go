@@ -24,7 +24,7 @@ type Options struct {
 	Wrote func(bytes int, took time.Duration) // is called after each successful write; may be nil
 }
 
-// Storage serves one region from one engine. Its methods may be called from any goroutine.
+// Storage serves one region from one engine. It is safe for concurrent use.
 type Storage struct {
 	opts    Options
 	engine  engine.Engine

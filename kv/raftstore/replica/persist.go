@@ -8,14 +8,14 @@ import (
 	"tinykv/raft"
 )
 
-// persist adds the log writes and the messages of rd to w, which can already hold the work of other
-// peers. Each change of the hard state is written, even a commit index alone. No vote or
-// acknowledgement is sent before it is durable, and rd causes no sync that it doesn't need.
+// persist adds rd's log writes and messages to w, which may already hold work from other peers.
+// Every hard state change is written, even if only the commit index changed. No vote or
+// acknowledgement is sent before it is durable, and rd causes no unnecessary sync.
 //
 // A large w.Log is written in parts, so raft must be able to restart from any prefix of w.Log. Raft
-// accepts entries of a later term than the hard state has. The region may have no log yet.
-// [Replica.acceptSnapshot] has work to do even if rd has no snapshot, and persist returns its
-// error.
+// accepts entries whose term is later than the hard state's. The region may not have a log yet.
+// [Replica.acceptSnapshot] has work to do even if rd has no snapshot; if it fails, persist returns
+// the error.
 //
 // See [Replica.appendEntries], [Replica.ensureLogExists] and [Replica.buildMessages].
 func (r *Replica) persist(rd *raft.Ready, w *Work) error {
@@ -23,12 +23,12 @@ func (r *Replica) persist(rd *raft.Ready, w *Work) error {
 		return err
 	}
 	r.appendEntries(rd.Entries, w)
-	// The hard state comes last, because its commit index can refer to the new entries.
+	// The hard state comes last, because its commit index may refer to the new entries.
 	if !rd.HardState.IsEmpty() {
 		r.ensureLogExists(w)
 		w.Log.SetHard(r.id, rd.HardState)
 	}
-	// The durability only rises: another peer's Ready can need the sync.
+	// Never lower the durability: another peer's Ready may need the sync.
 	if rd.MustSync {
 		w.Durability = engine.Synced
 	}
@@ -37,27 +37,27 @@ func (r *Replica) persist(rd *raft.Ready, w *Work) error {
 	return nil
 }
 
-// ensureLogExists adds the creation of the region's log to w.Log, unless that log exists. The
-// creation must come before any other write for the region.
+// ensureLogExists adds to w.Log a write that creates the region's log, unless the log already
+// exists. That write must precede any other write for the region.
 func (r *Replica) ensureLogExists(w *Work) {
 	if !r.logged {
 		r.logged = true
 		w.Log.Create(r.id, raftlog.Position{}, raft.HardState{})
 	}
-	// A peer without data has no record in the data engine, so it writes its id into the log, as
-	// the log's owner. Otherwise a message for an older peer of the region could create that older
-	// peer after a restart. The older peer would use the log, and its removal would delete this
-	// peer's vote. CockroachDB writes RaftReplicaID for the same reason.
+	// A peer without data has no record in the data engine, so it records its id in the log as the
+	// log's owner. Otherwise, after a restart, a message for an older peer of the region could
+	// create that peer. The older peer would use the log, and removing the older peer would delete
+	// this peer's vote. CockroachDB writes RaftReplicaID for the same reason.
 	if !r.Initialized() && r.owner != r.peer.ID {
 		r.owner = r.peer.ID
 		w.Log.SetOwner(r.id, r.owner)
 	}
 }
 
-// claimLog makes a peer without data the owner of a log that an older peer has left. The peer must
-// own the log durably before it sends its first promise (a vote or an acknowledgement). persist
-// doesn't always ensure that: the peer has inherited the older peer's term and vote, so raft's
-// Ready may have nothing to write.
+// claimLog makes a peer without data the owner of a log left behind by an older peer. The ownership
+// must be durable before the peer sends its first promise (a vote or an acknowledgement). persist
+// doesn't always ensure this: the peer inherited the older peer's term and vote, so raft's Ready
+// may have nothing to write.
 func (r *Replica) claimLog(w *Work) {
 	if r.logged && !r.Initialized() && r.owner != r.peer.ID {
 		r.ensureLogExists(w)
@@ -65,7 +65,8 @@ func (r *Replica) claimLog(w *Work) {
 	}
 }
 
-// appendEntries appends entries to the log, if there are any. A peer that gets entries has a log.
+// appendEntries appends entries, if any, to the log. A peer that receives entries already has a
+// log.
 func (r *Replica) appendEntries(entries []raft.Entry, w *Work) {
 	if len(entries) == 0 {
 		return
@@ -74,11 +75,11 @@ func (r *Replica) appendEntries(entries []raft.Entry, w *Work) {
 	r.compact.appended(entries)
 }
 
-// buildMessages appends the raft messages to out and returns it. Each Message names the region, its
-// applied epoch, this peer and the receiver ([peerCache.get]). A message to an unknown receiver is
-// dropped; raft allows messages to be lost.
+// buildMessages appends the raft messages to out and returns the result. Each Message specifies the
+// region, its applied epoch, this peer and the recipient ([peerCache.get]). A message to an unknown
+// recipient is dropped; raft tolerates message loss.
 //
-// A MsgSnap goes to [Replica.stream] instead, even if its receiver is unknown.
+// A MsgSnap goes to [Replica.stream] instead, even if its recipient is unknown.
 func (r *Replica) buildMessages(out []Message, messages []raft.Message, w *Work) []Message {
 	for i := range messages {
 		m := &messages[i]

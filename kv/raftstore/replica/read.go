@@ -1,6 +1,6 @@
 // Linearizable reads without a log entry (ReadIndex; Raft dissertation §6.4). A read takes three
-// steps. The leader notes its commit index after the read has arrived. A quorum confirms that the
-// leader still leads. The replica applies its log up to the noted index, and then answers.
+// steps. The leader records its commit index after the read arrives. It confirms with a quorum that
+// it is still the leader. The replica applies its log up to the recorded index and then answers.
 
 package replica
 
@@ -11,33 +11,34 @@ import (
 	"tinykv/raft"
 )
 
-// readBatch is the reads of one turn. They share one ReadIndex request.
+// readBatch holds the reads from one turn. They share one ReadIndex request.
 type readBatch struct {
-	number uint64   // the request id for raft
-	ids    []uint64 // the ids of the clients' requests
-	index  uint64   // must be applied before the answer; set when raft has confirmed the batch
+	number uint64   // the request id passed to raft
+	ids    []uint64 // the client request ids
+	index  uint64   // must be applied before answering; set once raft confirms the batch
 }
 
-// pendingReads holds reads on their way through three queues:
+// pendingReads holds reads as they move through three queues:
 //
 //	queued ─────► requested   Ready calls ReadIndex for a batch of reads
 //	requested ──► confirmed   raft returns the ReadState of the batch
 //	confirmed ──► answered    the replica has applied the index of the batch
 type pendingReads struct {
-	queued    []uint64 // the ids of the clients' requests
+	queued    []uint64 // the client request ids
 	requested []readBatch
 	confirmed []readBatch
-	number    uint64 // the number of the last batch; only grows
-	count     int    // counts the reads in all queues
+	number    uint64 // the last batch number; only increases
+	count     int    // the total number of reads in all queues
 }
 
 // waits reports whether any read is pending.
 func (q *pendingReads) waits() bool { return len(q.queued)+len(q.requested)+len(q.confirmed) > 0 }
 
-// Read requests to read the newest state of the region. If it returns nil, the request with this id
-// is queued and counted in reads.count, and the Work of a later turn answers it. If it returns an
-// error, the client gets that error. The errors are, in this order: errors from [Replica.check],
-// errors from [Replica.checkLeader], and region.BusyError if Limits.MaxReads reads are pending.
+// Read requests a read of the region's latest state. If it returns nil, the request with this id
+// has been queued and counted in reads.count, and a later turn's Work will answer it. If it returns
+// an error, the client gets that error. The possible errors are, in order: errors from
+// [Replica.check], errors from [Replica.checkLeader], and region.BusyError if Limits.MaxReads reads
+// are pending.
 func (r *Replica) Read(id uint64, rc *RequestContext) error {
 	if err := r.check(rc); err != nil {
 		return err
@@ -53,10 +54,10 @@ func (r *Replica) Read(id uint64, rc *RequestContext) error {
 	return nil
 }
 
-// requestReadIndex asks raft for a read index for the queued reads, if there are any: see
-// [pendingReads]. No answer to an earlier request may confirm them.
+// requestReadIndex asks raft for a read index for the queued reads, if any: see [pendingReads].
+// They must not be confirmed by an answer to an earlier request.
 //
-// If RawNode.ReadIndex fails, the reads stay queued, and [Replica.handleRoleChange] refuses them.
+// If RawNode.ReadIndex fails, the reads stay queued, and [Replica.handleRoleChange] rejects them.
 func (r *Replica) requestReadIndex() {
 	q := &r.reads
 	if len(q.queued) == 0 {
@@ -66,14 +67,14 @@ func (r *Replica) requestReadIndex() {
 	if err := r.node.ReadIndex(q.number); err != nil {
 		return
 	}
-	// The batch is new, because an earlier one may have got its index before these reads arrived.
+	// Start a new batch: an earlier one may have received its index before these reads arrived.
 	q.requested = append(q.requested, readBatch{number: q.number, ids: q.queued})
 	q.queued = nil
 }
 
 // confirmReads handles states, which are raft's answers to the batches in r.reads.requested. A
-// batch with an answer is confirmed, and waits until its read index is applied. The answers can
-// come in any order, and can be for batches that no longer exist.
+// batch that raft has answered becomes confirmed and then waits for its read index to be applied.
+// Answers may arrive in any order and may refer to batches that no longer exist.
 func (r *Replica) confirmReads(states []raft.ReadState) {
 	q := &r.reads
 	for _, state := range states {
@@ -82,8 +83,8 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 				continue
 			}
 			batch := q.requested[i]
-			// The index covers every write that was committed before these reads arrived. The data
-			// may still lack some of these writes, so the reads can't be served yet.
+			// The index covers every write that was committed before these reads arrived. Some of
+			// those writes may still be missing from the data, so the reads can't be served yet.
 			batch.index = state.Index
 			q.confirmed = append(q.confirmed, batch)
 			q.requested = slices.Delete(q.requested, i, i+1)
@@ -93,7 +94,7 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 }
 
 // answerReads answers the confirmed reads that the data engine can serve once w.Data is written.
-// The answers carry the term r.leadTerm. Afterwards these reads no longer count in reads.count. A
+// The answers carry the term r.leadTerm. Answered reads are no longer counted in reads.count. A
 // batch may wait for the batches before it.
 //
 // See [Work.answerRead].
@@ -110,8 +111,8 @@ func (r *Replica) answerReads(w *Work) {
 	q.confirmed = slices.Delete(q.confirmed, 0, n)
 }
 
-// failAll answers all pending reads with an error and empties the queues. q.number stays: raft may
-// still confirm an old batch, which must not be mistaken for a new batch.
+// failAll answers all pending reads with an error and empties the queues. It keeps q.number: raft
+// may still confirm an old batch, which must not be mistaken for a new one.
 func (q *pendingReads) failAll(err error, w *Work) {
 	for _, batch := range slices.Concat(q.confirmed, q.requested) {
 		for _, id := range batch.ids {
@@ -124,8 +125,8 @@ func (q *pendingReads) failAll(err error, w *Work) {
 	*q = pendingReads{number: q.number}
 }
 
-// cancel removes one read from its queue and reports whether it was pending. The other reads of its
-// batch stay.
+// cancel removes one read from its queue and reports whether it was pending. The other reads in its
+// batch are unaffected.
 func (q *pendingReads) cancel(id uint64) bool {
 	found := false
 	forget := func(ids []uint64) []uint64 {

@@ -120,14 +120,14 @@ func (m *Memory) List() ([]string, error) {
 	return slices.Sorted(maps.Keys(m.complete)), nil
 }
 
-// fail returns the error that Fail has set, and clears it. The caller holds mu.
+// fail returns the error that Fail has set, and clears it. The caller must hold mu.
 func (m *Memory) fail() error {
 	err := m.failure
 	m.failure = nil
 	return err
 }
 
-// used returns the size of all files. The caller holds mu.
+// used returns the size of all files. The caller must hold mu.
 func (m *Memory) used() (n int64) {
 	for _, data := range m.complete {
 		n += int64(len(data))

@@ -129,8 +129,8 @@ func (w *Expected) check(h *Header) error {
 	return nil
 }
 
-// Close discards a file that is not complete. A second Close does nothing. Errors come from the
-// storage; the next start removes what is left.
+// Close discards a file that is not complete. Calling Close again has no effect. Errors come from
+// the storage; the next start removes what is left.
 func (r *Receiver) Close() error {
 	if r.err == nil {
 		r.err = errors.New("receive a snapshot: the receiver is closed")

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Storage keeps received snapshots as named files. Its methods may be called from any goroutine.
-// Implementations: Directory and Memory.
+// Storage keeps received snapshots as named files. It is safe for concurrent use. Implementations:
+// Directory and Memory.
 type Storage interface {
 	// Create starts a file, which gets its name when it is committed. Errors: fs.ErrExist if the
 	// name is in use, also by an uncommitted file; ErrInvalidName; errors from the disk.

@@ -93,8 +93,8 @@ const (
 	maxInbound = 2 * maxPeers
 )
 
-// Transport exchanges messages and snapshots with other stores. Make it with New. Its methods may
-// be called from any goroutine.
+// Transport exchanges messages and snapshots with other stores. Make it with New. It is safe for
+// concurrent use.
 type Transport struct {
 	options   Options
 	handler   Handler
@@ -309,7 +309,7 @@ func (t *Transport) count(change func(*Stats)) {
 }
 
 // Close ends all streams and snapshots and drops the queues. When it returns, no goroutine of the
-// transport and no call of the Handler is left. A second Close does nothing.
+// transport and no call of the Handler is left. Calling Close again has no effect.
 func (t *Transport) Close() error {
 	t.mu.Lock()
 	t.closed = true

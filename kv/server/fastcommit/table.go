@@ -9,8 +9,7 @@ import (
 	"sync"
 )
 
-// Table has the fast commits that are in progress in a store. Its methods may be called from any
-// goroutine.
+// Table has the fast commits that are in progress in a store. It is safe for concurrent use.
 //
 // A read waits only for the commits of its own region. That is enough even if a split or merge has
 // just moved the key here from another region. A commit in that other region was either applied

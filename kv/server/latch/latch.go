@@ -31,7 +31,7 @@ import (
 	"sync"
 )
 
-// Table holds the latches of a store. Its methods may be called from any goroutine.
+// Table holds the latches of a store. It is safe for concurrent use.
 type Table struct {
 	mu       sync.Mutex
 	keys     map[string][]*request // requests that hold or want a key, in the order of their arrival

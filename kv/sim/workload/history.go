@@ -28,8 +28,8 @@ func rawKey(i int) []byte { return fmt.Appendf(nil, "key%d", i) }
 // SplitKey returns a region boundary between the keys that the clients use.
 func SplitKey(random *rand.Rand) []byte { return memcomparable.Encode(rawKey(random.IntN(Keys))) }
 
-// History is the calls and transactions of all clients. The zero value is empty. Its methods may be
-// called from any goroutine.
+// History is the calls and transactions of all clients. The zero value is empty. It is safe for
+// concurrent use.
 type History struct {
 	// Strict says that no lock expires, because nothing fails. Then Check demands a snapshot even
 	// of locking reads whose transaction doesn't commit: see isolation.Transaction.Locking.

@@ -33,8 +33,7 @@ type Config struct {
 	PreferredAddr string // the address of the scheduler; if it is empty or in use, any free one
 }
 
-// Cluster is a scheduler and stores. Its methods may be called from any goroutine. Each error has
-// one line.
+// Cluster is a scheduler and stores. It is safe for concurrent use. Each error has one line.
 type Cluster struct {
 	*launcher.Cluster
 	cfg    Config

@@ -26,7 +26,7 @@ const (
 // error triggers a lookup too, but that alone would not do: a store that hangs sends no error.
 const addressTTL = time.Second
 
-// Client reports waits to the detector. Its methods may be called from any goroutine.
+// Client reports waits to the detector. It is safe for concurrent use.
 type Client struct {
 	find func(context.Context) (addr string, err error)
 	dial []grpc.DialOption

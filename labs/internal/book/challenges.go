@@ -13,7 +13,7 @@ import (
 // challengeList is the page with all challenges, in the order in which a reader plays them.
 const challengeList = "doc/architecture/challenges.md"
 
-// challengePicture matches the link to the picture of a challenge. Its group is the name.
+// challengePicture matches the link to the picture of a challenge. It captures the name.
 var challengePicture = regexp.MustCompile(`/challenges/([\w-]+)\.svg\)`)
 
 // courseIntroduction is the first page of the course.

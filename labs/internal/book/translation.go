@@ -177,7 +177,7 @@ var (
 	// anchoredLink matches "](glossary.md#raft)" and "](#raft)". Its groups are the page, which may
 	// be empty, and the anchor.
 	anchoredLink = regexp.MustCompile(`\]\(([\w./-]+\.md)?#([^)]+)\)`)
-	// explicitAnchor matches <a id="raft">. Its group is the name.
+	// explicitAnchor matches <a id="raft">. It captures the name.
 	explicitAnchor = regexp.MustCompile(`<a id="([^"]+)">`)
 )
 

@@ -222,8 +222,8 @@ func (c *Code) find(f course.Function) ast.Decl {
 	panic("the starter and the type checker disagree about " + f.String())
 }
 
-// docLink matches a link of a doc comment, such as [raftLog.push] or [*raft.Ready]. Its group is
-// the name. It skips an index, as in entries[i].
+// docLink matches a link of a doc comment, such as [raftLog.push] or [*raft.Ready]. It captures the
+// name. It skips an index, as in entries[i].
 var docLink = regexp.MustCompile(`(?:^|[^\w\])])\[\*?([A-Za-z_][\w.]*)\]`)
 
 // contract returns the doc comment of a function. Its package must be checked.

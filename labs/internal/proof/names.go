@@ -70,7 +70,7 @@ func (p *prover) starterNames() (*nameTable, error) {
 var (
 	// quoted matches a string of Go.
 	quoted = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
-	// docLink matches a link in a comment, such as [raftLog.push]. Its group is the name.
+	// docLink matches a link in a comment, such as [raftLog.push]. It captures the name.
 	docLink = regexp.MustCompile(`\[(\w+\.\w+)\]`)
 )
 

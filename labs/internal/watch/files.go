@@ -17,8 +17,8 @@ import (
 // interval is the pause between two looks at the files.
 const interval = 200 * time.Millisecond
 
-// Files reports changes of Go files and go.mod in the watched directories. Its methods may be
-// called from any goroutine.
+// Files reports changes of Go files and go.mod in the watched directories. It is safe for
+// concurrent use.
 type Files struct {
 	root string
 

@@ -24,7 +24,7 @@ var (
 	// nameWord matches a qualified name, such as "badger.Open" or "(*snapshot).Get(key)". Its
 	// groups are the names before and after the dot.
 	nameWord = regexp.MustCompile(`^\(?\*?([A-Za-z_]\w*)\)?\.([A-Za-z_]\w*)(?:\(.*\))?$`)
-	// callWord matches a call without arguments, such as "Open()". Its group is the name.
+	// callWord matches a call without arguments, such as "Open()". It captures the name.
 	callWord = regexp.MustCompile(`^([A-Za-z_]\w*)\(\)$`)
 )
 

@@ -1,4 +1,4 @@
-// The generated test of this stage. It runs random scripts on a few nodes. After each call of a
+// The randomized test for this stage. It runs random scripts on a few nodes. After each call of a
 // node, the harness compares the node's state and output with a model of the functions' contracts.
 
 package stage2aa_test

@@ -1,7 +1,7 @@
 // Package stage2aa_test grades exercise 2aa: leader election, with messages made by hand and with
 // seeded clusters.
 //
-// rules_test.go holds the rules of the handout; package raftharness is the test harness.
+// rules_test.go holds the handout's rules; package raftharness is the test harness.
 package stage2aa_test
 
 import (

@@ -1,4 +1,4 @@
-// The generated test of this stage. It runs random scripts on a few nodes. After each call of a
+// The randomized test for this stage. It runs random scripts on a few nodes. After each call of a
 // node, the harness compares the node's state and output with a model of the functions' contracts.
 
 package stage2ab_test
@@ -18,7 +18,7 @@ func TestGeneratedCalls(t *testing.T) {
 			matching, conflicts, ackedPrefix, followerCommit, quorum, convergence, staleMessages, bounds, immutable,
 			liveness, onePendingChange, rounds, safety,
 		},
-		// An event that is listed more often is drawn more often.
+		// Listing an event several times makes it more likely.
 		Events: []h.Event{h.SlowDisk, h.SlowDisk, h.Unreachable, h.Compact, h.Read},
 	}.Run(t)
 }

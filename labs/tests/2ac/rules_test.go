@@ -1,7 +1,7 @@
 // Package stage2ac_test grades exercise 2ac: RawNode and Ready, from the view of the program that
 // drives a node.
 //
-// rules_test.go holds the rules of the handout; package raftharness is the test harness.
+// rules_test.go holds the handout's rules; package raftharness is the test harness.
 package stage2ac_test
 
 import (

@@ -1,4 +1,4 @@
-// The generated test of this stage. It runs random scripts on a cluster of stores, and compares
+// The randomized test for this stage. It runs random scripts on a cluster of stores, and compares
 // each effect of a store with a model of the committed logs.
 
 package stage2ba_test

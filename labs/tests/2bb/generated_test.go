@@ -1,4 +1,4 @@
-// The generated test of this stage. It runs random scripts on a cluster of stores, and compares
+// The randomized test for this stage. It runs random scripts on a cluster of stores, and compares
 // each effect of a store with a model of the committed logs.
 
 package stage2bb_test
@@ -15,7 +15,7 @@ func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "2bb",
 		Rules: []explain.Rule{admitted, leads, fits, bounded, acknowledged, lost, waits, once, again, together},
-		// An event that is listed more often is drawn more often.
+		// Listing an event several times makes it more likely.
 		Events: []m.Event{
 			m.Write, m.Write, m.Write, m.Cancel, m.Transfer, m.Split, m.ChangePeer, m.Snapshot, m.Repeat, m.Slow,
 		},

@@ -1,8 +1,7 @@
 // Package stage2bb_test grades exercise 2bb: proposing a client's write, and applying committed
 // entries.
 //
-// This file contains the rules of the handout and shared helpers. Package storetest drives the
-// stores.
+// This file contains the handout's rules and shared helpers. Package storetest drives the stores.
 package stage2bb_test
 
 import (

@@ -1,4 +1,4 @@
-// The generated test of this stage. It runs random scripts on a cluster of stores, and compares
+// The randomized test for this stage. It runs random scripts on a cluster of stores, and compares
 // each effect of a store with a model of the committed logs.
 
 package stage2bc_test
@@ -18,7 +18,7 @@ func TestGeneratedEffects(t *testing.T) {
 			newest, confirmed, appliedFirst, oneAnswer, refusals, leaseEnds, ownTerm, revokedFirst, viewRule,
 			readerRule, linearizable,
 		},
-		// An event that is listed more often is drawn more often.
+		// Listing an event several times makes it more likely.
 		Events: []m.Event{
 			m.Read, m.Read, m.Read, m.Read, m.Cancel, m.Transfer, m.Transfer, m.Slow, m.Split, m.Snapshot, m.ChangePeer,
 		},

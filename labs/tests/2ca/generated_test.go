@@ -1,4 +1,4 @@
-// The generated test of this stage. It runs random scripts on a few nodes. After each call of a
+// The randomized test for this stage. It runs random scripts on a few nodes. After each call of a
 // node, the harness compares the node's state and output with a model of the functions' contracts.
 
 package stage2ca_test
@@ -15,7 +15,7 @@ func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "2ca", Extra: 1,
 		Rules: []explain.Rule{sends, oneAtATime, goesOn, onlyForward, replaces, answers, compacts, own, together},
-		// An event that is listed more often is drawn more often.
+		// Listing an event several times makes it more likely.
 		Events: []h.Event{
 			h.Compact, h.Compact, h.Compact, h.Compact, h.SlowDisk, h.SlowDisk, h.Reconfigure, h.Reconfigure,
 			h.Unreachable, h.Snapshot, h.Snapshot, h.Snapshot,

@@ -1,6 +1,6 @@
 // Package stage2ca_test grades exercise 2ca: snapshots in Raft, on the leader and on the follower.
 //
-// rules_test.go holds the rules of the handout; package raftharness is the test harness.
+// rules_test.go holds the handout's rules; package raftharness is the test harness.
 package stage2ca_test
 
 import (

@@ -1,4 +1,4 @@
-// The generated test of this stage. It runs random scripts on a cluster of stores, and compares
+// The randomized test for this stage. It runs random scripts on a cluster of stores, and compares
 // each effect of a store with a model of the committed logs.
 
 package stage2cb_test
@@ -12,7 +12,7 @@ import (
 )
 
 // Compactions among slow syncs, crashes, lagging stores and repeated commands. The limits are tiny,
-// so that short scripts cause compactions. An event that is listed more often is drawn more often.
+// so that short scripts cause compactions. Listing an event several times makes it more likely.
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage:  "2cb",

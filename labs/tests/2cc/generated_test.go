@@ -1,5 +1,5 @@
-// A test that runs generated scripts. Package storemodel compares each effect of a store with a
-// model of the committed logs.
+// A test that runs generated scripts. Package storemodel checks each effect a store produces
+// against a model of the committed logs.
 
 package stage2cc_test
 
@@ -21,7 +21,7 @@ func TestGeneratedEffects(t *testing.T) {
 			clusterKeepsWrites,
 		},
 
-		// An event that is listed several times is more likely.
+		// Listing an event several times makes it more likely.
 		Events: []m.Event{
 			m.Write, m.Snapshot, m.Snapshot, m.Snapshot, m.Slow, m.Slow, m.ReplacePeer, m.Split, m.Merge, m.Read,
 		},

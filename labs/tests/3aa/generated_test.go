@@ -18,7 +18,7 @@ func TestGeneratedCalls(t *testing.T) {
 			electsTarget, wholeLog, noProposals, timesOut, latestRequest, targets, forwards, obeysLeader, overrides,
 			lease, successor, safety,
 		},
-		// An event that is listed several times is more likely.
+		// Listing an event several times makes it more likely.
 		Events: []h.Event{
 			h.Transfer, h.Transfer, h.Transfer, h.Transfer, h.Transfer, h.Reconfigure, h.Reconfigure, h.Read,
 			h.SlowDisk,

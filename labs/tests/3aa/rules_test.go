@@ -1,7 +1,7 @@
 // Package stage3aa_test grades exercise 3aa: leadership transfer, seen only through raft.RawNode
 // and its messages.
 //
-// rules_test.go holds the rules of the handout; package raftharness is the test harness.
+// rules_test.go holds the handout's rules; package raftharness is the test harness.
 package stage3aa_test
 
 import (

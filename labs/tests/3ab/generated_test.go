@@ -17,7 +17,7 @@ func TestGeneratedCalls(t *testing.T) {
 		Rules: []explain.Rule{
 			arithmetic, whenApplied, oneAtATime, refused, both, leaves, follows, outside, frozen, safety,
 		},
-		// An event that is listed several times is more likely.
+		// Listing an event several times makes it more likely.
 		Events: []h.Event{
 			h.Reconfigure, h.Reconfigure, h.Reconfigure, h.Reconfigure, h.Reconfigure, h.Reconfigure, h.SlowDisk,
 			h.SlowDisk, h.Transfer, h.Read, h.Compact,

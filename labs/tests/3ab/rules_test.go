@@ -1,7 +1,7 @@
 // Package stage3ab_test grades exercise 3ab: membership change, seen only through raft.RawNode and
 // its messages.
 //
-// rules_test.go holds the rules of the handout; package raftharness is the test harness.
+// rules_test.go holds the handout's rules; package raftharness is the test harness.
 package stage3ab_test
 
 import (

@@ -1,5 +1,5 @@
-// A test that runs generated scripts. Package storemodel compares each effect of a store with a
-// model of the committed logs.
+// A test that runs generated scripts. Package storemodel checks each effect a store produces
+// against a model of the committed logs.
 
 package stage3ba_test
 
@@ -18,7 +18,7 @@ func TestGeneratedEffects(t *testing.T) {
 			possible, sameEverywhere, oneWins, created, neverReturns, nothingLeft, logGoesLast, answered, silentLearns,
 			together,
 		},
-		// An event that is listed several times is more likely.
+		// Listing an event several times makes it more likely.
 		Events: []m.Event{
 			m.ChangePeer, m.ChangePeer, m.ChangePeer, m.ChangePeer, m.ReplacePeer, m.ReplacePeer, m.ReplacePeer,
 			m.Repeat, m.FirstMessages, m.Report, m.CatchUp, m.Snapshot, m.Slow, m.Idle, m.Split, m.Drain,

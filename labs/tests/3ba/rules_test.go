@@ -1,8 +1,7 @@
 // Package stage3ba_test grades exercise 3ba: membership in the store. Peers are added, removed,
 // replaced and destroyed.
 //
-// This file contains the rules of the handout and shared helpers. Package storetest drives the
-// stores.
+// This file contains the handout's rules and shared helpers. Package storetest drives the stores.
 package stage3ba_test
 
 import (

@@ -9,8 +9,8 @@ import (
 	"tinykv/raft"
 )
 
-// rules maps the simulator's invariants to the rules of this stage. When an invariant fails, the
-// report begins with its rule.
+// rules maps the simulator's invariants to the rules of this stage. When an invariant is violated,
+// the report begins with the corresponding rule.
 var rules = map[string]string{
 	"valid-entry":          sameEverywhere.Headline(),
 	"epoch":                sameEverywhere.Headline(),

@@ -1,5 +1,5 @@
-// A test that runs generated scripts. Package storemodel compares each effect of a store with a
-// model of the committed logs.
+// A test that runs generated scripts. Package storemodel checks each effect a store produces
+// against a model of the committed logs.
 
 package stage3bb_test
 
@@ -17,7 +17,7 @@ func TestGeneratedEffects(t *testing.T) {
 		Rules: []explain.Rule{
 			possible, covered, oneWins, atomic, rerouted, leaseEnds, sameStores, ownLog, leadsAtOnce, together,
 		},
-		// An event that is listed several times is more likely.
+		// Listing an event several times makes it more likely.
 		Events: []m.Event{
 			m.Split, m.Split, m.Split, m.Split, m.ChangePeer, m.ReplacePeer, m.ReplacePeer, m.CatchUp, m.CatchUp,
 			m.Repeat, m.Snapshot, m.Slow, m.Read, m.FirstMessages, m.Overtake, m.Overtake,

@@ -1,8 +1,7 @@
 // Package stage3bb_test grades exercise 3bb: region split. Regions are split while clients, crashes
 // and late messages go on.
 //
-// This file contains the rules of the handout and shared helpers. Package storetest drives the
-// stores.
+// This file contains the handout's rules and shared helpers. Package storetest drives the stores.
 package stage3bb_test
 
 import (

@@ -1,5 +1,5 @@
-// A test that runs generated scripts. Package storemodel compares each effect of a store with a
-// model of the committed logs.
+// A test that runs generated scripts. Package storemodel checks each effect a store produces
+// against a model of the committed logs.
 
 package stage3bc_test
 
@@ -15,7 +15,7 @@ func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "3bc",
 		Rules: []explain.Rule{possible, frozen, leaseEnds, stale, covered, atomic, decided, ends, together},
-		// An event that is listed several times is more likely.
+		// Listing an event several times makes it more likely.
 		Events: []m.Event{
 			m.Merge, m.Merge, m.Merge, m.Merge, m.Merge, m.Split, m.Split, m.ChangePeer, m.Transfer, m.CatchUp,
 			m.Repeat, m.Snapshot, m.Slow, m.Read, m.MissPrepareMerge,

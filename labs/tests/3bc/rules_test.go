@@ -1,8 +1,7 @@
 // Package stage3bc_test grades exercise 3bc: region merge. Two Raft groups agree that one of them
 // takes over the other.
 //
-// This file contains the rules of the handout and shared helpers. Package storetest drives the
-// stores.
+// This file contains the handout's rules and shared helpers. Package storetest drives the stores.
 package stage3bc_test
 
 import (

@@ -9,8 +9,8 @@ import (
 	"tinykv/raft"
 )
 
-// rules maps the simulator's invariants to the rules of this stage. When an invariant fails, the
-// report begins with its rule. The key "" stands for all other safety invariants.
+// rules maps the simulator's invariants to the rules of this stage. When an invariant is violated,
+// the report begins with the corresponding rule. The key "" stands for all other safety invariants.
 var rules = map[string]string{
 	"coverage":       covered.Headline(),
 	"range":          covered.Headline(),

@@ -1,6 +1,6 @@
 // Commands that arrive twice, late, or after the opposite command (commit or rollback).
 //
-// The scripts are in the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
+// The scripts use the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
 // transaction that started at 10, and "commit 10 15 a" commits it at 15. The mutation !a only
 // checks that a doesn't exist. "records a" lists the lock and the write records of a, newest first:
 // 15:put@10 is a put that started at 10 and committed at 15.

@@ -1,6 +1,6 @@
 // Reads, and the locks that they meet.
 //
-// The scripts are in the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
+// The scripts use the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
 // transaction that started at 10, and "commit 10 15 a" commits it at 15. The mutation -a deletes a,
 // and =a only locks it. "get 20 a" reads at timestamp 20, and its options set fields of txn.Read.
 // KeyIsLocked(10) names the lock's start timestamp.

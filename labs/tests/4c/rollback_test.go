@@ -1,6 +1,6 @@
 // Rollbacks, and ending the transactions of others.
 //
-// The scripts are in the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
+// The scripts use the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
 // transaction that started at 10, and "commit 10 15 a" commits it at 15. The mutation -a deletes a,
 // and =a only locks it. "resolve 10 15" commits all locks of transaction 10 at 15, and "resolve 10
 // 0" rolls them back. "records a" lists the lock and the write records of a, newest first:

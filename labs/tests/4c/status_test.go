@@ -1,6 +1,6 @@
 // What the primary says about a transaction.
 //
-// The scripts are in the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
+// The scripts use the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
 // transaction that started at 10, and "commit 10 15 a" commits it at 15. "status 10 a" calls
 // txn.CheckStatus for that transaction, with the primary a. The options set fields of
 // txn.StatusRequest: --now is CurrentTS, --caller is CallerStartTS, and --rollback is

@@ -1,8 +1,8 @@
 // Pessimistic locks. "lock 10 25 a" is a request of the transaction that began at 10, with the
 // for-update timestamp 25. In a prewrite, "a?=1" says that the transaction has locked a.
 //
-// The scripts are in the notation of package kv/txn/scripttest. For each key, the command lock
-// answers "exists" or "none", or with --values the value. In a prewrite, --expect is the for-update
+// The scripts use the notation of package kv/txn/scripttest. For each key, the command lock answers
+// "exists" or "none", or with --values the value. In a prewrite, --expect is the for-update
 // timestamp that the lock must have.
 
 package stage4e_test

@@ -1,6 +1,6 @@
-// The budgets of batching and pipelining. Each test measures one cost, and fails if the cost
-// exceeds Max. Reference is the cost of the reference solution, and no solution can get below
-// Limit. The helpers are in batch_test.go and window_test.go.
+// The budgets of batching and pipelining. Each test measures one cost and fails if it exceeds Max.
+// Reference is the cost of the reference solution, and no solution can get below Limit. The helpers
+// are in batch_test.go and window_test.go.
 
 package stage5a_test
 

@@ -15,7 +15,7 @@ func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "5a", Extra: 1,
 		Rules: []explain.Rule{noDelay, forwards, acks, window, recovers, safety},
-		// An event that is listed several times is more likely.
+		// Listing an event several times makes it more likely.
 		Events: []h.Event{h.SlowDisk, h.SlowDisk, h.Unreachable, h.Reconfigure, h.Read},
 	}.Run(t)
 }

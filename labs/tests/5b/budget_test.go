@@ -1,6 +1,6 @@
-// The budgets of the parallel leader append. Each test measures one cost, and fails if the cost
-// exceeds Max. Reference is the cost of the reference solution, and no solution can get below
-// Limit. The helpers are in parallel_test.go.
+// The budgets of the parallel leader append. Each test measures one cost and fails if it exceeds
+// Max. Reference is the cost of the reference solution, and no solution can get below Limit. The
+// helpers are in parallel_test.go.
 
 package stage5b_test
 

@@ -15,7 +15,7 @@ func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "5b", Extra: 1,
 		Rules: []explain.Rule{once, promises, counts, commits, replaced, safety},
-		// An event that is listed several times is more likely.
+		// Listing an event several times makes it more likely.
 		Events: []h.Event{
 			h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.Reconfigure, h.Transfer,
 			h.Compact, h.Read,

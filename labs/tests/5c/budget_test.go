@@ -1,5 +1,5 @@
-// The budgets of batched reads and follower reads. Each test measures one cost, and fails if the
-// cost exceeds Max. Reference is the cost of the reference solution, and no solution can get below
+// The budgets of batched reads and follower reads. Each test measures one cost and fails if it
+// exceeds Max. Reference is the cost of the reference solution, and no solution can get below
 // Limit. The helpers are in index_test.go and follower_test.go.
 
 package stage5c_test

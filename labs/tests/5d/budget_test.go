@@ -1,6 +1,6 @@
-// The budgets of asynchronous apply. Each test measures one cost, and fails if the cost exceeds
-// Max. Reference is the cost of the reference solution, and no solution can get below Limit. A
-// budget without these fields allows the cost 0.
+// The budgets of asynchronous apply. Each test measures one cost and fails if it exceeds Max.
+// Reference is the cost of the reference solution, and no solution can get below Limit. A budget
+// without these fields allows the cost 0.
 //
 // "The loop" is the store's own goroutine, which writes with the effect store.WriteData. A job
 // (store.Apply) writes in the background. The helpers are in rules_test.go.

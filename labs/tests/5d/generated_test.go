@@ -1,5 +1,5 @@
-// A test that runs generated scripts. Package storemodel compares each effect of a store with a
-// model of the committed logs.
+// A test that runs generated scripts. Package storemodel checks each effect a store produces
+// against a model of the committed logs.
 
 package stage5d_test
 
@@ -16,7 +16,7 @@ func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "5d",
 		Rules: []explain.Rule{written, ordered, reported, exclusive, together},
-		// An event that is listed several times is more likely.
+		// Listing an event several times makes it more likely.
 		Events: []m.Event{
 			m.Write, m.Write, m.Slow, m.Slow, m.Slow, m.Merge, m.Merge, m.Split, m.ReplacePeer, m.Snapshot, m.Snapshot,
 			m.Read, m.ReplicaRead, m.Report,

@@ -1,8 +1,8 @@
 // Package stage5d_test grades exercise 5d: asynchronous apply.
 //
-// This file contains the rules of the handout and shared helpers. Package storetest drives the
-// stores. An apply job writes committed entries to the data engine in the background. The tests
-// hold such jobs back, as a slow engine would. A store that starts no jobs fails only the tests in
+// This file contains the handout's rules and shared helpers. Package storetest drives the stores.
+// An apply job writes committed entries to the data engine in the background. The tests hold such
+// jobs back, as a slow engine would. A store that starts no jobs fails only the tests in
 // budget_test.go.
 package stage5d_test
 

@@ -1,7 +1,6 @@
-// The budgets of hibernation. Each test measures one cost, and fails if the cost exceeds Max.
-// Reference is the cost of the reference solution, and no solution can get below Limit. The helpers
-// are in hibernate_test.go: the number that the functions elected and idle get is the number of
-// regions.
+// The budgets of hibernation. Each test measures one cost and fails if it exceeds Max. Reference is
+// the cost of the reference solution, and no solution can get below Limit. The helpers are in
+// hibernate_test.go: the number that the functions elected and idle get is the number of regions.
 
 package stage5e_test
 

@@ -1,5 +1,5 @@
-// A test that runs generated scripts. Package storemodel compares each effect of a store with a
-// model of the committed logs.
+// A test that runs generated scripts. Package storemodel checks each effect a store produces
+// against a model of the committed logs.
 
 package stage5e_test
 
@@ -16,7 +16,7 @@ func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "5e",
 		Rules: []explain.Rule{onlyIdle, members, unfinished, wakes, clock, failover, safety},
-		// An event that is listed several times is more likely.
+		// Listing an event several times makes it more likely.
 		Events: []m.Event{m.Idle, m.Idle, m.Idle, m.Idle, m.Read, m.ReplicaRead, m.Transfer, m.Transfer, m.ChangePeer,
 			m.ChangePeer, m.Split, m.Merge, m.Slow},
 		Config: func(cfg *store.Config) { cfg.HibernateTicks = 4 },

@@ -15,7 +15,7 @@ import (
 )
 
 // Client is a client of the service. It consists of the addresses of all servers, in the order of
-// their ids. Its methods may be called from any goroutine.
+// their ids. It is safe for concurrent use.
 type Client []string
 
 // ErrUndetermined says that a put got no answer. It may have been executed, or be executed later.
