@@ -21,6 +21,30 @@
 // read read.go, snapshot.go, transfer.go and membership.go. batch.go, inflights.go and parallel.go
 // make replication fast.
 //
+// # Names in the paper
+//
+// The names in this package follow etcd. Figures 2 and 13 of the paper use these:
+//
+//	RequestVote                  MsgVote, MsgVoteResp
+//	  lastLogIndex, lastLogTerm    Index, LogTerm
+//	AppendEntries                MsgApp, MsgAppResp
+//	  prevLogIndex, prevLogTerm    Index, LogTerm
+//	  leaderCommit                 Commit
+//	InstallSnapshot              MsgSnap, MsgAppResp
+//	  lastIncludedIndex            SnapshotMetadata.Index
+//	  lastIncludedTerm             SnapshotMetadata.Term
+//	currentTerm, votedFor        HardState.Term, HardState.Vote
+//	commitIndex, lastApplied     raftLog.committed, raftLog.applied
+//	nextIndex, matchIndex        progress.next, progress.match
+//
+// This package differs from the paper in these ways:
+//
+//   - A request and its response are separate messages, not an RPC.
+//   - A heartbeat is a message of its own, not an empty AppendEntries request.
+//   - A snapshot is one message. Dividing it into chunks is up to the caller.
+//   - The commit index is stored with the term and the vote.
+//   - A configuration takes effect when its entry is applied, not when it is appended.
+//
 // # The loop
 //
 //	for {

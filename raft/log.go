@@ -7,6 +7,8 @@ import "fmt"
 //
 //	applied <= applying <= committed <= last
 //
+// The paper calls committed and applied commitIndex and lastApplied.
+//
 // Invariants:
 //
 //	L1. committed never falls, and no entry up to it is ever replaced (State Machine Safety, §5.4.3).

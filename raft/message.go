@@ -13,14 +13,16 @@ const (
 	// MsgProp forwards a proposal to the leader: the types and payloads of Entries. It has no term.
 	MsgProp MessageType = iota + 1
 	// MsgApp appends Entries after the entry (Index, LogTerm) (§5.3). It also has Commit and
-	// Context.
+	// Context. It is the paper's AppendEntries: Index is prevLogIndex, LogTerm is prevLogTerm, and
+	// Commit is leaderCommit.
 	MsgApp
 	// MsgAppResp says that the log matches the leader's up to Index. With Reject, the entry before
 	// the append, at Index, is missing, and the logs may match up to the entry (Hint, LogTerm).
 	// Both forms have Context.
 	MsgAppResp
 	// MsgVote requests a vote for Term. The sender's log ends at (Index, LogTerm) (§5.2, §5.4.1).
-	// It also has Force.
+	// It also has Force. It is the paper's RequestVote: Index is lastLogIndex, and LogTerm is
+	// lastLogTerm.
 	//
 	// The four messages of an election also say what their sender knows to be committed: Commit is
 	// the index of that entry, and Hint is its term. These two fields are filled in when the
@@ -34,14 +36,16 @@ const (
 	// MsgPreVoteResp grants the pre-vote, or with Reject refuses it.
 	MsgPreVoteResp
 	// MsgHeartbeat asserts leadership. Its Commit never exceeds the follower's match index. It also
-	// has Context.
+	// has Context. The paper uses an empty AppendEntries request instead.
 	MsgHeartbeat
 	// MsgHeartbeatResp answers the heartbeat that had this Context. With Reject, it also requests a
 	// snapshot that covers the entry at Hint.
 	MsgHeartbeatResp
-	// MsgSnap replaces the log and the state by Snapshot (§7).
+	// MsgSnap replaces the log and the state by Snapshot (§7). It is the paper's InstallSnapshot,
+	// but stands for the whole snapshot, not one chunk. The response is a MsgAppResp.
 	MsgSnap
-	// MsgTimeoutNow tells its receiver to campaign immediately (dissertation §3.10).
+	// MsgTimeoutNow tells its receiver to campaign immediately. It is the dissertation's TimeoutNow
+	// (§3.10).
 	MsgTimeoutNow
 	// MsgTransferLeader forwards a request to the leader: to transfer its leadership to the node
 	// whose id is Context. It has no term.

@@ -39,7 +39,8 @@ func (s ProgressState) String() string {
 	return "unknown"
 }
 
-// progress is what a leader knows about one member, itself included.
+// progress is what a leader knows about one member, itself included. The paper calls match and next
+// matchIndex and nextIndex.
 //
 // Invariants:
 //

@@ -18,8 +18,8 @@ type raft struct {
 	id  uint64
 	cfg Config
 
-	term uint64
-	vote uint64
+	term uint64 // the paper's currentTerm
+	vote uint64 // the paper's votedFor
 	log  raftLog
 
 	role      StateType

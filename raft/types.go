@@ -49,7 +49,7 @@ const entryOverheadBytes = 16
 
 // HardState must survive a crash, together with the log and the snapshot (figure 2, "persistent
 // state"). Safety doesn't depend on Commit; it lets a restarted node apply its log before it hears
-// from a leader.
+// from a leader. The paper calls the fields currentTerm, votedFor and commitIndex.
 type HardState struct {
 	Term   uint64
 	Vote   uint64
@@ -107,6 +107,9 @@ func (s StateType) String() string {
 //	                the joint configuration ends
 //	AutoLeave       the leader ends the joint configuration by itself once it
 //	                is applied
+//
+// The paper writes a joint configuration as C_old,new: VotersOutgoing is C_old, and Voters is
+// C_new.
 type ConfState struct {
 	Voters         []uint64
 	VotersOutgoing []uint64
@@ -116,7 +119,8 @@ type ConfState struct {
 }
 
 // SnapshotMetadata identifies the prefix of the log that a snapshot replaces: all entries up to
-// Index, whose last entry has Term, and the configuration at that index (§7).
+// Index, whose last entry has Term, and the configuration at that index (§7). The paper calls Index
+// and Term lastIncludedIndex and lastIncludedTerm.
 type SnapshotMetadata struct {
 	Index     uint64
 	Term      uint64
