@@ -62,28 +62,18 @@ func blocks(t *testing.T, language string) (found []string) {
 	return found
 }
 
-// The test runs each line of the README's "sh" blocks. A command must succeed, unless the README
-// has the comment "# fails" after it.
+// The test runs each line of the README's "sh" blocks, in order. Each command must succeed, except
+// for the tests of a stage, which the student has yet to solve.
 func TestReadmeCommandsRun(t *testing.T) {
 	t.Chdir(treeRoot)
-	clone := newClone(t)
-
-	// The README's first commands end in a student's new workspace. There the test also exports
-	// the book, because that command fails if a page links to a file that the workspace lacks.
-	commands := blocks(t, "sh")
-	commands[0] += "\nbin/labs book --export site"
-	for _, block := range commands {
-		runBlock(t, clone, block)
-	}
-}
-
-// runBlock runs the lines of one block, beginning in dir.
-func runBlock(t *testing.T, dir, block string) {
+	dir := newClone(t)
 	typed, printed := consoleSession(t)
-	for _, line := range strings.Split(block, "\n") {
-		t.Log(line)
-		command, comment, _ := strings.Cut(line, "#")
-		command = strings.TrimSpace(command)
+
+	// The README's commands end in a student's new workspace. There the test also exports the book,
+	// because that command fails if a page links to a file that the workspace lacks.
+	commands := append(blocks(t, "sh"), "bin/labs book --export site")
+	for command := range strings.SplitSeq(strings.Join(commands, "\n"), "\n") {
+		t.Log(command)
 		if target, ok := strings.CutPrefix(command, "cd "); ok {
 			dir = filepath.Join(dir, target)
 			continue
@@ -95,7 +85,7 @@ func runBlock(t *testing.T, dir, block string) {
 		cmd := script(t, dir, command)
 		cmd.Stdin = strings.NewReader(typed)
 		output, err := cmd.CombinedOutput()
-		if strings.HasPrefix(comment, " fails") { // an exercise that the student has yet to solve
+		if strings.HasPrefix(command, "make project") {
 			require.Error(t, err, "%s", output)
 			assert.Contains(t, string(output), "not implemented")
 			continue

@@ -75,13 +75,13 @@ func (l *lab) summarize(ctx context.Context, w io.Writer) (all report, err error
 const conclusion = `
 Figures: %s, %s. A dash means no clear difference.
 Each line has a workload that suits it, so the gains don't add up. Next, try:
-  make study NAME=ladder            how they add up on one workload
-  make study NAME=pipelining        all figures of one line
-  make study NAME=scale-out         how throughput scales, and its bottlenecks
-  make study NAME=reads             the five read modes, with some writes
-  make study NAME=geo               replicas in several cities
-  make study NAME=election-timeout  figure 16 of the Raft paper
-  make study FLAGS=--help           other networks and disks, sweeps, pictures
+  how they add up on one workload             make study NAME=ladder
+  all figures of one line                     make study NAME=pipelining
+  how throughput scales, and its bottlenecks  make study NAME=scale-out
+  the five read modes, with some writes       make study NAME=reads
+  replicas in several cities                  make study NAME=geo
+  figure 16 of the Raft paper                 make study NAME=election-timeout
+  other networks and disks, sweeps, pictures  make study FLAGS=--help
 `
 
 // plainNames are the words for those metrics whose names don't suit a summary.

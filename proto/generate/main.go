@@ -1,7 +1,7 @@
 // Command generate turns the .proto files of proto/ into the Go packages beside them. It needs no
-// protoc.
+// protoc. Run `make proto`, or this command from the module root:
 //
-//	go run ./proto/generate          (from the root of the module; `make proto` does the same)
+//	go run ./proto/generate
 //
 // Two programs do the work, both pinned as tools in go.mod and run by `go tool`: protoc-gen-go
 // writes the messages, protoc-gen-go-grpc the services. In place of protoc, protocompile parses and

@@ -1,8 +1,9 @@
 // Command sim runs the scheduler's cluster view and balancer against simulated stores, in virtual
-// time, and draws what happens.
+// time, and draws what happens. By default it simulates 24 stores and 480 regions for four hours.
+// With --full it simulates 1,000 stores and 100,000 regions for two days.
 //
-//	go run ./scheduler/sim --svg mine.svg    24 stores, 480 regions, four hours
-//	go run ./scheduler/sim --full            1,000 stores, 100,000 regions, two days
+//	go run ./scheduler/sim --svg mine.svg
+//	go run ./scheduler/sim --full
 //
 // There are four zones, each with racks of stores. The sizes and the traffic of regions vary all
 // the time. One event follows the other: regions get hot, a store dies, 10 % more stores join, a

@@ -1,17 +1,16 @@
 // Command tinykv is the store, the scheduler, and a shell to talk to them.
+// Its commands are:
 //
-//	tinykv serve --data-dir DIR                        a standalone store, with its scheduler
-//	tinykv scheduler --data-dir DIR                    the scheduler of a cluster
-//	tinykv serve --data-dir DIR --scheduler HOST:PORT  a store of a cluster
-//	tinykv shell                                       talk to a cluster
-//	tinykv play                                        a temporary cluster of three, and a shell
-//	tinykv sql --tidb-server PATH                      the same with TiDB, and a SQL prompt
-//	tinykv certs tls 127.0.0.1                         certificates for a cluster with TLS
-//	tinykv backup DIR                                  save a cluster
-//	tinykv restore DIR                                 load a backup into an empty cluster
-//	tinykv verify-backup DIR                           check a backup, without a cluster
-//	tinykv remove-failed-stores 2,3                    the last resort after quorum loss
-//	tinykv blacklist                                   the SQL that prepares a TiDB for these stores
+//   - "serve" runs a standalone store with its own scheduler or, with --scheduler, a cluster store.
+//   - "scheduler" runs a cluster's scheduler.
+//   - "shell" talks to a cluster.
+//   - "play" starts a temporary cluster of three stores, and a shell.
+//   - "sql" does the same with TiDB, and opens a SQL prompt.
+//   - "certs" creates certificates for a cluster with TLS.
+//   - "backup" saves a cluster, and "restore" loads a backup into an empty cluster.
+//   - "verify-backup" checks a backup without a cluster.
+//   - "remove-failed-stores" is the last resort after quorum loss.
+//   - "blacklist" prints the SQL that prepares TiDB for these stores.
 //
 // This package has flags and commands only. The server is in package node. The cluster that the
 // command "play" starts is in package play.

@@ -14,11 +14,13 @@
 // One process can't link two sets of protobuf messages with the same names. So this module links
 // only TiKV's messages, and starts our servers as separate processes (package launcher).
 //
+// The tests take a few minutes:
+//
 //	cd kv/tests/interop
-//	go test -count=1 ./...           everything: some minutes
-//	go test -count=1 -short ./...    the same with a small benchmark
-//	go test -count=1 -v -run Raw .   with the names of the operations, and the client's log
-//	go run ./ycsb                    the benchmark at full length, with its figures (see its -help)
+//	go test -count=1 ./...
+//
+// Add -short for a smaller benchmark, or -v to see the names of the operations and the client's
+// log. "go run ./ycsb" runs the full benchmark and prints its figures; see its -help.
 //
 // # Invariants
 //

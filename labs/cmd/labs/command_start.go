@@ -50,19 +50,9 @@ contains its walkthrough: the steps of a solution. Project 1 is always guided.`,
 			}
 
 			logf("\nYour workspace is ready. It begins with stage %s: %s.\n", first.ID, first.Title)
-			steps := []struct{ command, comment string }{
-				{"cd " + shellWord(dir), "all commands work from there"},
-				{"make read STAGE=" + first.ID, "begin here: " + handoutFile(here, first.Handout) + " without answers"},
-				{"make project" + first.ID, "shows your points, and what is left to do"},
-			}
-			const maxWidth = 28 // a long directory must not push all comments to the right
-			width := 0
-			for _, step := range steps {
-				width = max(width, len(step.command))
-			}
-			for _, step := range steps {
-				logf("  %-*s  # %s", min(width, maxWidth), step.command, step.comment)
-			}
+			logf("Go to the workspace, where you run all commands:\n  cd %s", shellWord(dir))
+			logf("Read %s without the answers:\n  make read STAGE=%s", handoutFile(here, first.Handout), first.ID)
+			logf("See your points and what is left to do:\n  make project%s", first.ID)
 			return nil
 		},
 	}

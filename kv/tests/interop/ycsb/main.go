@@ -1,13 +1,17 @@
 // Command ycsb runs the Yahoo! Cloud Serving Benchmark with the unmodified go-ycsb and the
 // unmodified TiKV client against our server, and checks each result.
 //
-//	go run ./ycsb                                 (in kv/tests/interop: its own server in a temporary directory)
-//	go run ./ycsb -stores 3                       (a cluster)
-//	go run ./ycsb -api txn                        (each operation is a transaction)
-//	go run ./ycsb -api raw,txn                    (a raw and a transactional client at the same time)
-//	go run ./ycsb -stores 3 -split-mib 32 -records 1000000 -workloads ""      (the load alone, into regions that split)
+// By default it starts its own server in a temporary directory. Run it in kv/tests/interop:
+//
+//	go run ./ycsb
 //	go run ./ycsb -engine badger -records 100000 -operations 100000
-//	go run ./ycsb -scheduler 127.0.0.1:2379       (a running server; the table usertable is emptied first)
+//
+// With -stores 3 it starts a cluster. With -scheduler 127.0.0.1:2379 it uses a running server, and
+// first empties the table usertable. With -api txn each operation is a transaction, and with
+// -api raw,txn a raw and a transactional client run concurrently. This command only loads the data,
+// into regions that split:
+//
+//	go run ./ycsb -stores 3 -split-mib 32 -records 1000000 -workloads ""
 //
 // The exit status is 0 only if every operation succeeded with the right result (checked.go).
 package main
