@@ -135,21 +135,16 @@ func TestReadmeHasTheSizeOfTheTree(t *testing.T) {
 	assert.InEpsilon(t, counted, claimed, 0.15, "put the number of lines into README.md")
 }
 
-// The last rungs that are on by default are lazy-commit for puts, and leases for gets. The
-// baseline for gets is the read index, because the Raft paper already describes it (§8).
-func TestReadmeHasTheGainsOfItsChart(t *testing.T) {
+// The README quotes the row without batched RPCs, because etcd's client doesn't have them.
+func TestReadmeHasTheRatiosOfTheBenchmarks(t *testing.T) {
 	t.Chdir(treeRoot)
-	chart := readFile(t, "doc/optimizations/charts/ladder-real.svg")
-	// rate returns the first figure after the label of a rung, which is the rate of real processes.
-	rate := func(ladder, rung string) float64 {
-		figure := findAll(t, `(?s)>ladder of `+ladder+`<.*?`+rung+`</text>.*?>([\d.]+)</text>`, chart)[0][1]
-		value, err := strconv.ParseFloat(figure, 64)
-		require.NoError(t, err)
-		return value
-	}
-	puts := rate("puts", "lazy-commit") / rate("puts", "Raft")
-	gets := rate("gets", "leases") / rate("gets", "read-index")
+	benchmarks := readFile(t, "doc/reference/benchmarks.md")
+	row := findAll(t, `\| put \| 100 \| unary \| \d+ \| ([\d.]+) \|`, benchmarks)[0]
+	puts, err := strconv.ParseFloat(row[1], 64)
+	require.NoError(t, err)
+	transfers := findAll(t, `optimistic transfers reach ([\d.]+) times`, benchmarks)[0][1]
+
 	readme := strings.Join(strings.Fields(readFile(t, "README.md")), " ")
-	assert.Contains(t, readme, fmt.Sprintf("%.0f times the write throughput of unoptimized Raft", puts))
-	assert.Contains(t, readme, fmt.Sprintf("%.1f times the read throughput of the read index", gets))
+	assert.Contains(t, readme, fmt.Sprintf("%.1f times [etcd's write throughput]", puts))
+	assert.Contains(t, readme, "at best "+transfers+" times etcd's throughput")
 }
