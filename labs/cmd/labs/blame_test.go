@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -82,6 +83,16 @@ func TestFailureNamesTheStageAtFault(t *testing.T) {
 			stack{"return n }\nfunc two() int { return 2", "return 1", "return two() * B(n)"},
 			grade.Blame{Stage: "9b"}, 10, "The bug is in your stage 9b.",
 		},
+		"an earlier stage that does not compile, and has a helper of the tested one": {
+			stack{"return x }\nfunc two() int { return 2", ownB, "return two() * B(n)"},
+			grade.Blame{Stage: "9a"}, 10, "keeps these points",
+		},
+		"the tested stage, which needs a helper of an earlier one that does not compile": {
+			code: stack{"return x }\nfunc two() int { return 2", ownB, "return two()"}, says: "undefined: x",
+		},
+		"the tested stage, which needs a helper of an earlier one and does not compile": {
+			code: stack{"return x }\nfunc two() int { return 2", ownB, "return two() * y"}, says: "undefined: y",
+		},
 		"two earlier stages that fail only together": {
 			stack{"return min(n, 2)", "return A(n+1) - 1", ownC},
 			grade.Blame{Stage: "9b", OrEarlier: true}, 10, "or in an earlier one",
@@ -105,6 +116,21 @@ func TestFailureNamesTheStageAtFault(t *testing.T) {
 			assert.Contains(t, out.String(), c.says)
 		})
 	}
+}
+
+func TestHangAtStartupExplainsNoBugOfTheTestedStage(t *testing.T) {
+	root, table := referenceStack.write(t)
+	reference, err := overlay.Read(root)
+	require.NoError(t, err)
+	const hangs = "return n }\nfunc init() { for {} }\nfunc two() int { return 2"
+	student, _ := stack{hangs, referenceStack.b, "return two()"}.write(t)
+	r, err := grade.Run(t.Context(), grade.Options{
+		Root: student, Stages: table[2:], Table: table, Reference: reference, StartLimit: 2 * time.Second,
+	})
+	require.NoError(t, err)
+	assert.Equal(t, grade.NeverBegan, r.Stages[0].Tests[0].Outcome)
+	assert.Zero(t, r.Stages[0].Tests[0].Blame)
+	assert.Zero(t, r.Points())
 }
 
 func TestLaterStageCostsNoPointsInAnEarlierOne(t *testing.T) {

@@ -184,6 +184,12 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 	if in.fails(ctx, in.mix(ctx, in.tested), test) {
 		i := in.bisect(ctx, test, in.tested)
 		earnsPoints = passesAlone || in.passes(ctx, in.mix(ctx, in.suspects[i:i+1]), test)
+		// A stage that doesn't compile, or hangs at startup, fails every test. That explains this
+		// test's failure only if the test passes without that stage.
+		neverRan := in.stage.buildErr != "" || in.runner.hangs(in.stage)
+		if neverRan && !earnsPoints {
+			return Blame{}, false
+		}
 		id := in.suspects[i].ID
 		needsOthers := i > 0 && !in.fails(ctx, in.mixWithOnly(ctx, id), test)
 		if !needsOthers {
