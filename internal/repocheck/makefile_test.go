@@ -22,7 +22,9 @@ import (
 )
 
 // filesOfMake lists the Makefile, the files that it includes, and its scripts.
-var filesOfMake = []string{"Makefile", ".ci/checks.mk", ".ci/go-test", "labs/go.mk", "labs/go.sh", "labs/help.awk"}
+var filesOfMake = []string{
+	"Makefile", ".ci/checks.mk", "labs/go-test.sh", "labs/go.mk", "labs/go.sh", "labs/help.awk",
+}
 
 // runMake runs make as a person would, and returns what it prints.
 func runMake(t *testing.T, args ...string) (string, error) {

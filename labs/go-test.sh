@@ -1,4 +1,5 @@
-# make test runs this in place of go test. It leaves out the packages without tests, and its last line is the verdict.
+# make runs this in place of go test, which succeeds even if no test runs. It leaves out the packages without tests,
+# and its last line is the verdict.
 # shellcheck shell=sh
 
 passed='All tests passed.'
