@@ -50,7 +50,7 @@ study: labs ## measure each optimization's benefits and costs | NAME=ladder FLAG
 test: modules ## run the short tests of the database, and the graded tests
 	@echo "This takes about four minutes on two cores, and up to ten the first time,"
 	@echo "when the dependencies are compiled."
-	@sh labs/go-test.sh -short -vet=off -timeout 40m -p 4 \
+	@$(go_test) -short -vet=off -timeout 40m -p 4 \
 		./kv/cmd/tinykv ./scheduler/... ./raft/... $$(go list -e ./... | grep -vxF "$$(go list -e $(TOOLS))")
 
 ## Applications

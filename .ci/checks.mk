@@ -25,11 +25,11 @@ race: ## the tests with goroutines, under the race detector | SHORT=1 PKG=./kv/s
 	go test -race $(short) -timeout $(if $(SHORT),40m,3h) $$(go list -e $(or $(PKG),./internal/sys/... ./kv/... ./scheduler/... ./labs/tests/1a ./labs/tests/1b) | grep -vE '$(PURE)')
 
 interop: ## an unmodified TiKV client and go-ycsb against our server | SHORT=1 RUN=TestName
-	cd kv/tests/interop && go test $(short) -count=1 -timeout 40m -run '$(RUN)' ./...
+	cd kv/tests/interop && $(call select_tests,./...) && $(go_test) $(short) -count=1 -timeout 40m -run "$$run" ./...
 
 tidb: $(if $(TIDB),,bin/tidb-server) ## unmodified TiDB, Lightning and BR on our cluster | SHORT=1 RUN=TestName SEED=1 TIDB=path
 	go vet -C kv/tests/tidb .
-	go test -C kv/tests/tidb -count=1 -timeout 90m -v $(short) -run '$(RUN)' . $(seed)
+	cd kv/tests/tidb && $(call select_tests,.) && $(go_test) -count=1 -timeout 90m -v $(short) -run "$$run" . $(seed)
 
 # A target is found by its signature. go test fuzzes only one at a time.
 # Go 1.26 sometimes reports the end of -fuzztime as a failure (golang/go#75804). Then the target runs again, and must pass.
@@ -67,7 +67,7 @@ examples: ## test the applications, also against redis-server and mongod | FULL=
 ## Faults and measurements
 
 sim: ## deterministic simulation of crashes, splits and moves | SEEDS=1000 SEED=1 SCENARIO=all
-	go test -count=1 -timeout 12h -run '^TestSeeds$(if $(SCENARIO),/^$(SCENARIO)$$)' $(if $(SCENARIO),-v) ./kv/sim -seeds $(or $(SEEDS),1000) $(seed)
+	$(go_test) -count=1 -timeout 12h -run '^TestSeeds$(if $(SCENARIO),/^$(SCENARIO)$$)' $(if $(SCENARIO),-v) ./kv/sim -seeds $(or $(SEEDS),1000) $(seed)
 	$(if $(SCENARIO),,go test -count=1 -run '^Test(InjectedBugs|PartialTrace|TraceReproduces)' ./kv/sim)
 	$(if $(SCENARIO),,go test -count=1 -run '^Test(Seeds|PartialNetworks)$$' ./raft/rafttest $(if $(seed),$(seed) -seeds 100))
 

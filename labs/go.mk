@@ -21,6 +21,12 @@ export GO111MODULE = on
 # download fetches what the module in a folder needs. If it can't, it says in one line what to do.
 download = sh labs/go.sh download $(1)
 
+# select_tests sets the shell variable run to the -run pattern for RUN in the packages $(1), or fails.
+select_tests = run=$$(sh '$(CURDIR)/labs/go.sh' pattern '$(RUN)' $(1))
+
+# go_test is like go test, but fails if no test runs.
+go_test = sh '$(CURDIR)/labs/go-test.sh'
+
 # A test that ignores a flag misleads: without RACE=1 it finds no race. So a command refuses each of these
 # flags unless the first line of its rule, from which the list of commands is made, shows that flag.
 test_flags = STAGE PKG RUN RUNS SEED SEEDS MINUTES RACE BENCH SHORT

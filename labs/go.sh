@@ -1,8 +1,9 @@
 #!/bin/sh
-# What go.mk must find out before the first Go program is built.
+# What make must find out before it runs the go command.
 #
-#	go.sh toolchain 1.27.5    prints the GOTOOLCHAIN to use if the installed Go is later than 1.27, and else nothing
-#	go.sh download DIR        downloads what the module in DIR needs, or says in one line why it can't
+#	go.sh toolchain 1.27.5      prints the GOTOOLCHAIN to use if the installed Go is later than 1.27, and else nothing
+#	go.sh download DIR          downloads what the module in DIR needs, or says in one line why it can't
+#	go.sh pattern RUN PKG...    prints the -run pattern for RUN, or fails if RUN names a test that the packages lack
 set -eu
 help='see "What you need" in README.md'
 
@@ -49,6 +50,36 @@ download() {
 	*go.mod:[0-9]*) fail "${reason}(git diff go.mod shows your changes)" ;;
 	*) fail "the download failed: ${reason}(GOPROXY can name a nearby mirror: $help)" ;;
 	esac
+}
+
+# tests_in prints the names of the tests in the packages. It compiles nothing.
+tests_in() {
+	go list -e -f '{{range .TestGoFiles}}{{println (print $.Dir "/" .)}}{{end}}
+{{range .XTestGoFiles}}{{println (print $.Dir "/" .)}}{{end}}' "$@" | while IFS= read -r file; do
+		[ -z "$file" ] || sed -nE 's/^func ((Test|Fuzz|Example)[^( ]*) *\(.*/\1/p' "$file"
+	done
+}
+
+# RUN means the same here as in selectTests (labs/cmd/labs/run.go): a list of test names, or a regular expression.
+pattern() {
+	run=$1
+	shift
+	case $run in '' | '^$') echo "$run" && return ;; esac # all tests, or deliberately none
+	tests=$(tests_in "$@")
+	set -f
+	names='' unknown=''
+	for name in $(printf '%s\n' "$run" | tr , ' '); do
+		names="$names|$name"
+		echo "$tests" | grep -qxF -e "$name" || unknown=${unknown:-$name}
+	done
+	if [ -n "$names" ] && [ -z "$unknown" ]; then
+		echo "^(${names#|})\$"
+		return
+	fi
+	case $run in *[,\ ]*) fail "there is no test ${unknown:-$run} in $*" ;; esac
+	# The part after a slash selects subtests, which are unknown until the test runs.
+	echo "$tests" | grep -qE -e "${run%%/*}" || fail "RUN=$run matches no test in $*"
+	printf '%s\n' "$run"
 }
 
 "$@"

@@ -211,9 +211,9 @@ func TestTextsUseFlagsThatMakeTakes(t *testing.T) {
 	}
 }
 
-// makeTest runs make test in a module with the given files. Each of the folders that the Makefile
-// names has a package without tests.
-func makeTest(t *testing.T, files map[string]string) (string, error) {
+// enterModule changes to a new module with the given files and our Makefile. Each of the folders
+// that make test names has a package without tests.
+func enterModule(t *testing.T, files map[string]string) {
 	t.Chdir(treeRoot)
 	files["go.mod"] = "module tiny\n"
 	for _, name := range filesOfMake {
@@ -227,19 +227,102 @@ func makeTest(t *testing.T, files map[string]string) (string, error) {
 		require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o755))
 		require.NoError(t, os.WriteFile(name, []byte(text), 0o644))
 	}
-	return runMake(t, "test")
 }
 
 const passingTest = "package p\n\nimport \"testing\"\n\nfunc TestPasses(*testing.T) {}\n"
 
 func TestMakeTestFailsIfAPackageCannotBeListed(t *testing.T) {
-	output, err := makeTest(t, map[string]string{"raft/a_test.go": passingTest, "labs/tests/2aa/new_test.go": ""})
+	enterModule(t, map[string]string{"raft/a_test.go": passingTest, "labs/tests/2aa/new_test.go": ""})
+	output, err := runMake(t, "test")
 	assert.Error(t, err)
 	assert.Contains(t, output, "Failed: tiny/labs/tests/2aa")
 }
 
 func TestMakeTestFailsIfNoTestRuns(t *testing.T) {
-	output, err := makeTest(t, map[string]string{"raft/a_test.go": "package p\n"})
+	enterModule(t, map[string]string{"raft/a_test.go": "package p\n"})
+	output, err := runMake(t, "test")
+	assert.Error(t, err)
+	assert.Contains(t, output, "No test has run.")
+}
+
+// recordingTests appends the name of each test that runs to the file $RECORD.
+const recordingTests = `package p
+
+import ("os"; "testing")
+
+func record(t *testing.T) {
+	file, _ := os.OpenFile(os.Getenv("RECORD"), os.O_APPEND|os.O_WRONLY, 0)
+	defer file.Close()
+	file.WriteString(t.Name() + " ")
+}
+
+func TestA(t *testing.T) { record(t) }
+func TestAB(t *testing.T) { record(t) }
+func TestB(t *testing.T) { t.Run("sub", record) }
+func TestFails(t *testing.T) { record(t); t.Fail() }
+`
+
+// These targets pass RUN to go test or Delve. It must mean what it means to make project.
+func TestRunSelectsTheSameTestsInEachTarget(t *testing.T) {
+	workspace := readFile(t, filepath.Join(treeRoot, "labs/internal/workspace/template/Makefile"))
+	enterModule(t, map[string]string{
+		"workspace.mk":               workspace,
+		"raft/a_test.go":             recordingTests,
+		"kv/tests/interop/a_test.go": recordingTests,
+		"kv/tests/tidb/a_test.go":    recordingTests,
+		"overlay.json":               "{}",
+		"bin/labs":                   "#!/bin/sh\necho overlay.json\n",
+		"bin/dlv":                    "#!/bin/sh\ngo test -count=1 $2 -run \"$6\"\n",
+	})
+	bin, err := filepath.Abs("bin")
+	require.NoError(t, err)
+	require.NoError(t, os.Chmod("bin/labs", 0o755))
+	require.NoError(t, os.Chmod("bin/dlv", 0o755))
+	record := filepath.Join(bin, "record")
+	t.Setenv("RECORD", record)
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+
+	cases := []struct {
+		run, ran string
+		passes   bool
+	}{
+		{"TestA,TestB", "TestA TestB/sub", true},
+		{"TestA,TestTypo", "", false},
+		{"TestTypo", "", false},
+		{"TestB/typo", "", false},
+		{"TestA", "TestA", true},
+		{"TestAB TestA", "TestA TestAB", true},
+		{"AB|TestB", "TestAB TestB/sub", true},
+		{"TestB/sub", "TestB/sub", true},
+		{"TestFails,TestA", "TestA TestFails", false},
+		{",", "", false},
+	}
+	// The targets share one script, so only one of them needs all cases.
+	const inWorkspace = " PKG=./raft -f workspace.mk --assume-old=labs"
+	for target, count := range map[string]int{
+		"unit" + inWorkspace: len(cases), "debug" + inWorkspace: 3, "interop": 4, "tidb TIDB=unused": 4,
+	} {
+		for _, c := range cases[:count] {
+			t.Run(strings.Fields(target)[0]+" "+c.run, func(t *testing.T) {
+				require.NoError(t, os.WriteFile(record, nil, 0o644))
+				output, err := runMake(t, append(strings.Fields(target), "RUN="+c.run)...)
+				assert.Equal(t, c.passes, err == nil, output)
+				assert.Equal(t, c.ran, strings.TrimSpace(readFile(t, record)), output)
+			})
+		}
+	}
+}
+
+func TestUnknownScenarioFails(t *testing.T) {
+	enterModule(t, map[string]string{"kv/sim/a_test.go": `package p
+
+import ("flag"; "testing")
+
+var _ = flag.Int("seeds", 0, "")
+
+func TestSeeds(t *testing.T) { t.Run("three", func(*testing.T) {}) }
+`})
+	output, err := runMake(t, "sim", "SCENARIO=tree")
 	assert.Error(t, err)
 	assert.Contains(t, output, "No test has run.")
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -37,7 +38,7 @@ type soakFlags struct {
 	share    time.Duration // the part of limit that the next stage gets; set by soakStages
 	jobs     int
 	failures int    // a test is given up after this many failures
-	run      string // the only test to run; "": all seeded tests
+	run      string // see selectTests; "": all seeded tests
 	race     bool
 }
 
@@ -87,41 +88,43 @@ status is 0 if all seeds have run and none failed.`,
 	flags.Float64Var(&f.minutes, "minutes", 0, "time for all stages together; then --seeds is unlimited unless set")
 	flags.IntVar(&f.jobs, "jobs", grade.DefaultJobs, "processes at a time")
 	flags.IntVar(&f.failures, "failures", 5, "give up a test after this number of failures")
-	flags.StringVar(&f.run, "run", "", "run only this `test`")
+	flags.StringVar(&f.run, "run", "",
+		"run only these `tests`, with commas between them, or those that match a regular expression")
 	flags.BoolVar(&f.race, "race", false, "build with the race detector (slower, needs a C compiler)")
 	return command
 }
 
-// tests returns the seeded tests of the stage that the flags select.
-func (f *soakFlags) tests(s course.Stage) []course.Test {
+// testsToSoak returns the seeded tests of a stage that match only, or all of them if only is nil.
+func testsToSoak(s course.Stage, only *regexp.Regexp) []course.Test {
 	var seeded []course.Test
 	for _, t := range s.Tests {
-		if t.Seeded && (f.run == "" || f.run == t.Name) {
+		if t.Seeded && (only == nil || only.MatchString(t.Name)) {
 			seeded = append(seeded, t)
 		}
 	}
 	return seeded
 }
 
-func (f *soakFlags) noTests() error {
-	if f.run != "" {
-		return fmt.Errorf("these stages have no seeded test %s", f.run)
-	}
-	return errors.New("these stages have no seeded tests")
-}
-
 // soakStages runs the stages with seeded tests one after the other. It returns an error if a stage
 // fails or can't run. The remaining stages share the time of a stage that can't run.
 func soakStages(ctx context.Context, w io.Writer, here *workspace.Tree, stages []course.Stage, f soakFlags) error {
+	var all []course.Test
+	for _, s := range stages {
+		all = append(all, testsToSoak(s, nil)...)
+	}
+	only, err := selectTests(f.run, all, "seeded test")
+	if err != nil {
+		return err
+	}
 	seeded := map[string][]course.Test{}
 	for _, s := range stages {
-		if tests := f.tests(s); len(tests) > 0 {
+		if tests := testsToSoak(s, only); len(tests) > 0 {
 			seeded[s.ID] = tests
 		}
 	}
 	stages = slices.DeleteFunc(slices.Clone(stages), func(s course.Stage) bool { return seeded[s.ID] == nil })
 	if len(stages) == 0 {
-		return f.noTests()
+		return errors.New("these stages have no seeded tests")
 	}
 
 	good := true

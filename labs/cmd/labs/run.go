@@ -54,34 +54,40 @@ func (f *runFlags) add(c *cobra.Command) {
 }
 
 // only returns the regular expression that selects the tests for --run, or nil without that flag.
-// If the flag is a list of names of tests, only those tests match. Otherwise the flag is itself the
-// regular expression.
 func (f *runFlags) only(stages []course.Stage) (*regexp.Regexp, error) {
-	if f.run == "" {
+	var tests []course.Test
+	for _, s := range stages {
+		tests = append(tests, s.Tests...)
+	}
+	return selectTests(f.run, tests, "test")
+}
+
+// selectTests returns the regular expression for RUN, or nil if run is empty. A test's name selects
+// only that test. If run contains commas or spaces, it is a list of names, all of which must exist.
+// Anything else is a regular expression, which must match a test. Errors call a test by the given
+// noun. labs/go.sh applies the same rules for the targets that run go test.
+func selectTests(run string, tests []course.Test, noun string) (*regexp.Regexp, error) {
+	if run == "" {
 		return nil, nil
 	}
-	var tests []string
-	for _, s := range stages {
-		for _, t := range s.Tests {
-			tests = append(tests, t.Name)
-		}
-	}
-	names := strings.Fields(strings.ReplaceAll(f.run, ",", " "))
-	unknown := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(tests, name) })
+	names := strings.Fields(strings.ReplaceAll(run, ",", " "))
+	unknown := slices.IndexFunc(names, func(name string) bool {
+		return !slices.ContainsFunc(tests, func(t course.Test) bool { return t.Name == name })
+	})
 	if len(names) > 0 && unknown < 0 {
 		return regexp.MustCompile("^(?:" + strings.Join(names, "|") + ")$"), nil
 	}
-	re, err := regexp.Compile(f.run)
+	if unknown >= 0 && strings.ContainsAny(run, ", ") {
+		return nil, fmt.Errorf("these stages have no %s %s", noun, names[unknown])
+	}
+	re, err := regexp.Compile(run)
 	if err != nil {
-		return nil, fmt.Errorf("RUN=%q is not a regular expression: %w", f.run, err)
+		return nil, fmt.Errorf("RUN=%q is not a regular expression: %w", run, err)
 	}
-	if slices.ContainsFunc(tests, re.MatchString) {
-		return re, nil
+	if !slices.ContainsFunc(tests, func(t course.Test) bool { return re.MatchString(t.Name) }) {
+		return nil, fmt.Errorf("RUN=%q matches no %s of these stages", run, noun)
 	}
-	if len(names) > 1 {
-		return nil, fmt.Errorf("these stages have no test %s", names[unknown])
-	}
-	return nil, fmt.Errorf("RUN=%q matches no test of these stages", f.run)
+	return re, nil
 }
 
 // applyTo sets the options that say how the tests are built and run.

@@ -204,7 +204,7 @@ func TestRunFlagSelectsByNameOrPattern(t *testing.T) {
 			assert.Equal(t, slices.Contains(want, test.Name), got, "--run %q", pattern)
 		}
 	}
-	for _, pattern := range []string{"(", "TestTwoo", "TestTwo,TestNon", ","} {
+	for _, pattern := range []string{"(", "TestTwoo", "TestTwo,TestNon", "TestTwo|TestNone,TestTypo", ","} {
 		f := runFlags{run: pattern}
 		_, err := f.only(stages)
 		assert.Error(t, err, "--run %q, no error", pattern)

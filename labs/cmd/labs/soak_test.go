@@ -98,7 +98,7 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	prerequisite.Long(t, "make proof STAGE=tools")
 	here := clusterTree(t, "17")
 	f := soakFlags{first: 1, seeds: 60, jobs: 2, failures: 5}
-	tests := f.tests(seededStage)
+	tests := testsToSoak(seededStage, nil)
 	require.Len(t, tests, 1)
 	var out bytes.Buffer
 	result, err := soakStage(t.Context(), &out, here, seededStage, tests, f)
@@ -161,7 +161,7 @@ func TestEachSoakRunsNewSeeds(t *testing.T) {
 	f := soakFlags{seeds: 10, jobs: 1, failures: 5}
 	for _, failures := range []int{0, 1, 0} {
 		var out bytes.Buffer
-		result, err := soakStage(t.Context(), &out, here, seededStage, f.tests(seededStage), f)
+		result, err := soakStage(t.Context(), &out, here, seededStage, testsToSoak(seededStage, nil), f)
 		require.NoError(t, err)
 		assert.Equal(t, failures, result.Failures, out.String())
 	}
@@ -242,5 +242,25 @@ func TestSoakCommandChecksItsFlags(t *testing.T) {
 		out, err := typed(t, soakCommand(), "", wrong...)
 		require.Error(t, err, "%s", out)
 		assert.NotContains(t, err.Error(), "\n")
+	}
+}
+
+// The tree has no tests, so a soak that accepts its flags fails to build them.
+func TestSoakSelectsTestsAsProjectDoes(t *testing.T) {
+	stage := course.Stage{ID: "9a", TestDir: "none", Tests: []course.Test{
+		{Name: "TestA", Seeded: true}, {Name: "TestB", Seeded: true}, {Name: "TestPlain"},
+	}}
+	for run, want := range map[string]string{
+		"TestA,TestB":     "the tests of stage 9a do not compile",
+		"A|B":             "the tests of stage 9a do not compile",
+		"TestA,TestTypo":  "no seeded test TestTypo",
+		"TestA,TestPlain": "no seeded test TestPlain",
+		"Typo":            "matches no seeded test",
+	} {
+		var out bytes.Buffer
+		here := &workspace.Tree{Root: t.TempDir()}
+		err := soakStages(t.Context(), &out, here, []course.Stage{stage}, soakFlags{run: run})
+		require.Error(t, err, run)
+		assert.Contains(t, out.String()+err.Error(), want, run)
 	}
 }

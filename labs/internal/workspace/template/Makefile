@@ -65,15 +65,15 @@ watch: labs ## grade a stage whenever you save: make watch STAGE={{.First.ID}} |
 
 unit: labs ## run Go tests, yours too: make unit PKG=./raft | RUN=TestMine BENCH=. SEED=7 RACE=1 STAGE=2ab
 	@$(if $(PKG),,echo "say which package: make unit PKG=./raft" >&2; exit 1;) \
-		overlay=$$($(LABS) overlay $(code)) && \
-		go test -overlay="$$overlay" $(if $(RACE),-race) $(if $(RUN),-v -run '$(RUN)') $(call given,BENCH,-bench) $(PKG) $(call given,SEED,-seed)
+		$(call select_tests,$(PKG)) && overlay=$$($(LABS) overlay $(code)) && \
+		$(if $(RUN),$(go_test) -v -run "$$run",go test) -overlay="$$overlay" $(if $(RACE),-race) $(call given,BENCH,-bench) $(PKG) $(call given,SEED,-seed)
 
 debug: labs ## stop at breakpoints: make debug PKG=./raft RUN=TestMine | SEED=7 STAGE=2ab
 	@$(if $(and $(PKG),$(RUN)),,echo "say which test: make debug PKG=./raft RUN=TestMine" >&2; exit 1;) \
 		PATH="$$PATH:$$(go env GOPATH)/bin"; \
 		command -v dlv >/dev/null || { echo "install Delve: go install github.com/go-delve/delve/cmd/dlv@latest" >&2; exit 1; }; \
-		overlay=$$($(LABS) overlay $(code)) && \
-		dlv test $(PKG) --build-flags="-trimpath=false -overlay=$$overlay" -- -test.run '$(RUN)' $(call given,SEED,-seed)
+		$(call select_tests,$(PKG)) && overlay=$$($(LABS) overlay $(code)) && \
+		dlv test $(PKG) --build-flags="-trimpath=false -overlay=$$overlay" -- -test.run "$$run" $(call given,SEED,-seed)
 
 outline: labs ## add the reference's helpers as stubs: make outline STAGE=2aa
 	@$(call need,outline STAGE=2aa) $(LABS) outline $(STAGE)
