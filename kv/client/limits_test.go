@@ -123,3 +123,24 @@ func TestGarbageCollectionScansLargeLocksInParts(t *testing.T) {
 		assert.Equal(t, start, safePoint, "the last lock is the oldest")
 	})
 }
+
+// If the values of a scan don't fit into one response, the store returns only the keys. The client
+// must not mistake the missing values for empty ones.
+func TestScanReturnsValuesThatExceedOneResponse(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		value := strings.Repeat("v", txn.MaxValueSize)
+		const count = txn.MaxResultSize/txn.MaxValueSize + 1
+		for i := range count {
+			put(t, c, fmt.Sprint(i), value)
+		}
+		for _, reverse := range []bool{false, true} {
+			pairs, err := begin(t, c).Scan(t.Context(), client.ScanOptions{Reverse: reverse}, 100)
+			require.NoError(t, err)
+			require.Len(t, pairs, count)
+			for _, pair := range pairs {
+				assert.Equal(t, len(value), len(pair.Value))
+			}
+		}
+	})
+}

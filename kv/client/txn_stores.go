@@ -131,8 +131,16 @@ func (s txnStores) scanRegion(ctx context.Context, options txn.ScanOptions, read
 		return percolator.Page{}, err
 	}
 
-	// Find out where the scan continues.
+	// If the store has omitted the values, fail so that Scan asks for a smaller page. Fetching them
+	// all would put no bound on the page's size.
 	page := percolator.Page{Pairs: toTxnPairs(res.(*kvrpcpb.ScanResponse).GetPairs())}
+	for _, pair := range page.Pairs {
+		if errors.Is(pair.Err, ErrTooLarge) {
+			return percolator.Page{}, pair.Err
+		}
+	}
+
+	// Find out where the scan continues.
 	if n := len(page.Pairs); n >= int(options.Limit) { // the page is full, so the region may have more pairs
 		page.Next = opts.after(page.Pairs[n-1].Key)
 		page.More = true

@@ -331,6 +331,29 @@ func TestUnreadResponsesHoldMemoryUntilTheStreamEnds(t *testing.T) {
 	}
 }
 
+// If the values of a scan don't fit into a response, every key comes with an error, so that no
+// client mistakes a missing value for an empty one. A locked key still reports its lock.
+func TestScanOmitsValuesThatExceedOneResponse(t *testing.T) {
+	storage, _ := newEngineStorage(t)
+	srv := newTestServer(t, storage, Options{})
+	mutations, keys := rows(0, txn.MaxResultSize/txn.MaxValueSize+2, make([]byte, txn.MaxValueSize))
+	for i, key := range keys {
+		prewrite := &kvrpcpb.PrewriteRequest{StartVersion: 1, PrimaryLock: key, Mutations: mutations[i : i+1]}
+		require.Empty(t, must(srv.kv.KvPrewrite(srv.ctx(), prewrite)).GetErrors())
+	}
+	commit := &kvrpcpb.CommitRequest{StartVersion: 1, CommitVersion: 2, Keys: keys[1:]} // the first key stays locked
+	require.Nil(t, must(srv.kv.KvCommit(srv.ctx(), commit)).GetError())
+
+	scan := must(srv.kv.KvScan(srv.ctx(), &kvrpcpb.ScanRequest{Limit: 100, Version: 5}))
+	require.Nil(t, scan.GetError())
+	require.Len(t, scan.GetPairs(), len(keys))
+	assert.Equal(t, keys[0], scan.GetPairs()[0].GetError().GetLocked().GetKey())
+	for i, pair := range scan.GetPairs()[1:] {
+		assert.Equal(t, keys[i+1], pair.GetKey())
+		assert.Equal(t, txn.ErrResultTooLarge.Error(), pair.GetError().GetAbort())
+	}
+}
+
 // The primary keys in the locks add up to more than txn.MaxResultSize. Requests that would return
 // all these locks must fail.
 func TestLocksCountTowardsTheSizeOfAResponse(t *testing.T) {

@@ -55,6 +55,10 @@ func (s *Server) batchGet(
 
 // KvScan returns the pairs of a range, at most limit of them. A locked key counts as a pair. Bounds
 // are as for RawScan.
+//
+// If the values don't fit into one response, KvScan returns the keys, each with an error instead of
+// its value. TiKV's Go client then reads each value separately, as it does for a locked key.
+// Returning fewer pairs wouldn't work, because clients would skip the rest of the region.
 func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb.ScanResponse, error) {
 	read := readOptions(req.GetContext(), req.GetVersion())
 	options := txn.ScanOptions{
@@ -64,7 +68,11 @@ func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb
 	scanned := fastcommit.SpanOfScan(options)
 	var pairs []txn.Pair
 	err := s.query(ctx, req.GetContext(), txn.Reading(read.TS), scanned, func(snap engine.Snapshot) (err error) {
-		if pairs, err = txn.Scan(snap, options, read); err != nil {
+		pairs, err = txn.Scan(snap, options, read)
+		if errors.Is(err, txn.ErrResultTooLarge) && !options.KeyOnly {
+			pairs, err = scanWithoutValues(snap, options, read)
+		}
+		if err != nil {
 			return err
 		}
 		if err := read.CheckScan(snap, options, pairs); err != nil {
@@ -73,6 +81,16 @@ func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb
 		return firstLock(pairs)
 	})
 	return &kvrpcpb.ScanResponse{Pairs: versionsToWire(pairs)}, unlessLocked(err)
+}
+
+// scanWithoutValues scans only the keys, and sets txn.ErrResultTooLarge on every unlocked pair.
+func scanWithoutValues(snap engine.Snapshot, options txn.ScanOptions, read txn.Read) ([]txn.Pair, error) {
+	options.KeyOnly = true
+	pairs, err := txn.Scan(snap, options, read)
+	for i := range pairs {
+		pairs[i].Err = cmp.Or(pairs[i].Err, txn.ErrResultTooLarge)
+	}
+	return pairs, err
 }
 
 // KvScanLock returns the locks of transactions that began at or below max_version. Afterwards no
@@ -139,9 +157,8 @@ func versionsToWire(pairs []txn.Pair) []*kvrpcpb.KvPair {
 	messages := make([]*kvrpcpb.KvPair, len(pairs))
 	for i, pair := range pairs {
 		messages[i] = &kvrpcpb.KvPair{Key: pair.Key, Value: pair.Value, CommitTs: pair.CommitTS}
-		var locked *txn.KeyIsLockedError
-		if errors.As(pair.Err, &locked) {
-			messages[i].Error = keyError(locked)
+		if pair.Err != nil {
+			messages[i].Error = keyError(pair.Err)
 		}
 	}
 	return messages

@@ -961,7 +961,7 @@ func (x *KeyRange) GetEndKey() []byte {
 // A key with its value.
 type KvPair struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A transactional read sets this instead of the value if a lock blocks the key.
+	// A transactional read sets this instead of the value if a lock blocks the key, or if a scan omits its values.
 	Error *KeyError `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	// The key.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
@@ -3130,7 +3130,8 @@ type ScanResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// The pairs in the order of the scan; a locked key is a pair with its error set.
+	// The pairs in the order of the scan; a locked key is a pair with its error set. If the values don't fit into one
+	// response, every pair has an error instead of its value: read those keys separately, or ask for fewer.
 	Pairs []*KvPair `protobuf:"bytes,2,rep,name=pairs,proto3" json:"pairs,omitempty"`
 	// An error that concerns the whole request.
 	Error         *KeyError `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`

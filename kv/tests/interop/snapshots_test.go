@@ -88,6 +88,45 @@ func TestLargeTransaction(t *testing.T) {
 	assert.False(t, backward.Valid())
 }
 
+// The client scans 256 pairs at a time, and the large values exceed the 32 MiB of one response.
+// Scans in both directions must still return every value, including the small ones on either side.
+func TestScanReturnsValuesThatExceedOneResponse(t *testing.T) {
+	cluster := startCluster(t)
+	store := transactional(t, cluster.SchedulerAddr())
+	const small, large, count = 10, 220, 300 // small values, then large ones, then small ones again
+	key := func(i int) string { return fmt.Sprintf("scan/%03d", i) }
+	value := func(i int) []byte {
+		if i < small || i >= small+large {
+			return []byte(key(i))
+		}
+		return bytes.Repeat([]byte(key(i)), 160_000/len(key(i)))
+	}
+	for i := range count {
+		commitPairs(t, store, key(i), string(value(i)))
+	}
+	snapshot := begin(t, store).GetSnapshot()
+	commitPairs(t, store, key(0), "too new", key(small), "too new") // the snapshot must not see these
+
+	forward, err := snapshot.Iter([]byte("scan/"), []byte("scan0"))
+	check(t, err)
+	for i := range count {
+		require.Equal(t, key(i), string(forward.Key()))
+		require.True(t, bytes.Equal(value(i), forward.Value()), "the value of %s", key(i))
+		check(t, forward.Next())
+	}
+	assert.False(t, forward.Valid())
+
+	// Start at the last large value, so that the first page includes all of them.
+	backward, err := snapshot.IterReverse([]byte(key(small+large)), []byte("scan/"))
+	check(t, err)
+	for i := small + large - 1; i >= 0; i-- {
+		require.Equal(t, key(i), string(backward.Key()))
+		require.True(t, bytes.Equal(value(i), backward.Value()), "the value of %s", key(i))
+		check(t, backward.Next())
+	}
+	assert.False(t, backward.Valid())
+}
+
 // A transaction asserts that an existing key is missing, or that a missing key exists. Its commit
 // must fail, and the error must name the key.
 func TestAssertions(t *testing.T) {
