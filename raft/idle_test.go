@@ -78,3 +78,17 @@ func TestFollowerSticksToItsLeaderAfterMissedTicks(t *testing.T) {
 	}
 	assert.Empty(t, p.step(raft.Message{Type: raft.MsgVote, From: 3, Term: 9, Index: 9, LogTerm: 8}))
 }
+
+// A tick releases the memory of durable entries, but a group may become idle before its next tick.
+func TestIdleGroupReleasesEntriesWithoutATick(t *testing.T) {
+	c := newCluster(t, 3)
+	leader := c.elect(1)
+	require.NoError(t, leader.Propose([]byte("value")))
+	c.settle()
+	leader.BroadcastCommit() // as a leader does when it hibernates
+	c.settle()
+	for _, p := range c.peers {
+		assert.Equal(t, []string{"value"}, p.payloads(), "node %d", p.cfg.ID)
+		assert.Zero(t, p.PinnedBytes(), "node %d", p.cfg.ID)
+	}
+}

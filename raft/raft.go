@@ -335,6 +335,9 @@ func (r *raft) stepFromLeader(m *Message) error {
 func (r *raft) dispatchFromLeader(m *Message) error {
 	switch m.Type {
 	case MsgApp:
+		if len(m.Entries) == 0 {
+			r.log.release() // the group may be going idle, in which case no tick will do this
+		}
 		return r.stepAppend(m)
 	case MsgHeartbeat:
 		r.handleHeartbeat(m)

@@ -112,6 +112,7 @@ func (rn *RawNode) PauseApply(pause bool) { rn.r.log.applyPaused = pause }
 func (rn *RawNode) BroadcastCommit() {
 	if rn.r.role == StateLeader {
 		rn.r.broadcastCommit()
+		rn.r.log.release() // an idle group gets no tick that would do this
 	}
 }
 
