@@ -100,7 +100,9 @@ func (r *Replica) isSettled() bool {
 	serving := r.Initialized() && r.removed == nil && !r.installing()
 	changing := r.merging != nil || len(r.conf.VotersOutgoing) > 0
 	waitedFor := r.proposals.len() > 0 || r.reads.waits()
-	return serving && !changing && !waitedFor && r.applied.Index == r.node.LastIndex()
+	// A leader reports a new learner as pending until a tick has examined it.
+	hasNewLearner := len(r.pendingPeers()) > len(r.followers.pending)
+	return serving && !changing && !waitedFor && !hasNewLearner && r.applied.Index == r.node.LastIndex()
 }
 
 // Hibernate makes the leader send its last append to all members in the next turn. Then it gets no

@@ -104,7 +104,7 @@ func (s *Store) answerHeartbeats(w *replica.Work) {
 func (s *Store) wakeLeaders(storeID uint64, wakeOne func(*peer)) {
 	for _, p := range s.peers {
 		_, hasFollowerThere := p.Region().PeerOn(storeID)
-		// Waking changes nothing for a follower that is awake.
+		// Waking a follower that is already awake only makes it forget its leader's last append.
 		mayLead := p.activity == awake || p.leaderStore == s.cfg.StoreID
 		if hasFollowerThere && mayLead {
 			wakeOne(p)

@@ -410,3 +410,25 @@ func holdMessagesTo(s *storetest.Store) {
 		return storetest.Deliver
 	}
 }
+
+// The leader applies a demotion just after a tick that allows it to hibernate early. It must stay
+// awake until another tick has examined the new learner.
+func TestDemotedPeerIsNotPendingAfterEarlyHibernation(t *testing.T) {
+	c := pacedCluster(t)
+	leader := c.Store(1)
+	leader.TransferLeader(leader) // wakes region 1
+	c.Run()
+	c.Tick(heartbeatTicks)
+	for id := 27; id < 37; id++ { // wakes enough regions for early hibernation
+		leader.Put(fmt.Sprintf("z%05d", id), "v")
+	}
+	holdMessagesTo(leader)
+	demotion := leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 3))
+	c.Run()
+	c.Heal()
+	c.DeliverHeld()
+	c.Tick(outageTicks)
+	require.True(t, demotion.OK())
+	require.Zero(t, awakePeers(c.Stores...))
+	assert.Empty(t, leader.View().Pending)
+}
