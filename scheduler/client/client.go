@@ -268,6 +268,10 @@ func (c *Client) membersAt(ctx context.Context, addr string) (*pdpb.GetMembersRe
 	res, err := pdpb.NewPDClient(conn).GetMembers(ctx, &pdpb.GetMembersRequest{
 		Header: &pdpb.RequestHeader{ClusterId: c.ClusterID()}, // a scheduler of another cluster logs this id
 	})
+	if status.Code(err) == codes.Unimplemented {
+		return nil, fmt.Errorf("the server at %s is not a scheduler (it may be a store or a plain etcd): "+
+			"use a scheduler's address", addr)
+	}
 	if err != nil {
 		return nil, err
 	}

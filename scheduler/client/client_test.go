@@ -145,6 +145,21 @@ func TestAnotherClusterAtOneAddressIsSkipped(t *testing.T) {
 	assert.NoError(t, err)
 }
 
+// A store or a plain etcd speaks gRPC, but doesn't have the scheduler's service.
+func TestAddressOfAnotherServiceIsExplained(t *testing.T) {
+	n := newNetwork()
+	other := grpc.NewServer()
+	lis := n.listen("etcd:2379")
+	go func() { _ = other.Serve(lis) }()
+	defer other.Stop()
+	_, err := n.client(t, "etcd:2379").AllocID(t.Context())
+	assert.ErrorContains(t, err, "etcd:2379 is not a scheduler")
+
+	n.scheduler(t, addr, newMember())
+	_, err = n.client(t, "etcd:2379", addr).AllocID(t.Context())
+	assert.NoError(t, err, "one correct address is enough")
+}
+
 func TestStoreLifecycle(t *testing.T) {
 	n := newNetwork()
 	ctx := t.Context()

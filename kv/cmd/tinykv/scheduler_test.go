@@ -124,3 +124,19 @@ func TestRemovedStoreEnds(t *testing.T) {
 	assert.Contains(t, idle.LastLine(), "was removed from the cluster")
 	assertRefused(t, "was removed from the cluster", args...)
 }
+
+// Passing a store's address to --scheduler is an easy mistake to make.
+func TestStoreAddressIsRefusedAsScheduler(t *testing.T) {
+	addr := freeAddr(t)
+	store := run(t, program, append(serveArgs(t.TempDir(), "pebble"), "--addr", addr)...)
+	_, err := store.AwaitReady(step(t))
+	require.NoError(t, err, store.Log())
+	says := addr + " is not a scheduler"
+	assertRefused(t, says, "shell", "--scheduler", addr, "get", "k")
+	assertRefused(t, says, "backup", t.TempDir(), "--scheduler", addr)
+
+	// A store keeps waiting for its schedulers, and logs the reason.
+	waiting := run(t, program, "serve", "--data-dir", t.TempDir(), "--addr", anyPort, "--status-addr", anyPort,
+		"--scheduler", addr)
+	assert.Eventually(t, func() bool { return strings.Contains(waiting.Log(), says) }, stepLimit, 50*time.Millisecond)
+}
