@@ -129,7 +129,7 @@ stress/large: ## the seeds and sizes that make test and make race leave out
 stress/health: ## cause each problem, follow its remedy, and see the cluster heal
 	go test -count=1 -cpu 1 -v -run "^($$(grep -oh '^func Test\w*' kv/node/health_test.go kv/node/disk_space_test.go kv/node/remedies_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/node
 	go test -count=1 -parallel 8 -v -run "^($$(grep -o '^func Test\w*' kv/cmd/tinykv/health_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/cmd/tinykv
-	go test -count=1 -v -run '^Test(ViewOfHealth|ClientFollowsSchedulers|CertificatesAreRenewed)' ./scheduler/node ./kv/cmd/tinykv
+	go test -count=1 -v -run '^Test(ViewOfHealth|ClientFollowsSchedulers|Planned|CertificatesAreRenewed)' ./scheduler/node ./kv/cmd/tinykv
 
 stress/machines: ## lose machines in network namespaces, fill disks (as root)
 	go test -count=1 -parallel 3 -timeout 30m -v -run '^TestMachines' ./kv/cmd/tinykv

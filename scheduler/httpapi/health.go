@@ -124,7 +124,8 @@ func askScheduler(ctx context.Context, client *http.Client, name string, urls []
 			Critical:  true,
 			Scheduler: name,
 			What:      "it doesn't respond: " + err.Error(),
-			Remedy:    "start it; if its data is lost, start it with an empty --data-dir",
+			Remedy: "start it; if its data is lost, start it with an empty --data-dir; " +
+				"if you have retired it, run etcdctl member remove with its id from tinykv shell members",
 		}}
 	}
 	return slices.DeleteFunc(health, func(p cluster.Problem) bool { return p.Scheduler != name })

@@ -110,17 +110,22 @@ func freeAddr(t *testing.T) string {
 // or for the spelling "localhost".
 const byName = "LocalHost"
 
-// group is three schedulers of one cluster.
+// group is the schedulers of one cluster.
 type group struct {
-	addrs, peers [3]string // the addresses for clients, and for the other schedulers
-	dirs         [3]string
-	processes    [3]*launcher.Process
+	addrs, peers []string // the addresses for clients, and for the other schedulers
+	dirs         []string
+	processes    []*launcher.Process
 }
 
-// launchGroup starts three schedulers, and waits until all of them serve.
-func launchGroup(t *testing.T) *group {
+// launchGroup starts n schedulers, and waits until all of them serve.
+func launchGroup(t *testing.T, n int) *group {
 	t.Helper()
-	g := &group{}
+	g := &group{
+		addrs:     make([]string, n),
+		peers:     make([]string, n),
+		dirs:      make([]string, n),
+		processes: make([]*launcher.Process, n),
+	}
 	for i := range g.peers {
 		g.place(t, i)
 	}
@@ -141,9 +146,11 @@ func (g *group) place(t *testing.T, i int) {
 	g.dirs[i] = t.TempDir()
 }
 
-func (g *group) launch(t *testing.T, i int) *launcher.Process {
-	g.processes[i] = launchScheduler(t, "--data-dir", g.dirs[i], "--addr", g.addrs[i],
-		"--peer-addr", g.peers[i], "--peers", strings.Join(g.peers[:], ","))
+func (g *group) launch(t *testing.T, i int, flags ...string) *launcher.Process {
+	args := []string{
+		"--data-dir", g.dirs[i], "--addr", g.addrs[i], "--peer-addr", g.peers[i], "--peers", strings.Join(g.peers, ","),
+	}
+	g.processes[i] = launchScheduler(t, append(args, flags...)...)
 	return g.processes[i]
 }
 
@@ -152,7 +159,7 @@ func (g *group) killLeader(t *testing.T, pd *client.Client) int {
 	t.Helper()
 	members, err := pd.Members(t.Context())
 	require.NoError(t, err)
-	leader := slices.Index(g.peers[:], members.Leader.Name)
+	leader := slices.Index(g.peers, members.Leader.Name)
 	g.processes[leader].Kill()
 	return leader
 }
@@ -161,8 +168,8 @@ func (g *group) killLeader(t *testing.T, pd *client.Client) int {
 // restarted again and again. Timestamps must increase, and no id may be given out twice.
 func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 	t.Parallel() // it mostly waits
-	g := launchGroup(t)
-	pd, err := client.New(client.Options{Addrs: g.addrs[:]})
+	g := launchGroup(t, 3)
+	pd, err := client.New(client.Options{Addrs: g.addrs})
 	require.NoError(t, err)
 	defer pd.Close()
 
@@ -252,14 +259,14 @@ func TestClientFollowsSchedulersAtNewAddresses(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	g := launchGroup(t)
-	pd, err := client.New(client.Options{Addrs: g.addrs[:]})
+	g := launchGroup(t, 3)
+	pd, err := client.New(client.Options{Addrs: g.addrs})
 	require.NoError(t, err)
 	defer pd.Close()
 	members, err := pd.Members(ctx)
 	require.NoError(t, err)
 
-	first := slices.Index(g.peers[:], members.Leader.Name)
+	first := slices.Index(g.peers, members.Leader.Name)
 	for _, i := range []int{(first + 1) % 3, (first + 2) % 3} {
 		g.processes[i].Kill()
 		awaitRemedy(t, nil, g.addrs[first], "scheduler-down", "start it with an empty --data-dir")
