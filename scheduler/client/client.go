@@ -269,6 +269,10 @@ func (c *Client) membersAt(ctx context.Context, addr string) (*pdpb.GetMembersRe
 		// A scheduler in another cluster logs this id.
 		Header: &pdpb.RequestHeader{ClusterId: c.ClusterID()},
 	})
+	if status.Code(err) == codes.Unimplemented {
+		return nil, fmt.Errorf("the server at %s is not a scheduler (it may be a store or a plain etcd): "+
+			"use a scheduler's address", addr)
+	}
 	if err != nil {
 		return nil, err
 	}
