@@ -236,7 +236,7 @@ func (r *raft) loseElection() {
 // If m proves that its term has begun, the node becomes a follower in that term (§5.1), and knows
 // the leader if m shows which node leads. The exception is a MsgVote that the node must ignore
 // because of leader stickiness (§6). Such a message changes nothing. Every other message is
-// processed, even if this node doesn't know the sender, or any member.
+// processed, even if r.members is empty, or lacks the sender or this node.
 //
 // See [raft.becomeFollower], [raft.sticksToLeader], [MessageType.fromLeader] and Message.Force.
 func (r *raft) enterLaterTerm(m *Message) bool {

@@ -55,8 +55,8 @@ func (m *Message) checkSnapshot() error {
 	return nil
 }
 
-// handleSnapshot is the follower's side of a MsgSnap (figure 13). m is valid and comes from
-// the leader of r.term, but can be late or a duplicate. r.members can lack that leader.
+// handleSnapshot is the follower's side of a MsgSnap (figure 13). m is valid and comes from the
+// leader of r.term, but can be late or a duplicate. r.members can lack that leader or this node.
 //
 // Afterwards the snapshot's last entry is committed. The follower never goes back to an older
 // state, and never loses an entry that it may have acknowledged to this leader. It acknowledges its

@@ -28,8 +28,8 @@ const yes, no = true, false
 // The rules of the handout 2aa.
 var (
 	terms = explain.Rule{ID: "INV-2aa.1",
-		Says: "A node's term never decreases. It enters a later term as a follower, even if it doesn't know the " +
-			"sender, or any member. A message of an earlier term has no effect"}
+		Says: "A node's term never decreases. It enters a later term as a follower, even if its list of " +
+			"members is empty, or lacks the sender or the node itself. A message of an earlier term has no effect"}
 	oneVote = explain.Rule{ID: "INV-2aa.2",
 		Says: "A node gives at most one vote per term, and repeats it if that candidate asks again and is still " +
 			"up to date. The vote is durable before the response is sent"}

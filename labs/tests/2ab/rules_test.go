@@ -30,8 +30,8 @@ const yes = true
 var (
 	matching = explain.Rule{ID: "INV-2ab.1",
 		Says: "A follower accepts an append if and only if its log contains the entry before it, with the same " +
-			"term, or has compacted that entry. That holds even if the follower doesn't know the leader, or any " +
-			"member"}
+			"term, or has compacted that entry. That holds even if its list of members is empty, or lacks the " +
+			"leader or the follower itself"}
 	conflicts = explain.Rule{ID: "INV-2ab.2",
 		Says: "The log is replaced from the first conflicting entry on. Without a conflict nothing is removed"}
 	ackedPrefix = explain.Rule{ID: "INV-2ab.3",

@@ -377,6 +377,11 @@ func TestSnapshotOlderThanMembershipIsInstalled(t *testing.T) {
 	n = c.StartOutdated()
 	n.MustStep(snap(2, 1, snapshotAt(9, 1, voters(1, 2, 3, 4))))
 	ack(n, n.HandleReadies(), 9)
+
+	// It may also lack the node itself.
+	n = newCluster(t, answers).StartUnlisted()
+	n.MustStep(snap(2, 1, snapshotAt(9, 1, voters(1, 2, 3, 4))))
+	ack(n, n.HandleReadies(), 9)
 }
 
 func TestSnapshotSharesNoMemory(t *testing.T) {
