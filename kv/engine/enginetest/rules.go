@@ -9,7 +9,7 @@ import "tinykv/internal/explain"
 var (
 	ReadsNewest = explain.Rule{
 		ID:   "INV-1a.1",
-		Says: "a read returns the newest value that was written before its snapshot",
+		Says: "a read returns the newest value written before its snapshot was taken",
 	}
 	EmptyIsValue = explain.Rule{
 		ID:   "INV-1a.2",
@@ -21,7 +21,7 @@ var (
 	}
 	BatchAtomic = explain.Rule{
 		ID:   "INV-1a.4",
-		Says: "every snapshot, and every restart after a crash, has a batch completely or not at all",
+		Says: "every snapshot, and every restart after a crash, sees either all of a batch or none of it",
 	}
 	BatchInOrder = explain.Rule{
 		ID:   "INV-1a.5",
@@ -32,25 +32,24 @@ var (
 		Says: "a snapshot never changes",
 	}
 	IteratorComplete = explain.Rule{
-		ID: "INV-1a.7",
-		Says: "an iterator returns each pair of its family in [Lower, Upper) once, in the order of bytes, " +
-			"and nothing else",
+		ID:   "INV-1a.7",
+		Says: "an iterator returns each pair of its family in [Lower, Upper) once, in byte order, and nothing else",
 	}
 	IteratorPosition = explain.Rule{
 		ID:   "INV-1a.8",
-		Says: "each move of an iterator ends on the pair that the contract of engine.Iterator names",
+		Says: "each iterator move lands on the pair that the engine.Iterator contract specifies",
 	}
 	BytesOwned = explain.Rule{
 		ID:   "INV-1a.9",
-		Says: "the engine shares no memory with its caller, except what Iterator documents",
+		Says: "the engine shares no memory with its caller, except as documented on Iterator",
 	}
 	ErrorsNamed = explain.Rule{
 		ID:   "INV-1a.10",
-		Says: "a refused call returns a documented error and changes nothing",
+		Says: "a rejected call returns a documented error and changes nothing",
 	}
 	Durable = explain.Rule{
 		ID:   "INV-1a.11",
-		Says: "acknowledged writes are there when the engine is opened again",
+		Says: "acknowledged writes are still there when the engine is reopened",
 	}
 	SnapshotHoldsEngine = explain.Rule{
 		ID:   "INV-1a.12",
@@ -58,16 +57,16 @@ var (
 	}
 	DamageReported = explain.Rule{
 		ID: "INV-1a.13",
-		Says: "reading a corrupt pair returns engine.ErrCorrupt, and never a value, engine.ErrNotFound or the end " +
-			"of the range. Other pairs are unaffected",
+		Says: "reading a corrupt pair returns engine.ErrCorrupt, never a value, engine.ErrNotFound or the end of the " +
+			"range. Other pairs are unaffected",
 	}
 	SnapshotConcurrent = explain.Rule{
 		ID: "INV-1a.14",
-		Says: "several goroutines may read from a snapshot at the same time, even while another one closes it. " +
-			"Reads leave nothing in memory",
+		Says: "multiple goroutines may read from a snapshot concurrently, even while another one is closing it. " +
+			"Reads leave nothing behind in memory",
 	}
 	EncodingOrdered = explain.Rule{
 		ID:   "INV-1a.15",
-		Says: "encoded keys keep their order, and an encoded range has exactly the keys of [start, end)",
+		Says: "encoding preserves key order, and an encoded range contains exactly the keys in [start, end)",
 	}
 )

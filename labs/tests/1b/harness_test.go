@@ -31,28 +31,28 @@ var (
 	oneSnapshot = explain.Rule{ID: "INV-1b.1",
 		Says: "a request reads everything from one snapshot"}
 	oneBatch = explain.Rule{ID: "INV-1b.2",
-		Says: "a request writes everything in one batch: all of it, or nothing"}
+		Says: "a request writes everything in one batch: all or nothing"}
 	notEmpty = explain.Rule{ID: "INV-1b.3",
-		Says: "an empty value is a value. A missing key is not_found, which is an answer and not an error"}
+		Says: "an empty value is a value. A missing key yields not_found, which is a result, not an error"}
 	exactScan = explain.Rule{ID: "INV-1b.4",
-		Says: "a scan returns the pairs of its range, in its direction, at most limit of them"}
+		Says: "a scan returns the pairs in its range, in the requested direction, up to a maximum of limit pairs"}
 	copies = explain.Rule{ID: "INV-1b.5",
 		Says: "results are copies, because an iterator reuses its memory"}
 	bounded = explain.Rule{ID: "INV-1b.6",
 		Says: "invalid input returns an error and changes nothing"}
 	reported = explain.Rule{ID: "INV-1b.7",
-		Says: "errors of the storage are reported. A server never replaces them with an acknowledgement, with " +
-			"not_found or with a shorter result"}
+		Says: "storage errors are reported. A server never replaces them with an acknowledgement, not_found or a " +
+			"truncated result"}
 	atomicSwap = explain.Rule{ID: "INV-1b.8",
-		Says: "compare-and-swap is atomic: no other write of its key comes between the read and the write"}
+		Says: "compare-and-swap is atomic: no other write to its key happens between the read and the write"}
 	closes = explain.Rule{ID: "INV-1b.9",
-		Says: "a request closes everything that it opened, on every path"}
+		Says: "a request closes everything it opened, on every path"}
 	expires = explain.Rule{ID: "INV-1b.10",
 		Says: "a pair counts as missing as soon as the clock reaches its expiry time"}
 	answered = explain.Rule{ID: "INV-1b.11",
-		Says: "each request of a BatchCommands frame gets one answer, with its id and the matching type"}
+		Says: "each request in a BatchCommands frame gets one response, with the request's id and the matching type"}
 	cheap = explain.Rule{ID: "INV-1b.12",
-		Says: "a request reads no more than its answer needs"}
+		Says: "a request reads no more than its response requires"}
 	durable = explain.Rule{ID: "INV-1b.13",
 		Says: "acknowledged writes survive a crash"}
 	roundTrip = explain.Rule{ID: "INV-1b.14",

@@ -29,42 +29,43 @@ const yes = true
 // The rules of the handout 2ab.
 var (
 	matching = explain.Rule{ID: "INV-2ab.1",
-		Says: "A follower accepts an append if and only if its log contains the entry before it, with the same " +
-			"term, or has compacted that entry. That holds even if its list of members is empty, or lacks the " +
+		Says: "A follower accepts an append if and only if its log contains the preceding entry with the same term, " +
+			"or it has compacted that entry. This holds even if its member list is empty or doesn't include the " +
 			"leader or the follower itself"}
 	conflicts = explain.Rule{ID: "INV-2ab.2",
-		Says: "The log is replaced from the first conflicting entry on. Without a conflict nothing is removed"}
+		Says: "The log is replaced starting at the first conflicting entry. If there is no conflict, nothing " +
+			"is removed"}
 	ackedPrefix = explain.Rule{ID: "INV-2ab.3",
 		Says: "An acknowledgement carries the index at which the append ends. If the append begins below " +
 			"the follower's commit index, the acknowledgement may carry that commit index instead"}
 	followerCommit = explain.Rule{ID: "INV-2ab.4",
-		Says: "A follower advances its commit index to the leader's, but no further than the logs are known to be " +
-			"equal. The index never decreases"}
+		Says: "A follower advances its commit index to the leader's, but only as far as the logs are known to match. " +
+			"The commit index never decreases"}
 	quorum = explain.Rule{ID: "INV-2ab.5",
-		Says: "A leader commits an entry when a quorum of voters has made it durable, and the entry is of its own " +
-			"term. The leader counts like any other voter"}
+		Says: "A leader commits an entry when a quorum of voters has made it durable and the entry is from the " +
+			"leader's own term. The leader counts like any other voter"}
 	appendOnly = explain.Rule{ID: "INV-2ab.6",
 		Says: "A leader only appends to its log. No node replaces a committed entry"}
 	convergence = explain.Rule{ID: "INV-2ab.7",
-		Says: "A rejection names the last entry at which the logs can still be equal. So the leader finds the " +
-			"place where they agree in at most one round trip per differing term"}
+		Says: "A rejection identifies the last entry at which the logs could still match, so the leader finds the " +
+			"point where they agree in at most one round trip per differing term"}
 	staleMessages = explain.Rule{ID: "INV-2ab.8",
-		Says: "Stale, duplicate and reordered responses never lower match, and never raise anything too far"}
+		Says: "Stale, duplicate and reordered responses never lower match and never advance anything too far"}
 	bounds = explain.Rule{ID: "INV-2ab.9",
 		Says: "A follower receives each missing entry once, in messages of at most MaxMessageBytes, within its " +
-			"window. In probe there is one message at a time, and while a snapshot is in flight there is none"}
+			"window. Messages are sent one at a time in the probe state, and not at all while a snapshot is in flight"}
 	immutable = explain.Rule{ID: "INV-2ab.10",
-		Says: "A message doesn't change after it was handed out"}
+		Says: "A message doesn't change once it has been handed out"}
 	safety = explain.Rule{ID: "INV-2ab.11",
-		Says: "No two nodes apply different entries at one index, and committed entries stay"}
+		Says: "No two nodes apply different entries at the same index, and committed entries are never lost"}
 	liveness = explain.Rule{ID: "INV-2ab.12",
-		Says: "While a quorum is connected, proposals are committed, and followers learn the commit index with the " +
-			"next heartbeat"}
+		Says: "As long as a quorum is connected, proposals are committed, and followers learn the commit index from " +
+			"the next heartbeat"}
 	onePendingChange = explain.Rule{ID: "INV-2ab.13",
-		Says: "The leader appends no configuration change before the previous one is applied"}
+		Says: "The leader doesn't append a configuration change until the previous one has been applied"}
 	rounds = explain.Rule{ID: "INV-2ab.14",
-		Says: "An append and a heartbeat carry the number of the leader's current heartbeat round in " +
-			"Context, and the response repeats that number. Reads rely on that (2bc)"}
+		Says: "Appends and heartbeats carry the leader's current heartbeat round number in Context, and responses " +
+			"echo that number. Reads rely on this (2bc)"}
 	storageErrors = explain.Rule{ID: "INV-2ab.15",
-		Says: "An error of Storage is returned. The node sends nothing that depends on what it couldn't read"}
+		Says: "Storage errors are returned. The node doesn't send anything that depends on data it couldn't read"}
 )

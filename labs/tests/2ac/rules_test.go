@@ -34,28 +34,27 @@ var (
 	asksOnly = explain.Rule{ID: "INV-2ac.1",
 		Says: "HasReady is true if and only if a Ready would contain something. It is false between Ready and Advance"}
 	once = explain.Rule{ID: "INV-2ac.2",
-		Says: "Each entry, message, snapshot and read state is in exactly one Ready"}
+		Says: "Each entry, message, snapshot and read state appears in exactly one Ready"}
 	hardState = explain.Rule{ID: "INV-2ac.3",
-		Says: "A changed hard state is in the next Ready, with all its fields. An unchanged one isn't"}
+		Says: "A changed hard state appears in the next Ready, with all its fields. An unchanged one doesn't"}
 	mustSync = explain.Rule{ID: "INV-2ac.4",
 		Says: "MustSync is set for a new term, a vote, entries or a snapshot, but not for a commit index alone"}
 	promises = explain.Rule{ID: "INV-2ac.5",
-		Says: "Votes, acknowledgements and all messages of a term that isn't durable yet are deferred"}
+		Says: "Votes, acknowledgements and all messages from a term that isn't yet durable are deferred"}
 	inOrder = explain.Rule{ID: "INV-2ac.6",
-		Says: "Committed entries are handed out once, in log order, in portions of MaxApplyBytes"}
+		Says: "Committed entries are handed out once, in log order, in chunks limited by MaxApplyBytes"}
 	durable = explain.Rule{ID: "INV-2ac.7",
 		Says: "Nothing counts as durable or applied before Advance, and Advance covers only the last Ready"}
 	immutable = explain.Rule{ID: "INV-2ac.8",
-		Says: "What was handed out never changes"}
+		Says: "Anything that has been handed out stays unchanged"}
 	restart = explain.Rule{ID: "INV-2ac.9",
-		Says: "A restarted node continues from what is durable, and applies no entry twice"}
+		Says: "A restarted node resumes from its durable state and doesn't apply any entry twice"}
 	storageErrors = explain.Rule{ID: "INV-2ac.10",
-		Says: "An error of Storage is returned, and no work is lost"}
+		Says: "Storage errors are returned, and no work is lost"}
 	called = explain.Rule{ID: "INV-2ac.11",
-		Says: "A caller that mixes up Ready and Advance gets a panic that names the mistake"}
+		Says: "Calling Ready and Advance out of order causes a panic that describes the mistake"}
 	together = explain.Rule{ID: "INV-2ac.12",
-		Says: "A cluster of these nodes preserves Raft's guarantees, whichever nodes crash between any " +
-			"two steps"}
+		Says: "A cluster of these nodes preserves Raft's guarantees, no matter which nodes crash between any two steps"}
 	continues = explain.Rule{ID: "INV-2ac.13",
-		Says: "Work that waits for a configuration change to be applied continues at Advance"}
+		Says: "Work waiting for a configuration change to be applied resumes in Advance"}
 )

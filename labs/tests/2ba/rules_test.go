@@ -10,24 +10,23 @@ import "tinykv/internal/explain"
 // The rules of the handout 2ba.
 var (
 	replaced = explain.Rule{ID: "INV-2ba.1",
-		Says: "a log contains what was appended last. Replaced entries are gone, from memory and from disk"}
+		Says: "a log contains what was most recently appended. Replaced entries are removed from both memory and disk"}
 	promises = explain.Rule{ID: "INV-2ba.2",
-		Says: "a vote, an acknowledgement or a new term is sent only when it is durable"}
+		Says: "a vote, an acknowledgement or a new term is sent only after it is durable"}
 	restarts = explain.Rule{ID: "INV-2ba.3",
-		Says: "a restarted store has the term, the vote and the entries that it promised, " +
-			"and continues from its commit index"}
+		Says: "a restarted store has the term, vote and entries it promised, and resumes from its commit index"}
 	counted = explain.Rule{ID: "INV-2ba.4",
-		Says: "a turn writes the log at most once, for all regions, " +
-			"and syncs it if and only if the write contains a promise"}
+		Says: "a turn makes at most one log write, shared by all regions, and syncs it if and only if it contains " +
+			"a promise"}
 	ordered = explain.Rule{ID: "INV-2ba.5",
-		Says: "a lease ends before messages are sent. Answers and views follow the data that they describe"}
+		Says: "a lease ends before messages are sent. Answers and views come after the data they describe"}
 	concluded = explain.Rule{ID: "INV-2ba.6",
-		Says: "after a turn, Raft learns once that its work is done. " +
-			"Any work that this enables happens in the next turn"}
+		Says: "after a turn, Raft is told once that its work is done. Any work this enables happens in the next turn"}
 	addressed = explain.Rule{ID: "INV-2ba.7",
-		Says: "a message carries its region, the region's epoch, its sender, and the store of its receiver"}
+		Says: "a message carries its region, the region's epoch, its sender, and its receiver's store"}
 	together = explain.Rule{ID: "INV-2ba.8",
-		Says: "a cluster of these stores loses no acknowledged write, whichever stores crash between any two effects"}
+		Says: "a cluster of these stores never loses an acknowledged write, no matter which stores crash between any " +
+			"two effects"}
 )
 
 // Sizes of entry caches.

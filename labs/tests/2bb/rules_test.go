@@ -23,39 +23,39 @@ import (
 // The rules of the handout 2bb.
 var (
 	admitted = explain.Rule{ID: "INV-2bb.1",
-		Says: "a request with a wrong region, peer or epoch gets the error that names the mistake, " +
-			"and proposes nothing"}
+		Says: "a request with the wrong region, peer or epoch gets the error that identifies the mistake, and " +
+			"nothing is proposed"}
 	leads = explain.Rule{ID: "INV-2bb.2",
-		Says: "only the leader proposes, and only in the demanded term. Any other peer names the leader"}
+		Says: "only the leader proposes, and only in the required term. Any other peer reports who the leader is"}
 	fits = explain.Rule{ID: "INV-2bb.3",
-		Says: "a batch is accepted as a whole or not at all: no key outside the region, " +
-			"only column families of clients, no size above the limits"}
+		Says: "a batch is accepted as a whole or not at all: no keys outside the region, only client column " +
+			"families, no sizes over the limits"}
 	bounded = explain.Rule{ID: "INV-2bb.4",
 		Says: "a write that can't be accepted now is refused as busy and has no effect"}
 	acknowledged = explain.Rule{ID: "INV-2bb.5",
-		Says: "a write is acknowledged when its own entry, by index and term, is applied here, and not before. " +
+		Says: "a write is acknowledged when its own entry (same index and term) is applied here, and not before. " +
 			"Only an empty write needs no entry"}
 	lost = explain.Rule{ID: "INV-2bb.6",
-		Says: "a proposal that an entry of a later term has replaced is answered as stale, and never takes effect"}
+		Says: "a proposal replaced by an entry from a later term is reported as stale and never takes effect"}
 	waits = explain.Rule{ID: "INV-2bb.7",
 		Says: "a caller waits until the outcome of its entry is known, even after leadership is lost, " +
 			"and gets one answer"}
 	cancelled = explain.Rule{ID: "INV-2bb.8",
-		Says: "a cancelled write gets its outcome while the peer is the leader in the term of the proposal, " +
-			"and otherwise Undetermined"}
+		Says: "a cancelled write gets its outcome while the peer is the leader in the proposal's term. Otherwise it " +
+			"gets Undetermined"}
 	once = explain.Rule{ID: "INV-2bb.9",
-		Says: "the changes of an entry and the applied index are one batch. " +
-			"Each entry is applied exactly once, whatever a crash leaves"}
+		Says: "an entry's changes and the applied index are written in one batch. Each entry is applied exactly " +
+			"once, no matter what survives a crash"}
 	again = explain.Rule{ID: "INV-2bb.10",
-		Says: "version, keys and column families are checked again at apply. " +
-			"A write that doesn't fit changes nothing, on any replica"}
+		Says: "version, keys and column families are checked again at apply time. A write that doesn't fit changes " +
+			"nothing on any replica"}
 	corrupt = explain.Rule{ID: "INV-2bb.11",
 		Says: "an entry that can't be applied stops the store. No entry is skipped"}
 	covered = explain.Rule{ID: "INV-2bb.12",
-		Says: "after a snapshot, proposals that it may include are undetermined. Later ones of an earlier " +
-			"term are stale"}
+		Says: "after a snapshot, any proposals it may include are undetermined. Proposals with a higher index but an " +
+			"earlier term are stale"}
 	together = explain.Rule{ID: "INV-2bb.13",
-		Says: "a cluster of these stores keeps acknowledged writes and behaves like a single store"}
+		Says: "a cluster of these stores preserves acknowledged writes and behaves like a single store"}
 )
 
 // lastIndex returns the index of the last entry in a store's log.

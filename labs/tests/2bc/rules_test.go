@@ -24,31 +24,33 @@ var (
 	newest = explain.Rule{ID: "INV-2bc.1",
 		Says: "a read sees every write that was acknowledged before the read arrived"}
 	confirmed = explain.Rule{ID: "INV-2bc.2",
-		Says: "a read is answered only after a quorum confirmed the leader in a round that began after the " +
+		Says: "a read is answered only after a quorum has confirmed the leader in a round that began after the " +
 			"read arrived"}
 	appliedFirst = explain.Rule{ID: "INV-2bc.3",
-		Says: "a read is answered when its index is applied, and waits for nothing else, except for older reads"}
+		Says: "a read is answered once its index is applied. It waits for nothing else except older reads"}
 	oneAnswer = explain.Rule{ID: "INV-2bc.4",
 		Says: "each read gets one answer, even if leadership is lost, the store stops, or the client gives up"}
 	oneRound = explain.Rule{ID: "INV-2bc.5",
-		Says: "all reads of a turn share one round of messages"}
+		Says: "all reads in a turn share one round of messages"}
 	refusals = explain.Rule{ID: "INV-2bc.6",
-		Says: "a read that can't be served gets the error that names the reason"}
+		Says: "a read that can't be served gets the error that identifies the reason"}
 	leaseEnds = explain.Rule{ID: "INV-2bc.7",
-		Says: "a lease ends with the quorum's promise, however late the ticks are processed"}
+		Says: "a lease ends when the quorum's promise does, no matter how late the ticks are processed"}
 	ownTerm = explain.Rule{ID: "INV-2bc.8",
-		Says: "only a leader that has applied an entry of its term publishes a lease"}
+		Says: "only a leader that has applied an entry from its own term publishes a lease"}
 	revokedFirst = explain.Rule{ID: "INV-2bc.9",
-		Says: "a lease ends before a message is sent that can make another leader, and before the store stops"}
+		Says: "a lease ends before the store sends a message that could make another peer the leader, and before the " +
+			"store stops"}
 	viewRule = explain.Rule{ID: "INV-2bc.10",
-		Says: "a view is true when it is published, and is published only if it changed"}
+		Says: "a view is accurate when it is published, and is published only if it has changed"}
 	readerRule = explain.Rule{ID: "INV-2bc.11",
-		Says: "a reader uses a view that fits its request, before the lease ends, " +
-			"and checks it before and after it takes a snapshot"}
+		Says: "a reader uses a view that matches its request, does so before the lease ends, and checks the view " +
+			"before and after taking a snapshot"}
 	leaseRead = explain.Rule{ID: "INV-2bc.12",
-		Says: "a leader has a lease while a quorum follows it. Then reads send no message and don't wait for the loop"}
+		Says: "a leader has a lease while a quorum follows it. During that time, reads send no messages and don't " +
+			"wait for the loop"}
 	linearizable = explain.Rule{ID: "INV-2bc.13",
-		Says: "whatever is lost, late or crashes: clients see what a single copy of the data could have shown"}
+		Says: "despite any losses, delays or crashes, clients see what a single copy of the data could have shown"}
 )
 
 // leaseTicks is the length of a lease in these tests.

@@ -25,30 +25,31 @@ var (
 // The rules of the handout 2ca.
 var (
 	sends = explain.Rule{ID: "INV-2ca.1",
-		Says: "A follower receives a snapshot if and only if its next entry is compacted. The log continues right " +
-			"after the snapshot"}
+		Says: "A follower receives a snapshot if and only if its next entry has been compacted. The log continues " +
+			"right after the snapshot"}
 	oneAtATime = explain.Rule{ID: "INV-2ca.2",
-		Says: "While a snapshot is in flight, its follower receives no append and no other snapshot"}
+		Says: "While a snapshot is in flight to a follower, that follower receives no appends and no other snapshots"}
 	goesOn = explain.Rule{ID: "INV-2ca.3",
-		Says: "After a snapshot was installed or delivered, the leader continues right after it. A lost snapshot " +
-			"is sent again"}
+		Says: "Once a snapshot has been installed or delivered, the leader continues right after it. A lost snapshot " +
+			"is resent"}
 	onlyForward = explain.Rule{ID: "INV-2ca.4",
-		Says: "A snapshot never undoes committed entries, and never truncates a log that contains its last entry"}
+		Says: "A snapshot never undoes committed entries and never truncates a log that contains the snapshot's " +
+			"last entry"}
 	replaces = explain.Rule{ID: "INV-2ca.5",
-		Says: "An installed snapshot replaces the log, the commit index, the members and the state"}
+		Says: "An installed snapshot replaces the log, the commit index, the membership and the state"}
 	answers = explain.Rule{ID: "INV-2ca.6",
-		Says: "A follower answers a snapshot from its leader with the index up to which their logs are equal, when " +
-			"that is durable"}
+		Says: "A follower responds to a snapshot from its leader with the index up to which their logs match, once " +
+			"the log is durable up to there"}
 	refuses = explain.Rule{ID: "INV-2ca.7",
-		Says: "A snapshot of an earlier term, or an invalid one, changes nothing"}
+		Says: "A snapshot that is invalid or from an earlier term changes nothing"}
 	compacts = explain.Rule{ID: "INV-2ca.8",
-		Says: "A log is compacted only up to its snapshot, and still knows the term of the last deleted entry"}
+		Says: "A log is compacted only up to its snapshot, and it retains the term of the last deleted entry"}
 	asksAgain = explain.Rule{ID: "INV-2ca.9",
-		Says: "If a snapshot isn't ready, the leader asks again after the next answered heartbeat. Other errors of " +
-			"Storage are returned"}
+		Says: "If a snapshot isn't ready, the leader asks again after the next heartbeat response. Other Storage " +
+			"errors are returned"}
 	own = explain.Rule{ID: "INV-2ca.10",
 		Says: "A snapshot that a node creates or receives shares no metadata with its caller or its sender"}
 	together = explain.Rule{ID: "INV-2ca.11",
-		Says: "A cluster that compacts its logs preserves Raft's guarantees, whatever messages are lost " +
-			"and whichever nodes crash"}
+		Says: "A cluster that compacts its logs preserves Raft's guarantees, no matter which messages are lost or " +
+			"which nodes crash"}
 )

@@ -26,35 +26,36 @@ import (
 // The rules of the handout 2cb.
 var (
 	logStart = explain.Rule{ID: "INV-2cb.1",
-		Says: "a compacted log begins in the middle. Deleted entries are reported as compacted, " +
-			"the term before the first entry is known, and the other entries are unchanged"}
+		Says: "a compacted log starts at a later index. Deleted entries are reported as compacted, the term just " +
+			"before the first entry is known, and the remaining entries are unchanged"}
 	monotonic = explain.Rule{ID: "INV-2cb.2",
-		Says: "the first index of a log never decreases"}
+		Says: "a log's first index never decreases"}
 	deletion = explain.Rule{ID: "INV-2cb.3",
 		Says: "compaction deletes the entries before the new first index, in memory and on disk, and nothing else"}
 	length = explain.Rule{ID: "INV-2cb.4",
-		Says: "a log that is too long, by entries, by bytes or for its store, is compacted on every store. " +
-			"A short one isn't"}
+		Says: "a log that is too long (in entries, in bytes, or for its store) is compacted on every store. A short " +
+			"one isn't"}
 	oneProposal = explain.Rule{ID: "INV-2cb.5",
-		Says: "the leader proposes one compaction at a time, and only one that is worth an entry"}
+		Says: "the leader proposes one compaction at a time, and only if it is worth an entry"}
 	permitted = explain.Rule{ID: "INV-2cb.6",
-		Says: "a CompactLog allows compaction up to the entry that it names. An old or impossible one changes nothing"}
+		Says: "a CompactLog allows compaction up to the entry it specifies. An outdated or impossible one " +
+			"changes nothing"}
 	neededEntries = explain.Rule{ID: "INV-2cb.7",
-		Says: "entries that a follower within the limits still needs are kept. It needs no snapshot"}
+		Says: "if a follower is within the limits, the entries it still needs are kept. It doesn't need a snapshot"}
 	laggingFollower = explain.Rule{ID: "INV-2cb.8",
-		Says: "the log doesn't wait for a follower that lags too far. That follower receives a snapshot"}
+		Says: "compaction doesn't wait for a follower that lags too far behind. That follower receives a snapshot"}
 	durable = explain.Rule{ID: "INV-2cb.9",
 		Says: "a log is compacted only up to what the data engine has made durable"}
 	sharedSync = explain.Rule{ID: "INV-2cb.10",
-		Says: "the data is synced only when a compaction or, in project 3, a change of regions needs it. There is " +
-			"one sync at a time, for all regions"}
+		Says: "the data is synced only when a compaction or, in project 3, a region change requires it. One sync " +
+			"runs at a time, for all regions"}
 	syncCoverage = explain.Rule{ID: "INV-2cb.11",
-		Says: "a finished sync covers what was applied when it began. Only its own token reports it"}
+		Says: "a completed sync covers what had been applied when it began. Only its own token signals its completion"}
 	restarts = explain.Rule{ID: "INV-2cb.12",
-		Says: "a restarted store continues with the log that it has, and loses no acknowledged write"}
+		Says: "a restarted store continues with the log it has and doesn't lose any acknowledged writes"}
 	together = explain.Rule{ID: "INV-2cb.13",
-		Says: "a cluster that compacts its logs keeps all acknowledged writes, " +
-			"whichever stores lag or crash between two effects"}
+		Says: "a cluster that compacts its logs preserves all acknowledged writes, no matter which stores lag or " +
+			"crash between two effects"}
 )
 
 // Limits of most tests: a log is too long if it has more than 10 entries. A follower lags too far

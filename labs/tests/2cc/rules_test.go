@@ -21,42 +21,43 @@ import (
 // The rules of the handout 2cc.
 var (
 	headerMatchesData = explain.Rule{ID: "INV-2cc.1",
-		Says: "index, region and members of a snapshot are read from the engine snapshot that is sent"}
+		Says: "a snapshot's index, region and members are read from the engine snapshot being sent"}
 	snapshotsAreClosed = explain.Rule{ID: "INV-2cc.2",
-		Says: "the number of open engine snapshots is limited, and each is closed, however its stream ends"}
+		Says: "the number of open engine snapshots is limited, and each one is closed no matter how its stream ends"}
 	streamIsReported = explain.Rule{ID: "INV-2cc.3",
-		Says: "Raft learns how each stream ended. After a complete one, the log continues after the snapshot. " +
-			"After a broken one, another snapshot is sent"}
+		Says: "Raft is told how each stream ended. If it completed, the log continues after the snapshot. If it " +
+			"broke, another snapshot is sent"}
 	streamIsComplete = explain.Rule{ID: "INV-2cc.4",
-		Says: "a stream contains all pairs of the region in one state and nothing else, in chunks of limited size"}
+		Says: "a stream contains all of the region's pairs from a single state, and nothing else, in chunks of " +
+			"bounded size"}
 	badStreamIsRefused = explain.Rule{ID: "INV-2cc.5",
-		Says: "a stream that is corrupt, incomplete, out of order, " +
-			"too large or for another store is refused, and nothing of it is kept"}
+		Says: "a stream that is corrupt, incomplete, out of order, too large or meant for another store is rejected, " +
+			"and none of it is kept"}
 	wrongSnapshotIsRefused = explain.Rule{ID: "INV-2cc.6",
-		Says: "a snapshot for another peer, of an older epoch or an earlier term, " +
-			"or one that contradicts itself, changes nothing"}
+		Says: "a snapshot has no effect if it is for another peer, is from an older epoch or an earlier term, or " +
+			"contradicts itself"}
 	acceptedByOneWrite = explain.Rule{ID: "INV-2cc.7",
-		Says: "one synced write accepts a snapshot: it drops the log and writes the install record. " +
-			"The acknowledgement follows"}
+		Says: "a snapshot is accepted in one synced write, which drops the log and stores the install record. The " +
+			"acknowledgement is sent afterwards"}
 	oneInstallation = explain.Rule{ID: "INV-2cc.8",
-		Says: "a region installs one snapshot at a time. The files of all others are deleted"}
+		Says: "a region installs one snapshot at a time. All other snapshots' files are deleted"}
 	installingServesNothing = explain.Rule{ID: "INV-2cc.9",
-		Says: "during an installation the peer applies nothing, serves no read and sends no snapshot. " +
-			"It still votes and acknowledges entries"}
+		Says: "during an installation, the peer doesn't apply entries, serve reads or send snapshots. It still votes " +
+			"and acknowledges entries"}
 	onlyRegionChanges = explain.Rule{ID: "INV-2cc.10",
-		Says: "an installation changes only data within the region's range. " +
-			"The records come with the last batch, after the whole snapshot was verified"}
+		Says: "an installation changes only data within the region's range. The records are written in the last " +
+			"batch, after the whole snapshot has been verified"}
 	logContinues = explain.Rule{ID: "INV-2cc.11",
-		Says: "when the data is durable, the snapshot's index is the applied one, " +
-			"later committed entries are applied, the install record is cleared, and the file deleted"}
+		Says: "once the data is durable, the snapshot's index becomes the applied index, later committed entries are " +
+			"applied, the install record is cleared, and the file is deleted"}
 	crashIsSafe = explain.Rule{ID: "INV-2cc.12",
-		Says: "a crash at any point leaves the state before the snapshot, one that is installed again, " +
-			"or the state after it"}
+		Says: "a crash at any point leaves the state before the snapshot, a state in which it is reinstalled, or the " +
+			"state after it"}
 	writesAreAnswered = explain.Rule{ID: "INV-2cc.13",
-		Says: "when a snapshot replaces the log, pending writes get their outcome, as far as it is known"}
+		Says: "when a snapshot replaces the log, the outcome of each pending write is reported, as far as it is known"}
 	clusterKeepsWrites = explain.Rule{ID: "INV-2cc.14",
-		Says: "a cluster of these stores keeps all acknowledged writes and behaves like a single store, " +
-			"whichever stores are unreachable or crash"}
+		Says: "a cluster of these stores keeps all acknowledged writes and behaves like a single store, no matter " +
+			"which stores crash or are unreachable"}
 )
 
 // shortLogs makes a follower that misses a few entries need a snapshot.

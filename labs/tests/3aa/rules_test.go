@@ -27,32 +27,32 @@ var (
 // The rules of the handout 3aa.
 var (
 	electsTarget = explain.Rule{ID: "INV-3aa.1",
-		Says: "Leadership goes to the requested voter without waiting for an election timeout"}
+		Says: "Leadership moves to the requested voter without waiting for an election timeout"}
 	wholeLog = explain.Rule{ID: "INV-3aa.2",
-		Says: "The leader sends TimeoutNow only to a node that has its whole log. A target that lags receives the " +
+		Says: "The leader sends TimeoutNow only to a node that has its entire log. A lagging target receives the " +
 			"missing entries first"}
 	noProposals = explain.Rule{ID: "INV-3aa.3",
-		Says: "During a transfer the leader appends no proposal"}
+		Says: "The leader doesn't append proposals during a transfer"}
 	timesOut = explain.Rule{ID: "INV-3aa.4",
 		Says: "A transfer that takes longer than an election timeout is cancelled, and the leader accepts " +
 			"proposals again"}
 	latestRequest = explain.Rule{ID: "INV-3aa.5",
-		Says: "The last request counts. Another target replaces the first, the same target changes nothing, and " +
-			"the leader as target cancels the transfer"}
+		Says: "The latest request wins. Naming a new target replaces the old one, naming the same target has no " +
+			"effect, and naming the leader cancels the transfer"}
 	targets = explain.Rule{ID: "INV-3aa.6",
-		Says: "The target must be a voter. A request that can't be served returns an error that names the reason"}
+		Says: "The target must be a voter. A request that can't be served returns an error that says why"}
 	forwards = explain.Rule{ID: "INV-3aa.7",
-		Says: "A follower forwards the request to the leader that it knows"}
+		Says: "A follower forwards the request to its known leader"}
 	obeysLeader = explain.Rule{ID: "INV-3aa.8",
-		Says: "Only a follower with a vote acts on TimeoutNow, and only from the leader that it follows"}
+		Says: "Only a voting follower acts on TimeoutNow, and only if it comes from the leader it follows"}
 	overrides = explain.Rule{ID: "INV-3aa.9",
 		Says: "The target campaigns in the next term immediately, without a pre-vote, and stickiness doesn't protect " +
 			"the old leader"}
 	lease = explain.Rule{ID: "INV-3aa.10",
-		Says: "A leader uses no lease during a transfer, and none in this term after it sent TimeoutNow"}
+		Says: "A leader doesn't use a lease during a transfer, or for the rest of the term after sending TimeoutNow"}
 	successor = explain.Rule{ID: "INV-3aa.11",
-		Says: "A leader that lost its vote leads until a voter has its whole log, and transfers leadership to that " +
-			"voter"}
+		Says: "A leader that is no longer a voter keeps leading until a voter has its entire log, then transfers " +
+			"leadership to that voter"}
 	safety = explain.Rule{ID: "INV-3aa.12",
-		Says: "The cluster preserves Raft's guarantees, whatever is requested and whatever fails"}
+		Says: "The cluster preserves Raft's guarantees, no matter what is requested or what fails"}
 )

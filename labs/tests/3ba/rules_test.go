@@ -21,42 +21,41 @@ import (
 var (
 	possible = explain.Rule{
 		ID: "INV-3ba.1",
-		Says: "the leader proposes a change only if it is possible: one peer for each store, " +
-			"one store for each peer, and the leader stays a voter",
+		Says: "the leader proposes a change only if it is possible: one peer per store, one store per peer, and the " +
+			"leader remains a voter",
 	}
 	sameEverywhere = explain.Rule{ID: "INV-3ba.2",
 		Says: "an applied change gives the region the same members in the same order on every replica, " +
 			"and increments ConfVer by one, unless it only ends a joint configuration"}
 	recorded = explain.Rule{ID: "INV-3ba.3",
-		Says: "region and configuration are recorded in the batch with the applied position, " +
-			"so a crash never separates them"}
+		Says: "the region and the configuration are recorded in the same batch as the applied position, so a crash " +
+			"never separates them"}
 	oneWins = explain.Rule{ID: "INV-3ba.4",
-		Says: "a change that was proposed at a different ConfVer, or that Raft refuses, changes nothing, on any " +
-			"replica"}
+		Says: "a change that was proposed at a different ConfVer, or that Raft rejects, has no effect on any replica"}
 	created = explain.Rule{
 		ID: "INV-3ba.5",
-		Says: "only a leader or a candidate of the region creates a peer, within the store's limits, " +
-			"and where no other region has its keys",
+		Says: "only a leader or candidate of the region creates a peer, and only within the store's limits and where " +
+			"no other region holds its keys",
 	}
 	neverReturns = explain.Rule{ID: "INV-3ba.6",
-		Says: "a removed peer is never created again, whatever arrives late and whatever crashes"}
+		Says: "a removed peer is never recreated, regardless of delayed messages or crashes"}
 	replaced = explain.Rule{ID: "INV-3ba.7",
 		Says: "a newer peer replaces the old one on its store, " +
 			"but only if the message proves that the old one was removed"}
 	stillVotes = explain.Rule{ID: "INV-3ba.8",
-		Says: "a removed peer votes for a few more election timeouts, or until another store proves the removal. " +
+		Says: "a removed peer keeps voting for a few election timeouts, or until another store proves the removal. " +
 			"Then it is destroyed, unless it is installing a snapshot"}
 	nothingLeft = explain.Rule{ID: "INV-3ba.9",
-		Says: "a destroyed peer leaves a tombstone and nothing else, and other regions keep all their data"}
+		Says: "a destroyed peer leaves behind only a tombstone, and other regions keep all their data"}
 	logGoesLast = explain.Rule{ID: "INV-3ba.10",
-		Says: "the log of a destroyed peer is removed after the deletion of its data is durable, and not before"}
+		Says: "a destroyed peer's log is removed once the deletion of its data is durable, and not before"}
 	answered = explain.Rule{ID: "INV-3ba.11",
 		Says: "a destroyed peer has answered all its requests and given up its lease"}
 	silentLearns = explain.Rule{ID: "INV-3ba.12",
-		Says: "a peer that missed its removal is destroyed when a newer state of the region proves it. " +
-			"A member never is"}
+		Says: "a peer that missed its removal is destroyed when a newer state of the region proves the removal. A " +
+			"member is never destroyed"}
 	together = explain.Rule{ID: "INV-3ba.13",
-		Says: "a cluster whose members change keeps acknowledged writes and behaves like a single store"}
+		Says: "a cluster keeps acknowledged writes and behaves like a single store while its membership changes"}
 )
 
 const (

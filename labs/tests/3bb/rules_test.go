@@ -26,28 +26,30 @@ var (
 	possible = explain.Rule{ID: "INV-3bb.1",
 		Says: "the leader proposes a split only at keys inside the region, in ascending order, and with new ids"}
 	covered = explain.Rule{ID: "INV-3bb.2",
-		Says: "after a split, each key of the old range is in exactly one region, on every replica"}
+		Says: "after a split, each key in the old range belongs to exactly one region, on every replica"}
 	newer = explain.Rule{ID: "INV-3bb.3",
-		Says: "all regions of a split have the same epoch: Version grows by the number of new regions, ConfVer stays"}
+		Says: "all regions from a split have the same epoch: Version increases by the number of new regions, and " +
+			"ConfVer is unchanged"}
 	oneWins = explain.Rule{ID: "INV-3bb.4",
-		Says: "a split that was proposed at a different epoch, or that is impossible, changes nothing, on any replica"}
+		Says: "a split that is impossible, or was proposed at a different epoch, changes nothing on any replica"}
 	oneEntry = explain.Rule{ID: "INV-3bb.5",
 		Says: "a split costs one log entry and copies no data"}
 	atomic = explain.Rule{ID: "INV-3bb.6",
-		Says: "a crash leaves all of a split or nothing, and then the log repeats it"}
+		Says: "a crash leaves either all of a split or none of it, in which case it is replayed from the log"}
 	rerouted = explain.Rule{ID: "INV-3bb.7",
 		Says: "requests that were in flight when the region was split fail with EpochNotMatchError, " +
 			"which names all regions"}
 	leaseEnds = explain.Rule{ID: "INV-3bb.8",
 		Says: "readers have no lease from the moment a split is sent until it is applied"}
 	sameStores = explain.Rule{ID: "INV-3bb.9",
-		Says: "a new region has a peer on each store of the old one, in the same role; " +
-			"a peer that is not a member at the split gets no part of it. The lists of its ConfState are sorted"}
+		Says: "a new region has a peer on each of the old region's stores, in the same role; a peer that is not a " +
+			"member at the time of the split gets no part of it. The lists in its ConfState are sorted"}
 	ownLog = explain.Rule{ID: "INV-3bb.10",
 		Says: "a new region has a log before it has a record, and keeps the term, " +
 			"vote and entries that the store had for it"}
 	leadsAtOnce = explain.Rule{ID: "INV-3bb.11",
-		Says: "a new region gets a leader without an election timeout, even if a vote request arrives before the split"}
+		Says: "a new region elects a leader without waiting for an election timeout, even if a vote request arrives " +
+			"before the split"}
 	together = explain.Rule{ID: "INV-3bb.12",
 		Says: "a cluster whose regions split keeps acknowledged writes and behaves like a single store"}
 	settled = explain.Rule{ID: "INV-3bb.13",

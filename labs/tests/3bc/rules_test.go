@@ -31,19 +31,19 @@ var (
 	leaseEnds = explain.Rule{ID: "INV-3bc.3",
 		Says: "readers of the source have no lease from the moment PrepareMerge is sent"}
 	stale = explain.Rule{ID: "INV-3bc.4",
-		Says: "a command that doesn't fit the region's epoch, members or pending merge changes nothing"}
+		Says: "a command that doesn't match the region's epoch, members or pending merge changes nothing"}
 	covered = explain.Rule{ID: "INV-3bc.5",
-		Says: "after a merge, the target has the keys and the data of both regions, a higher Version than both, " +
+		Says: "after a merge, the target has the keys and data of both regions, has a higher Version than either, " +
 			"and names the source"}
 	complete = explain.Rule{ID: "INV-3bc.6",
-		Says: "a store merges when its source has applied exactly the entries before PrepareMerge, " +
-			"without the help of a leader"}
+		Says: "a store merges when its source has applied exactly the entries before PrepareMerge, without help from " +
+			"a leader"}
 	atomic = explain.Rule{ID: "INV-3bc.7",
-		Says: "a crash leaves all of a merge or nothing, and the source leaves only a tombstone"}
+		Says: "a crash leaves either all of a merge or none of it, and the source leaves only a tombstone"}
 	decided = explain.Rule{ID: "INV-3bc.8",
 		Says: "a merge is rolled back only if it can never be committed"}
 	ends = explain.Rule{ID: "INV-3bc.9",
-		Says: "every merge ends without waiting for a timeout, and its request gets the outcome"}
+		Says: "every merge finishes without waiting for a timeout, and its request is answered with the outcome"}
 	together = explain.Rule{ID: "INV-3bc.10",
 		Says: "a cluster whose regions merge keeps acknowledged writes and behaves like a single store"}
 	settled = explain.Rule{ID: "INV-3bc.11",

@@ -23,19 +23,19 @@ var (
 	newest = explain.Rule{ID: "INV-3ca.1",
 		Says: "the view keeps the newest state of a region: epoch first, then term"}
 	disjoint = explain.Rule{ID: "INV-3ca.2",
-		Says: "regions of the view never overlap: the one with the greater version wins"}
+		Says: "regions in the view never overlap: the one with the higher version wins"}
 	consistent = explain.Rule{ID: "INV-3ca.3",
 		Says: "an epoch has one range and one set of peers: a heartbeat that says otherwise is refused"}
 	reported = explain.Rule{ID: "INV-3ca.4",
 		Says: "the result of a heartbeat says what has changed"}
 	found = explain.Rule{ID: "INV-3ca.5",
-		Says: "each known region is found by its keys, in their order"}
+		Says: "each known region can be found by its keys, in key order"}
 	loads = explain.Rule{ID: "INV-3ca.6",
-		Says: "the load of a store is the sum over the regions that have a peer on it"}
+		Says: "a store's load is the sum over the regions that have a peer on it"}
 	converges = explain.Rule{ID: "INV-3ca.7",
-		Says: "once each region has reported its current state, the view is correct, whatever arrived before"}
+		Says: "once each region has reported its current state, the view is correct, no matter what arrived before"}
 	quick = explain.Rule{ID: "INV-3ca.8",
-		Says: "a lookup among 100,000 regions takes a binary search"}
+		Says: "a lookup among 100,000 regions costs only a binary search"}
 )
 
 // harness is a scheduler's view under test.

@@ -20,20 +20,20 @@ var (
 	complete = explain.Rule{ID: "INV-3cb.1",
 		Says: "each region gets as many replicas as it should have, on stores that are neither lost nor drained"}
 	safe = explain.Rule{ID: "INV-3cb.2",
-		Says: "an order can be executed, and leaves a region with a majority of voters that are alive"}
+		Says: "every order can be executed and leaves the region with a majority of its voters alive"}
 	apart = explain.Rule{ID: "INV-3cb.3",
-		Says: "replicas of a region are in different zones, if there are enough zones"}
+		Says: "a region's replicas are in different zones if there are enough zones"}
 	even = explain.Rule{ID: "INV-3cb.4",
-		Says: "stores are equally full, and lead about the same number of regions"}
+		Says: "stores are equally full and lead about the same number of regions"}
 	rests = explain.Rule{ID: "INV-3cb.5",
 		Says: "a cluster that doesn't change comes to rest, and no replica moves back"}
 	cheap = explain.Rule{ID: "INV-3cb.6",
-		Says: "a change of the cluster takes at most 20 percent more moves than necessary"}
+		Says: "a change to the cluster causes at most 20 percent more moves than necessary"}
 	settled = explain.Rule{ID: "INV-3cb.7",
-		Says: "a region that was changed by hand is left alone for a minute, unless it has a learner, lacks a " +
-			"replica, or needs a replacement for one on a lost store"}
+		Says: "a region that was changed by hand is left alone for a minute, unless it has a learner, is missing a " +
+			"replica, or needs to replace one on a lost store"}
 	limited = explain.Rule{ID: "INV-3cb.8",
-		Says: "a store receives few replicas at a time: Options.AddLimit"}
+		Says: "a store receives only a few replicas at a time: Options.AddLimit"}
 )
 
 // harness is a simulated cluster that reports to a test.

@@ -22,24 +22,24 @@ import (
 // The rules of the handout 4a.
 var (
 	sorted = explain.Rule{ID: "INV-4a.1",
-		Says: "encoded keys sort like the keys, even with a suffix"}
+		Says: "encoded keys sort in the same order as the original keys, even with a suffix"}
 	decoded = explain.Rule{ID: "INV-4a.2",
-		Says: "Decode returns the key and what follows it, and refuses everything that Encode never returns"}
+		Says: "Decode returns the key and whatever follows it, and rejects any input that Encode can't produce"}
 	newestFirst = explain.Rule{ID: "INV-4a.3",
-		Says: "the versions of a key are next to each other, the newest one first"}
+		Says: "the versions of a key are adjacent, newest first"}
 	asOf = explain.Rule{ID: "INV-4a.4",
 		Says: "a read at a timestamp returns the newest put at or below it, unless a delete is newer"}
 	invisible = explain.Rule{ID: "INV-4a.5",
-		Says: "records of locks and rollbacks change nothing for readers"}
+		Says: "lock records and rollback records are invisible to readers"}
 	cheap = explain.Rule{ID: "INV-4a.6",
-		Says: "the steps of a read don't depend on how many newer versions the key has, " +
-			"nor on how many transactions have failed on it"}
+		Says: "the number of steps a read takes doesn't depend on how many newer versions the key has, or on how " +
+			"many transactions have failed on it"}
 	ended = explain.Rule{ID: "INV-4a.7",
-		Says: "the write records of a key tell how each transaction has ended on it"}
+		Says: "a key's write records show how each transaction ended on that key"}
 	lastChange = explain.Rule{ID: "INV-4a.8",
-		Says: "a record that changes nothing says where the last change is"}
+		Says: "a record that changes nothing points to the last change"}
 	reported = explain.Rule{ID: "INV-4a.9",
-		Says: "corrupt records and errors of the storage are reported, and never mistaken for a missing version"}
+		Says: "corrupt records and storage errors are reported, and are never mistaken for a missing version"}
 	copies = explain.Rule{ID: "INV-4a.10",
 		Says: "results belong to the caller, because an iterator reuses its memory"}
 )

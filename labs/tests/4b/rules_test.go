@@ -13,17 +13,18 @@ import (
 // The rules of the handout 4b.
 var (
 	waits = explain.Rule{ID: "INV-4b.1",
-		Says: "a read doesn't answer while a transaction may still commit the key at or below its timestamp"}
+		Says: "a read doesn't return a result while a transaction may still commit the key at or below the read's " +
+			"timestamp"}
 	passes = explain.Rule{ID: "INV-4b.2",
-		Says: "a lock that can't change the result doesn't stop a read"}
+		Says: "a lock that can't change the result doesn't block a read"}
 	conflicts = explain.Rule{ID: "INV-4b.3",
-		Says: "of two transactions that write a key and overlap in time, at most one commits"}
+		Says: "if two transactions write the same key and overlap in time, at most one of them commits"}
 	allOrNone = explain.Rule{ID: "INV-4b.4",
-		Says: "a request locks all of its keys, or none"}
+		Says: "a request locks either all of its keys or none"}
 	visible = explain.Rule{ID: "INV-4b.5",
-		Says: "a commit turns the transaction's locks into versions at the commit timestamp, and needs these locks"}
+		Says: "a commit requires the transaction's locks, and turns them into versions at the commit timestamp"}
 	stays = explain.Rule{ID: "INV-4b.6",
-		Says: "committed stays committed, and rolled back stays rolled back, whatever arrives late"}
+		Says: "committed stays committed, and rolled back stays rolled back, no matter what arrives late"}
 	again = explain.Rule{ID: "INV-4b.7",
 		Says: script.Idempotent.Says}
 	notBelow = explain.Rule{ID: "INV-4b.8",
@@ -31,7 +32,8 @@ var (
 	insert = explain.Rule{ID: "INV-4b.9",
 		Says: "an insert fails if the key has a value"}
 	reported = explain.Rule{ID: "INV-4b.10",
-		Says: "invalid requests and errors of the storage are reported, and change nothing"}
+		Says: "invalid requests and storage errors are reported, and change nothing"}
 	isolated = explain.Rule{ID: "INV-4b.11",
-		Says: "each transaction reads one snapshot and loses no update, even if messages are lost and clients die"}
+		Says: "each transaction reads a single snapshot and loses no updates, even if messages are lost and " +
+			"clients die"}
 )

@@ -24,28 +24,28 @@ import (
 // The rules of the handout 4d.
 var (
 	primaryFirst = explain.Rule{ID: "INV-4d.1",
-		Says: "the primary is committed after all keys are locked, and before any other key"}
+		Says: "the primary is committed after all keys are locked and before any other key is committed"}
 	fast = explain.Rule{ID: "INV-4d.2",
-		Says: "an async or one-phase commit ends with the prewrite, if all stores agree"}
+		Says: "an async or one-phase commit completes with the prewrite if all stores agree"}
 	later = explain.Rule{ID: "INV-4d.3",
-		Says: "the commit timestamp is above all reads that have missed the transaction"}
+		Says: "the commit timestamp is above that of every read that missed the transaction"}
 	cleansUp = explain.Rule{ID: "INV-4d.4",
-		Says: "a transaction that fails is rolled back on all keys that it may have locked"}
+		Says: "a failed transaction is rolled back on every key it may have locked"}
 	honest = explain.Rule{ID: "INV-4d.5",
 		Says: "Commit returns nil only if the transaction is committed, " +
 			"and ErrUndetermined if and only if the outcome is unknown"}
 	ownWrites = explain.Rule{ID: "INV-4d.6",
-		Says: "a transaction reads its snapshot, and its own writes"}
+		Says: "a transaction reads its snapshot and its own writes"}
 	resolves = explain.Rule{ID: "INV-4d.7",
 		Says: "a client that encounters a lock asks the primary, and commits or rolls back the lock accordingly"}
 	patient = explain.Rule{ID: "INV-4d.8",
-		Says: "a client never ends a transaction that is alive: it bypasses its locks, waits, or gives up. " +
-			"A commit gives up if its wait could cause a deadlock"}
+		Says: "a client never ends a live transaction: it bypasses the transaction's locks, waits, or gives up. A " +
+			"commit gives up if waiting could cause a deadlock"}
 	reported = explain.Rule{ID: "INV-4d.9",
-		Says: "errors of the cluster are returned"}
+		Says: "errors from the cluster are returned"}
 	isolated = explain.Rule{ID: "INV-4d.10",
-		Says: "each transaction reads one snapshot and loses no update, even if stores crash, " +
-			"messages are lost and clients die"}
+		Says: "each transaction reads a single snapshot and loses no updates, even if stores crash, messages are " +
+			"lost and clients die"}
 	keepsKeys = explain.Rule{ID: "INV-4d.11",
 		Says: "a read does not modify the caller's list of keys"}
 )

@@ -9,30 +9,31 @@ import "tinykv/internal/explain"
 // The rules of the handout 5a.
 var (
 	noDelay = explain.Rule{ID: "INV-5a.1",
-		Says: "A batch holds what has arrived since the last Ready. No proposal waits for a tick or for more proposals"}
+		Says: "A batch contains whatever has arrived since the last Ready. No proposal waits for a tick or for more " +
+			"proposals"}
 	forwards = explain.Rule{
 		ID: "INV-5a.2",
-		Says: "A follower forwards each proposal once, unchanged and in order, " +
-			"to the leader that it knows at that time, or it returns an error",
+		Says: "A follower either forwards each proposal once, unchanged and in order, to the leader it knows of at " +
+			"the time, or returns an error",
 	}
 	acks = explain.Rule{
 		ID: "INV-5a.3",
-		Says: "An acknowledgement waits for the write, and has the highest index and heartbeat round of the " +
-			"acknowledgements that it replaces. It replaces only acknowledgements of its own term",
+		Says: "An acknowledgement waits for the write and carries the highest index and heartbeat round of the " +
+			"acknowledgements it replaces. It replaces only acknowledgements from its own term",
 	}
 	commits = explain.Rule{ID: "INV-5a.4",
-		Says: "Followers learn immediately that a configuration change is committed. " +
-			"The leader broadcasts its commit index only after it has advanced"}
+		Says: "Followers learn immediately that a configuration change is committed. The leader broadcasts its " +
+			"commit index only after the index has advanced"}
 	switches = explain.Rule{ID: "INV-5a.5",
-		Says: "EagerAppend sends each proposal immediately, and EagerCommit each new commit index"}
+		Says: "EagerAppend sends each proposal immediately. EagerCommit does the same for each new commit index"}
 	window = explain.Rule{
 		ID: "INV-5a.6",
-		Says: "An append is in flight until its last entry is acknowledged. A full window admits no append, " +
-			"and an empty one admits any",
+		Says: "An append is in flight until its last entry is acknowledged. A full window accepts no appends, and an " +
+			"empty one accepts any append",
 	}
 	recovers = explain.Rule{ID: "INV-5a.7",
-		Says: "A heartbeat response frees one append of a full window, " +
-			"so replication continues after all of them were lost"}
+		Says: "A heartbeat response frees one append from a full window, so replication resumes even if all its " +
+			"appends were lost"}
 	safety = explain.Rule{ID: "INV-5a.8",
-		Says: "The cluster preserves Raft's guarantees, whatever is lost, late or duplicated"}
+		Says: "The cluster preserves Raft's guarantees, no matter what is lost, delayed or duplicated"}
 )

@@ -17,9 +17,9 @@ var (
 		Says: "A leader counts its own copy of an entry only when it is durable, " +
 			"and only while it is the leader and has a vote"}
 	commits = explain.Rule{ID: "INV-5b.4",
-		Says: "The end of the leader's write counts like an acknowledgement: it can commit entries"}
+		Says: "The completion of the leader's write counts as an acknowledgement: it can commit entries"}
 	replaced = explain.Rule{ID: "INV-5b.5",
-		Says: "A write makes durable only its own entries, and only if they are still in the log"}
+		Says: "A write makes only its own entries durable, and only if they are still in the log"}
 	safety = explain.Rule{ID: "INV-5b.6",
 		Says: "The cluster preserves Raft's guarantees, even if nodes crash between sending and writing"}
 )

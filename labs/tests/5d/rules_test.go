@@ -23,15 +23,16 @@ import (
 // The rules of the handout 5d.
 var (
 	written = explain.Rule{ID: "INV-5d.1",
-		Says: "an entry counts as applied only when the data engine has it"}
+		Says: "an entry counts as applied only once it is in the data engine"}
 	ordered = explain.Rule{ID: "INV-5d.2",
-		Says: "the entries of a region are written once and in order, and one job runs at a time"}
+		Says: "a region's entries are written once and in order, and only one job runs at a time"}
 	reported = explain.Rule{ID: "INV-5d.3",
-		Says: "when a job has ended, proposers, readers and raft learn its results without waiting for a tick"}
+		Says: "once a job finishes, proposers, readers and raft learn its results without waiting for a tick"}
 	exclusive = explain.Rule{ID: "INV-5d.4",
 		Says: "no job writes to a region after a snapshot, a merge or a removal has replaced its data"}
 	together = explain.Rule{ID: "INV-5d.5",
-		Says: "a cluster that applies in the background keeps acknowledged writes and behaves like a single store"}
+		Says: "a cluster that applies entries in the background preserves acknowledged writes and behaves like a " +
+			"single store"}
 )
 
 // first is the epoch with which all regions start.
