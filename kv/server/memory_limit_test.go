@@ -21,6 +21,7 @@ import (
 
 	"tinykv/internal/sys/virtualtime"
 	"tinykv/kv/engine"
+	"tinykv/kv/raw"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/kvrpcpb"
@@ -336,7 +337,7 @@ func TestUnreadResponsesHoldMemoryUntilTheStreamEnds(t *testing.T) {
 func TestScanOmitsValuesThatExceedOneResponse(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
-	mutations, keys := rows(0, txn.MaxResultSize/txn.MaxValueSize+2, make([]byte, txn.MaxValueSize))
+	mutations, keys := rows(0, txn.MaxResultSize/txn.MaxValueSize+3, make([]byte, txn.MaxValueSize))
 	for i, key := range keys {
 		prewrite := &kvrpcpb.PrewriteRequest{StartVersion: 1, PrimaryLock: key, Mutations: mutations[i : i+1]}
 		require.Empty(t, must(srv.kv.KvPrewrite(srv.ctx(), prewrite)).GetErrors())
@@ -352,6 +353,23 @@ func TestScanOmitsValuesThatExceedOneResponse(t *testing.T) {
 		assert.Equal(t, keys[i+1], pair.GetKey())
 		assert.Equal(t, txn.ErrResultTooLarge.Error(), pair.GetError().GetAbort())
 	}
+
+	// An empty value is not omitted: TiKV's Go client would skip its key.
+	empty := []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Put, Key: keys[1]}}
+	prewrite := &kvrpcpb.PrewriteRequest{StartVersion: 3, PrimaryLock: keys[1], Mutations: empty}
+	require.Empty(t, must(srv.kv.KvPrewrite(srv.ctx(), prewrite)).GetErrors())
+	commit = &kvrpcpb.CommitRequest{StartVersion: 3, CommitVersion: 4, Keys: keys[1:2]}
+	require.Nil(t, must(srv.kv.KvCommit(srv.ctx(), commit)).GetError())
+	scan = must(srv.kv.KvScan(srv.ctx(), &kvrpcpb.ScanRequest{Limit: 100, Version: 5}))
+	require.Len(t, scan.GetPairs(), len(keys))
+	assert.Nil(t, scan.GetPairs()[1].GetError())
+	assert.Equal(t, txn.ErrResultTooLarge.Error(), scan.GetPairs()[2].GetError().GetAbort())
+
+	// The number of errors in one response is bounded.
+	scan = must(srv.kv.KvScan(srv.ctx(), &kvrpcpb.ScanRequest{Limit: raw.MaxScanLimit + 1, Version: 5}))
+	require.Len(t, scan.GetPairs(), 1, "one pair without a key carries the error of the whole scan")
+	assert.Empty(t, scan.GetPairs()[0].GetKey())
+	assert.Contains(t, scan.GetPairs()[0].GetError().GetAbort(), txn.ErrResultTooLarge.Error())
 }
 
 // The primary keys in the locks add up to more than txn.MaxResultSize. Requests that would return

@@ -8,6 +8,7 @@ import (
 	"errors"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/raw"
 	"tinykv/kv/region"
 	"tinykv/kv/server/fastcommit"
 	"tinykv/kv/txn"
@@ -69,7 +70,8 @@ func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb
 	var pairs []txn.Pair
 	err := s.query(ctx, req.GetContext(), txn.Reading(read.TS), scanned, func(snap engine.Snapshot) (err error) {
 		pairs, err = txn.Scan(snap, options, read)
-		if errors.Is(err, txn.ErrResultTooLarge) && !options.KeyOnly {
+		// An error per key takes memory too, so a scan with a huge limit simply fails.
+		if errors.Is(err, txn.ErrResultTooLarge) && !options.KeyOnly && options.Limit <= raw.MaxScanLimit {
 			pairs, err = scanWithoutValues(snap, options, read)
 		}
 		if err != nil {
@@ -83,14 +85,31 @@ func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb
 	return &kvrpcpb.ScanResponse{Pairs: versionsToWire(pairs)}, unlessLocked(err)
 }
 
-// scanWithoutValues scans only the keys, and sets txn.ErrResultTooLarge on every unlocked pair.
+// scanWithoutValues returns the pairs of a scan with txn.ErrResultTooLarge in place of each value.
+// Locked keys keep their own error. Empty values are returned as they are, because TiKV's Go client
+// would skip their keys if it had to read them separately.
 func scanWithoutValues(snap engine.Snapshot, options txn.ScanOptions, read txn.Read) ([]txn.Pair, error) {
-	options.KeyOnly = true
-	pairs, err := txn.Scan(snap, options, read)
-	for i := range pairs {
-		pairs[i].Err = cmp.Or(pairs[i].Err, txn.ErrResultTooLarge)
+	keysOnly := options
+	keysOnly.KeyOnly = true
+	pairs, err := txn.Scan(snap, keysOnly, read)
+	if err != nil {
+		return nil, err
 	}
-	return pairs, err
+	values, err := txn.NewIterator(snap, options, read) // visits the same keys
+	if err != nil {
+		return nil, err
+	}
+	for i := range pairs {
+		pair, ok := values.Next()
+		isEmpty := ok && pair.Err == nil && len(pair.Value) == 0
+		if !isEmpty && pairs[i].Err == nil {
+			pairs[i].Err = txn.ErrResultTooLarge
+		}
+	}
+	if err := values.Close(); err != nil {
+		return nil, err
+	}
+	return pairs, nil
 }
 
 // KvScanLock returns the locks of transactions that began at or below max_version. Afterwards no

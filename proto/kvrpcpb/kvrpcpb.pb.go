@@ -20,7 +20,7 @@
 // its snapshot; its writes are visible to others from commit_version on. Durations have their unit in the name, except for
 // the time to live of a lock (milliseconds) and of a raw pair (seconds).
 //
-// Names and numbers are TiKV's.
+// Names and numbers match TiKV's.
 
 package kvrpcpb
 
@@ -3131,7 +3131,7 @@ type ScanResponse struct {
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
 	// The pairs in the order of the scan; a locked key is a pair with its error set. If the values don't fit into one
-	// response, every pair has an error instead of its value: read those keys separately, or ask for fewer.
+	// response, each non-empty value is replaced by an error: read those keys separately, or ask for fewer.
 	Pairs []*KvPair `protobuf:"bytes,2,rep,name=pairs,proto3" json:"pairs,omitempty"`
 	// An error that concerns the whole request.
 	Error         *KeyError `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
