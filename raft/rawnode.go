@@ -89,8 +89,9 @@ func (rn *RawNode) ForgetReads() { rn.r.forwarded.forget() }
 
 // TransferLeader asks the leader, which may be this node, to transfer leadership to another voter.
 // The result appears in SoftState. The leader drops proposals during the transfer, which lasts at
-// most one election timeout. TransferLeader returns ErrBadTransfer if the target is not a voter,
-// and ErrNoLeader if no leader is known.
+// most one election timeout. TransferLeader returns ErrNoLeader if no leader is known. On the
+// leader, it returns ErrBadTransfer if the target is not a voter; a follower forwards the request
+// without checking it.
 func (rn *RawNode) TransferLeader(to uint64) error { return rn.r.transferLeader(to) }
 
 // ReportUnreachable reports that messages to a node were lost, so that the leader stops pipelining

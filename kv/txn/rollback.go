@@ -29,9 +29,9 @@ func Rollback(snap engine.Snapshot, keys [][]byte, startTS uint64) (*engine.Batc
 	return batch, nil
 }
 
-// Cleanup is like Rollback for a single key, if the transaction's lock on it has expired as of
-// currentTS. If currentTS == 0, it always rolls back. Errors: KeyIsLockedError if the lock has not
-// expired; errors from Rollback.
+// Cleanup is like Rollback for a single key, provided that the transaction has no lock on the key
+// or its lock has expired as of currentTS. If currentTS == 0, it always rolls back. Errors:
+// KeyIsLockedError if the lock has not expired; errors from Rollback.
 func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engine.Batch, error) {
 	if err := checkKeys([][]byte{key}, startTS); err != nil {
 		return nil, err
